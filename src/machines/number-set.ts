@@ -78,6 +78,14 @@ export class NumberSet {
     return more.find((number) => number > after) ?? Infinity;
   }
 
+  /** The highest below `before`; 0: there is none. */
+  below(before: number): number {
+    const more = this.#more;
+    if (more === undefined) return this.#only < before ? this.#only : 0;
+    if (!Array.isArray(more)) return more.below(before);
+    return more.findLast((number) => number < before) ?? 0;
+  }
+
   /** The lowest ones, at most `maxCount`. */
   lowest(maxCount: number): number[] {
     const numbers: number[] = [];

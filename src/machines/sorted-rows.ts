@@ -138,6 +138,14 @@ export class SortedRows {
     return found;
   }
 
+  /** In rows of one whole number: the highest below `before`; 0: there is none. */
+  below(before: number): number {
+    const block = this.#blocks[this.#blockOf(before - 1, 0, 0)];
+    if (block === undefined) return 0;
+    const at = this.#placeIn(block, before, 0, 0);
+    return at === block.from ? 0 : (block.cells[at - 1] as number);
+  }
+
   /** The last block that begins at this row or before, or the first. */
   #blockOf(a: number, b: number, c: number): number {
     const firsts = this.#firsts;

@@ -91,6 +91,12 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const schedules = pages.flatMap((page) => page.schedules);
     return { schedules: mergeSchedules(asked.request, schedules) };
   }
+  if (asked.verb === "workflow.list" && asked.request.newest === true) {
+    const pages = (yield step) as ResponseOf<"workflow.list">[];
+    const runs = pages.flatMap((page) => page.runs);
+    runs.sort((a, b) => (a.cursor < b.cursor ? 1 : -1));
+    return { runs: runs.slice(0, asked.request.count ?? 100) };
+  }
   if (asked.verb === "workflow.list") return yield* listRuns(asked.request, routes);
   if (asked.verb === "workflow.definitions") {
     const pages = (yield step) as ResponseOf<"workflow.definitions">[];

@@ -221,7 +221,9 @@ export const queueVerbs = defineVerbs(group, {
       queue,
       count: page.count.with({ help: "at most so many (10)" }),
       state: state.option("STATE", "waiting (default), in the order of delivery; others by task"),
-      after: count("by task: those behind this one").option("AFTER"),
+      after: count(
+        "those after this task in the list; if it has left the list, those with higher numbers",
+      ).option("AFTER"),
     },
     response: { tasks: list(peekedTask) },
     errors: ["NOQUEUE"],

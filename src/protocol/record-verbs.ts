@@ -1,6 +1,6 @@
 /** The verbs of records. Their words are those of Redis. */
 import { limits } from "../base/limits.ts";
-import { bytes, choice, count, duration, flag, text } from "./field.ts";
+import { bytes, choice, count, duration, flag, moment, text } from "./field.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const key = text(`key of the record: text of 1 to ${limits.recordKeyMaxBytes} bytes`, {
@@ -53,7 +53,11 @@ export const recordVerbs = defineVerbs(group, {
     kind: "read",
     help: "Reads a record.",
     request: { key },
-    response: { version, value: value.orNull() },
+    response: {
+      version,
+      value: value.orNull(),
+      expiresAtMs: moment("when it expires; absent: never").optional(),
+    },
   },
   "record.check": {
     kind: "write",

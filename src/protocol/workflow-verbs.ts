@@ -233,10 +233,11 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.list": {
     kind: "read",
-    help: "Lists runs by partition, oldest first.",
+    help: "Lists runs by partition, oldest first; or newest first.",
     request: {
       workflow,
       state: state.option("STATE", "only these"),
+      newest: flag("newest first, across all partitions").option("NEWEST"),
       after: text("the cursor of the last run of the previous page").option("AFTER"),
       count: page.count,
     },

@@ -47,6 +47,9 @@ function life(draws: Draws, width: 1 | 2 | 3): void {
     );
     const after = draws.below(1_000);
     assert.equal(rows.above(after), expected.find(([a]) => a > after)?.[0] ?? Infinity);
+    if (width > 1) continue;
+    for (const [at, number] of [...seen, Infinity].entries())
+      assert.equal(rows.below(number), seen[at - 1] ?? 0);
   }
   for (const row of [...there.values()].sort(inOrder)) {
     for (const column of [0, 1, 2] as const)

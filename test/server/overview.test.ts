@@ -1,4 +1,4 @@
-/** The search of queues and the recorded activity, in virtual time. */
+/** The search of queues, the console's lists and the recorded activity, in virtual time. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -99,6 +99,43 @@ suite("the search of queues", () => {
     const { queues } = await world.search({});
     const attended = queues.filter((stats) => !stats.unattended).map(({ queue }) => queue);
     assert.deepEqual(attended, ["{a}letters"]);
+  });
+});
+
+suite("lists for the console", () => {
+  test("runs come newest first across partitions, also after a run that was removed", async () => {
+    await using world = await openWorld();
+    const workflow = "order";
+    await world.call("workflow.define", { workflow });
+    for (let i = 0; i < 90; i++) {
+      await world.call("workflow.start", { workflow, id: `run-${i}` });
+      if (i % 6 === 0) await world.pass(5);
+    }
+    const list = async (page: { after?: string; count?: number; state?: "failed" }) =>
+      (await world.call("workflow.list", { workflow, newest: true, ...page })).runs;
+    const all = await list({});
+    const times = all.map(({ createdAtMs }) => createdAtMs);
+    assert.deepEqual([all.length, times], [90, times.toSorted((a, b) => b - a)]);
+    for (let at = 0; at < all.length; at += 7) {
+      const { id, cursor } = must(all[at]);
+      if (at % 2 === 0) await world.call("workflow.remove", { workflow, id });
+      assert.deepEqual(await list({ after: cursor, count: 7 }), all.slice(at + 1, at + 8));
+    }
+    assert.deepEqual(await list({ state: "failed" }), []);
+    await assert.rejects(list({ after: "{a}0000000000000001" }), /list in the same order/);
+  });
+
+  test("the list of schedules follows their creation and removal", async () => {
+    await using world = await openWorld();
+    const names = async () =>
+      (await world.call("schedule.list", {})).schedules.map(({ schedule }) => schedule);
+    await world.create({ queue: "jobs" }, 0);
+    assert.deepEqual(await names(), []);
+    for (const schedule of ["b", "a"])
+      await world.call("schedule.create", { schedule, queue: "jobs", cron: "@daily" });
+    assert.deepEqual(await names(), ["a", "b"]);
+    await world.call("schedule.delete", { schedule: "a", queue: "jobs" });
+    assert.deepEqual(await names(), ["b"]);
   });
 });
 

@@ -6,12 +6,12 @@
  * transaction that fails at its place changes nothing and stays (Bayou, SOSP 1995, §4.3).
  */
 import { assert, must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import { limits } from "../../base/limits.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
 import type { Patch } from "../../patch/patch.ts";
 import { Tree } from "../../patch/tree.ts";
 import { Undo } from "../../patch/undo.ts";
-import { prefixLength } from "../bisect.ts";
 import type { Stamp } from "../vocabulary.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
 import {

@@ -1,6 +1,6 @@
 /** Read-only views of a replica: vector clock, members, placed transactions and earlier states. */
+import { prefixLength } from "../../base/bisect.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import { prefixLength } from "../bisect.ts";
 import { countIn } from "../vector-clock.ts";
 import type { PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 import type { Fold } from "./fold.ts";

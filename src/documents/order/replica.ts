@@ -6,11 +6,11 @@
  * finality in `membership.ts`, and this node's transactions in `author.ts`.
  */
 import { assert, must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 import { sha256Hex } from "../../base/sha256.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import { prefixLength } from "../bisect.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import { countIn } from "../vector-clock.ts";

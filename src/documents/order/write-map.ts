@@ -2,11 +2,11 @@
  * Tracks the last write at each path, and array shifts, during a pass over the order. Paths follow
  * the document: after an insert at /list/0, an earlier write of /list/0 is at /list/1.
  */
+import { prefixLength } from "../../base/bisect.ts";
 import type { Json } from "../../base/json.ts";
 import { jsonEqual } from "../../patch/canonical.ts";
 import { childOf } from "../../patch/container.ts";
 import { arrayIndex } from "../../patch/pointer.ts";
-import { prefixLength } from "../bisect.ts";
 import type { PlacedTransaction } from "../vocabulary.ts";
 
 export interface Write {

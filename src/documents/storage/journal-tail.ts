@@ -1,6 +1,6 @@
 /** A document's transactions that are in the journal but not in history files, in arrival order. */
 import { assert, must } from "../../base/assert.ts";
-import { prefixLength } from "../bisect.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import type { Source } from "../vocabulary.ts";
 

@@ -8,10 +8,10 @@
  * Entries are trimmed after checkpoints. Node-wide records are first repeated in a new batch.
  */
 import { assert, must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import type { Clock } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
-import { prefixLength } from "../bisect.ts";
 import { decodeBatch, JournalBatch, type JournalRecord, maxBytesOf } from "./journal-batch.ts";
 
 /** The group of the write-ahead log that all documents share. */

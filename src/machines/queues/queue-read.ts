@@ -1,5 +1,6 @@
 /** Reads of queues. They bypass the log and read the current tables in one step. */
 import { assert, must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type {
@@ -81,12 +82,32 @@ export class QueueReader {
   ): number[] {
     const own: number[] = [];
     const collect = (number: number): boolean => own.push(number) < count;
-    if (state === "waiting") queue.walkWaiting(after, Infinity, collect);
+    if (state === "waiting") this.#walkWaiting(queue, after, collect);
     else queue.walk(taskStates.indexOf(state), after, collect);
     if (state !== "dead") return own;
     const letters: number[] = [];
     this.#tables.deadLetters.get(queue.number)?.each(after, (each) => letters.push(each) < count);
     return [...own, ...letters].sort((a, b) => a - b).slice(0, count);
+  }
+
+  /**
+   * With several priorities, the order of delivery is not that of the numbers. The walk then begins
+   * at the front, and skips to `after`. If that task waits no more, only its number is known.
+   */
+  #walkWaiting(queue: QueueState, after: number, visit: (number: number) => boolean): void {
+    const { tasks, deliveries } = this.#tables;
+    const task = tasks.find(after);
+    const isOwn = task !== 0 && tasks.queueOf(task) === queue.number;
+    let prioritiesCount = 0;
+    queue.order.each(() => ++prioritiesCount < 2);
+    if (prioritiesCount < 2 || !isOwn || deliveries.stateAt(deliveries.find(after)) !== waiting)
+      return queue.walkWaiting(after, Infinity, visit);
+    let isPassed = false;
+    queue.walkWaiting(0, Infinity, (number) => {
+      if (isPassed) return visit(number);
+      isPassed = number === after;
+      return true;
+    });
   }
 
   /** To its own queue a dead letter is dead, as it was when it left. */
@@ -149,7 +170,7 @@ export class QueueReader {
     const count = checkedCount("count", request.count ?? listDefaultCount, 1, limits.listMaxCount);
     const after = request.after ?? "";
     const { names } = this.#tables;
-    const from = firstBehind(names, after);
+    const from = prefixLength(names, (name) => name <= after);
     const queues = names
       .slice(from, from + count)
       .map((name) => this.#stats(name, this.#tables.named(name)));
@@ -207,16 +228,4 @@ function settingsOf(rules: QueueRules) {
     deadLetter,
     dedupMs,
   };
-}
-
-/** Where the names begin that are behind `after`; sorted by code units, as the names are. */
-function firstBehind(names: readonly string[], after: string): number {
-  let from = 0;
-  let to = names.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if ((names[middle] ?? "") > after) to = middle;
-    else from = middle + 1;
-  }
-  return from;
 }

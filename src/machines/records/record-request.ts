@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import type { RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
@@ -147,7 +148,10 @@ export function recordResponse(
   outcome: Outcome,
   copies = 1,
 ): ResponseOf<VerbOf<"record">> {
-  if (outcome.kind === "value") return { version: outcome.version, value: outcome.value ?? null };
+  if (outcome.kind === "value") {
+    const { version, value = null, expiresAtMs } = outcome;
+    return { version, value, ...present({ expiresAtMs }) };
+  }
   if (outcome.kind !== "record") throw new Error(`${verb} has no outcome ${outcome.kind}`);
   const { status, version } = outcome;
   if (status === "checked") return { version };

@@ -1,5 +1,6 @@
 /** Reads of schedules. */
 import { must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
@@ -44,26 +45,28 @@ export function mergeSchedules(
   schedules: readonly ScheduleInfo[],
 ): ScheduleInfo[] {
   const byKey = new Map(schedules.map((info) => [keyOf(info).toString(), info]));
-  return firstKeys([...byKey.keys()], request).map((key) => must(byKey.get(key)));
+  return firstKeys([...byKey.keys()].sort(), request).map((key) => must(byKey.get(key)));
 }
 
 function list(request: RequestOf<"schedule.list">, table: ScheduleTable): ScheduleInfo[] {
-  const { queue = null, kind = null, workflow, after = "" } = request;
+  const { queue = null, kind = null, workflow } = request;
   if (targetsCount(request) > 1)
     throw new TrubaError("BADVALUE", "a list takes at most one of queue, kind and workflow");
   const name = { schedule: "", queue, kind, ...present({ workflow }) };
   const target = targetsCount(request) === 0 ? "" : keyOf(name).toString();
-  const keys: string[] = [];
-  table.eachKey((key) => {
-    if (nameIn(key) > after && key.endsWith(target)) keys.push(key);
-  });
+  const keys = target === "" ? table.keys : table.keys.filter((key) => key.endsWith(target));
   return firstKeys(keys, request).map((key) => infoOf(must(table.get(Buffer.from(key)))));
 }
 
 /** Targets may share a name. A page has all of its last name, or `after` would skip some. */
-function firstKeys(keys: string[], { count = 100 }: RequestOf<"schedule.list">): string[] {
-  const last = keys.sort()[count - 1];
-  return keys.filter((key, index) => index < count || (last && nameIn(key) === nameIn(last)));
+function firstKeys(
+  sorted: readonly string[],
+  { after = "", count = 100 }: RequestOf<"schedule.list">,
+): string[] {
+  const upTo = (name: string): number => prefixLength(sorted, (key) => nameIn(key) <= name);
+  const start = upTo(after);
+  const last = sorted[start + count - 1];
+  return sorted.slice(start, last === undefined ? undefined : upTo(nameIn(last)));
 }
 
 function nameIn(key: string): string {

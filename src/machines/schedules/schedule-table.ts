@@ -24,16 +24,19 @@ export class ScheduleTable {
   readonly #steps = new SortedRows(2);
 
   readonly #failing = new Map<string, FailingSchedule>();
+  #keys: readonly string[] | undefined;
 
   constructor(state: State) {
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
+      if (before === 0 || after === 0) this.#keys = undefined;
       if (before !== 0) this.#index("delete", before);
       if (after !== 0) this.#index("add", after);
     };
   }
 
   loaded(): void {
+    this.#keys = undefined;
     this.#table.each((address) => this.#index("add", address));
   }
 
@@ -79,13 +82,18 @@ export class ScheduleTable {
     this.#steps.each(-Infinity, (atMs, address) => atMs <= wallMs && visit(this.#at(address)));
   }
 
-  /** In no order. */
-  eachKey(visit: (key: string) => void): void {
+  /** Sorted. They are kept until a schedule is created or removed. */
+  get keys(): readonly string[] {
+    if (this.#keys !== undefined) return this.#keys;
     const table = this.#table;
+    const keys: string[] = [];
     table.each((address) => {
       const start = table.keyStart(address);
-      visit(table.slab.buffer(address).toString("latin1", start, start + table.keyBytes(address)));
+      keys.push(
+        table.slab.buffer(address).toString("latin1", start, start + table.keyBytes(address)),
+      );
     });
+    return (this.#keys = keys.sort());
   }
 
   #at(address: number): Schedule {

@@ -49,4 +49,10 @@ export class RunIndex {
     const { byState } = this.of(kind);
     return Math.min(...states.map((state) => byState[state].above(after)));
   }
+
+  /** The highest number below `before` among the runs in these states; 0 if none. */
+  below(kind: number, states: readonly RunState[], before: number): number {
+    const { byState } = this.of(kind);
+    return Math.max(...states.map((state) => byState[state].below(before)));
+  }
 }

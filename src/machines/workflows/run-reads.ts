@@ -32,7 +32,9 @@ export function slotOfWorkflowRead(asked: WorkflowRead): number | "all" {
   if (asked.verb === "workflow.definitions") return "all";
   if (asked.verb !== "workflow.list") return slotOfRun(checkedRunName(asked.request).id);
   checkedWorkflowName(asked.request.workflow);
-  numberOfCursor(asked.request.after);
+  const { newest, after } = asked.request;
+  if (newest !== true) numberOfCursor(after);
+  else if (after !== undefined && !/^\d{16}-\d{16}-/.test(after)) throw badCursor(after);
   return "all";
 }
 
@@ -68,7 +70,10 @@ export class RunReads {
         return { state: run.state, version: run.version, records: this.#records(run) };
       }
       case "workflow.list":
-        return { runs: this.#list(asked.request) };
+        return {
+          runs:
+            asked.request.newest === true ? this.#newest(asked.request) : this.#list(asked.request),
+        };
       case "workflow.definitions":
         return { workflows: this.definitions() };
       default:
@@ -128,6 +133,30 @@ export class RunReads {
     return page;
   }
 
+  #newest({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {
+    const { workflows, runs, index } = this.#tables;
+    const kind = workflows.kindOf(workflow);
+    const states = state === undefined ? runStates : [state];
+    if (kind === undefined) return [];
+    const below = (number: number) => runs.get(index.below(kind, states, number));
+    let run = below(Infinity);
+    if (run !== undefined && after !== undefined) {
+      // The cursor may come from any partition. Here cursors rise with numbers, so bisect those.
+      let [low, high] = [0, run.number + 1];
+      while (low < high) {
+        const middle = low + Math.ceil((high - low) / 2);
+        const found = below(middle);
+        if (found === undefined || timeCursor(found) < after) low = middle;
+        else high = middle - 1;
+      }
+      run = below(low);
+    }
+    const page: RunInfo[] = [];
+    for (; run !== undefined && page.length < count; run = below(run.number))
+      page.push({ ...this.#info(run), cursor: timeCursor(run) });
+    return page;
+  }
+
   #info(run: RunRow): RunInfo {
     const { state, version, restarts, createdAtMs, cancelRequested } = run;
     const parent = this.#tables.runs.get(run.parent);
@@ -173,9 +202,19 @@ function numberOfCursor(after: string | undefined): number {
   try {
     return after === undefined ? 0 : parseSessionId(after).number;
   } catch (cause) {
-    const text = `after is ${shown(after)}; it must be the cursor of a run in an earlier list`;
-    throw new TrubaError("BADVALUE", text, { cause });
+    throw badCursor(after, cause);
   }
+}
+
+/** The cursor with `newest`. Its text sorts the runs of all partitions by their start. */
+function timeCursor({ createdAtMs, number, id }: RunRow): string {
+  const [time, place] = [createdAtMs, number].map((each) => String(each).padStart(16, "0"));
+  return `${time}-${place}-${tagOfRun(id)}`;
+}
+
+function badCursor(after: string | undefined, cause?: unknown): TrubaError {
+  const text = `after is ${shown(after)}; it must be the cursor of a run in an earlier list in the same order`;
+  return new TrubaError("BADVALUE", text, { cause });
 }
 
 function countsBy(count: (state: RunState) => number): Record<RunState, number> {

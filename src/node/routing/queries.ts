@@ -4,6 +4,7 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
@@ -167,6 +168,10 @@ function mustHaveWorkflows(partition: Partition): void {
 
 function readRecord({ stack }: Partition, { key }: RequestOf<"record.get">): object {
   const { buffer, bytes } = recordKey(key);
-  const { version, value } = stack.records.view(stack.records.find(buffer, 0, bytes));
-  return { version, value: value === undefined ? null : Buffer.from(value) };
+  const { version, value, expiresAtMs } = stack.records.view(stack.records.find(buffer, 0, bytes));
+  return {
+    version,
+    value: value === undefined ? null : Buffer.from(value),
+    ...present({ expiresAtMs }),
+  };
 }

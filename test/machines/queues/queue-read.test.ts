@@ -27,6 +27,15 @@ suite("what is read", () => {
     assert.equal(world.queues.read("queue.peek", request).tasks.length, 1);
   });
 
+  test("peek pages through waiting tasks in the order of delivery", () => {
+    const world = newWorld({ implementation: "priority" });
+    const [a, b, c, d] = [5, 1, 5, 1].map((priority) => world.push({ queue: "jobs", priority }));
+    const peek = (after = 0) => world.peek("jobs", { after, count: 2 }).map(({ task }) => task);
+    assert.deepEqual([peek(), peek(d), peek(a), peek(c)], [[b, d], [a, c], [c], []]);
+    world.pop("jobs", 1);
+    assert.deepEqual(peek(b), [d, c]);
+  });
+
   test("a peek answers 4 MiB at most, but one task whatever its size (P8)", () => {
     const world = newWorld();
     for (let i = 0; i < 6; i++) world.push({ queue: "jobs", payload: "x".repeat(1_048_576) });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { NodeStatus } from "../../../src/protocol/node-status.ts";
 import { tokenOf } from "../ports.ts";
-import { get, post, suiteNode } from "./exchanges.ts";
+import { get, post, put, suiteNode } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
 
 suite("HTTP: reads for dashboards", () => {
@@ -23,6 +23,18 @@ suite("HTTP: reads for dashboards", () => {
     await using secured = await HttpWorld.start({ tokens: [tokenOf("wall", "read", "secret")] });
     const { json } = await secured.good(get("/v1/status", { authorization: "Bearer secret" }));
     assert.deepEqual((json as NodeStatus).token, { name: "wall", role: "read" });
+  });
+
+  test("records are listed by a glob, and a read tells their expiry", async () => {
+    await check(put("/v1/records/größe:1?expiryMs=1h", "x"), 201);
+    await check(put("/v1/records/other", "x"), 201);
+    await check(get("/v1/records?match=größe:*"), 200, '{"cursor":0,"keys":["größe:1"]}');
+    const expiryOf = async (key: string) => {
+      const { json } = await check(post("/v1/record.get", { key }), 200);
+      return (json as { expiresAtMs?: number }).expiresAtMs;
+    };
+    assert.ok(Number(await expiryOf("größe:1")) > (await status("")).timeMs);
+    assert.equal(await expiryOf("other"), undefined);
   });
 
   test("the search and the activity answer as described, and refuse bad parameters", async () => {

@@ -11,13 +11,14 @@ import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
 import { RecordScan, isCursor } from "../../../node/record-scan.ts";
+import { globMatches } from "../../glob.ts";
 import { Refusal } from "../problem.ts";
 import { recordConditions, writeRecordIf } from "../record-conditions.ts";
 import { type Answer, type Route, type RouteHeader, bytesAnswer, jsonAnswer } from "../route.ts";
 import { isKnown } from "../static-files.ts";
 import { consistencyOf, consistencyQuery } from "../verb-routes.ts";
 import { recordKeyText, verbSchemas } from "../verb-schemas.ts";
-import { count, object } from "../wire-fields.ts";
+import { count, object, text } from "../wire-fields.ts";
 
 const octets = "application/octet-stream";
 const path = "/v1/records/{key}";
@@ -140,6 +141,12 @@ function putRoute(requests: Requests): Route {
 const listQuery = object({
   cursor: count({ description: "where to go on; 0 = from the start" }).optional(),
   count: count({ description: "about so many", min: 1, max: limits.scanMaxCount }).optional(),
+  match: text({
+    description:
+      "a glob, as in SCAN. It filters the keys that were visited, so a page may be empty",
+  })
+    .max(limits.recordKeyMaxBytes)
+    .optional(),
   ...consistencyQuery,
 });
 
@@ -159,12 +166,19 @@ function listRoute(node: Node): Route {
     query: listQuery,
     answers: { 200: { description: "some keys, and the cursor to go on with", json: listed } },
     handle: async (call) => {
-      const { cursor = 0, count: wanted = 100 } = call.query as z.infer<typeof listQuery>;
+      const {
+        cursor = 0,
+        count: wanted = 100,
+        match = "*",
+      } = call.query as z.infer<typeof listQuery>;
       if (!isCursor(cursor, node))
         throw new TrubaError("BADVALUE", `cursor is ${cursor}; it must be one that was answered`);
       const scan = new RecordScan(node, { cursor, count: wanted });
       await scan.query(consistencyOf(call) === "local");
-      const keys = scan.keys.map((key) => Buffer.from(key, "latin1").toString("utf8"));
+      const pattern = Buffer.from(match, "utf8").toString("latin1");
+      const keys = scan.keys
+        .filter((key) => globMatches(pattern, key))
+        .map((key) => Buffer.from(key, "latin1").toString("utf8"));
       return jsonAnswer({ cursor: scan.cursor, keys });
     },
   };

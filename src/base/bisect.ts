@@ -1,5 +1,5 @@
 /** Binary search. */
-import { must } from "../base/assert.ts";
+import { must } from "./assert.ts";
 
 /** The length of the prefix whose items pass `test`. No later item may pass it. */
 export function prefixLength<T>(items: readonly T[], test: (item: T) => boolean): number {
