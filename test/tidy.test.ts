@@ -126,6 +126,12 @@ const planted = [
     finds: ["3: floor"],
   },
   {
+    title: "the demo imports the library as an application does",
+    path: "src/cli/demo/a.ts",
+    text: `/** A. */\nimport { a } from "../../index.ts";\nimport { b } from "../../embedded/b.ts";\nexport const c = [a, b];\n`,
+    finds: ["3: floor"],
+  },
+  {
     title: "the embedded database loads the servers on demand, and not before",
     path: "src/embedded/a.ts",
     text: `/** A. */\nimport { a } from "../server/a.ts";\nexport const b = () => import("../server/b.ts");\nexport const c = a;\n`,

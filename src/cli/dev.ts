@@ -57,19 +57,23 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
   const planned = plan(options, data, flags);
   const nodes: Started[] = [];
   let isStopping = false;
-  let closeShop: (() => Promise<void>) | undefined;
+  let shop: Promise<() => Promise<void>> | undefined;
   const stopNodes = (): void => {
     for (const { child } of nodes) child.kill("SIGTERM");
   };
   const stop = async (): Promise<void> => {
     isStopping = true;
     // The workers give their work back first, unless the nodes cannot take it.
-    if (closeShop) await Promise.race([closeShop(), sleep(shopCloseMaxMs, 0, { ref: false })]);
+    const closed = shop?.then((close) => close()).catch(() => {});
+    await Promise.race([closed, sleep(shopCloseMaxMs, undefined, { ref: false })]);
     stopNodes();
     await Promise.all(nodes.map(({ ended }) => ended));
   };
+  // A shop that is still starting would wait for the nodes, so the process does not end by itself.
+  const exit = (): never =>
+    process.exit(nodes.map(({ child }) => child.exitCode).find(Boolean) ?? 0);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"])
-    process.on(signal, () => void stop());
+    process.on(signal, () => void stop().then(exit));
   process.on("exit", stopNodes);
   for (const node of planned) {
     // New nodes join in the order of their names. Members start together: they need a majority.
@@ -89,25 +93,22 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
     pages.push(page);
   }
   if (options.demo && !isStopping) {
-    try {
-      const { startDemo } = await import("./dev-demo.ts");
-      closeShop = await startDemo(nodes.map(({ address }) => address));
-    } catch (error) {
+    const addresses = nodes.map(({ address }) => address);
+    shop = import("./dev-demo.ts").then(({ startDemo }) => startDemo(addresses));
+    await shop.catch(async (error: unknown) => {
+      if (isStopping) return;
       await stop();
       throw error;
-    }
+    });
   }
-  if (isStopping) await stop();
-  else process.stdout.write(readyText(nodes, pages, data, options.demo));
+  if (!isStopping) process.stdout.write(readyText(nodes, pages, data, options.demo));
   await Promise.all(
     nodes.map(async ({ name, words, child, ended }) => {
       await ended;
-      if (isStopping) process.exitCode ||= child.exitCode ?? 0;
-      else {
-        const again = `npx truba ${words.map(shellWord).join(" ")}`;
-        const how = child.signalCode ?? `exit code ${child.exitCode}`;
-        process.stdout.write(`${name} ended with ${how}. To bring it back:\n  ${again}\n`);
-      }
+      if (isStopping) return;
+      const again = `npx truba ${words.map(shellWord).join(" ")}`;
+      const how = child.signalCode ?? `exit code ${child.exitCode}`;
+      process.stdout.write(`${name} ended with ${how}. To bring it back:\n  ${again}\n`);
     }),
   );
   if (isStopping) return;
@@ -123,13 +124,15 @@ function plan(options: DevOptions, given: string, flags: readonly string[]): rea
   const own = flags.find((flag) => ownFlags.test(flag));
   if (own !== undefined)
     throw badUsage(`${shown(own)} differs from node to node, so truba dev sets it`);
+  // The log fills several segments before it reuses one.
+  const small = options.demo ? ["--wal-segment-bytes", "16MiB"] : [];
   return Array.from({ length: count }, (_, at) => {
     const name = `node-${at + 1}`;
     const address = `${host}:${port + at}`;
     const folder = join(data, name);
     const place = ["--data", folder, "--listen", address, "--http", `${host}:${httpPort + at}`];
     const joining = at === 0 ? [] : ["--join", `${host}:${port}`];
-    const words = ["serve", "--name", name, ...place, ...joining, ...flags];
+    const words = ["serve", "--name", name, ...place, ...joining, ...small, ...flags];
     return { name, address, isNew: !existsSync(folder), words };
   });
 }

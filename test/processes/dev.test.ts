@@ -1,6 +1,7 @@
 /** `truba dev`: a cluster on this machine, from its first line to Ctrl-C. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { NodeNetwork } from "../../src/base/node-network.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -51,6 +52,40 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     terminal.type("\u0003");
     assert.equal(await terminal.ended(), 0, terminal.output);
     for (const pid of pids) assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
+  });
+
+  test("--demo finishes orders, has failures that a retry mends, and stops quietly", async () => {
+    using directory = new TemporaryDirectory();
+    const port = await freePorts();
+    const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
+    await using terminal = new PseudoTerminal(line.split(" "));
+    await eventually(
+      () => terminal.output.includes("Stop it with Ctrl-C."),
+      () => terminal.output,
+    );
+    assert.ok(terminal.output.startsWith(`The console is at http://127.0.0.1:${port + 3}/`));
+    {
+      await using db = await connect(`127.0.0.1:${port}`);
+      const [emails, orders] = [db.queue("emails"), db.workflows("order")];
+      const patience = { signal: AbortSignal.timeout(30_000) };
+      await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
+      const { id } = must((await orders.list({ state: "failed" }))[0]);
+      await orders.retry(id);
+
+      await eventually(async () => (await emails.count()).dead > 0);
+      const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
+      assert.match(failures?.[0]?.reason ?? "", /mail/);
+      await emails.revive({ task });
+      await emails.result(task, patience);
+
+      await db.queue("reminders").delete();
+      assert.equal(await orders.result(id, patience), "shipped");
+    }
+    terminal.type("\u0003");
+    assert.equal(await terminal.ended(), 0, terminal.output);
+    assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
+    const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
+    assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
   });
 
   test("refuses wrong flags by name, with exit code 2", async () => {

@@ -1,4 +1,4 @@
-/** What the shop's customers do, and what goes wrong for them. */
+/** What the shop's customers see and do, and what goes wrong for them. */
 import { FatalError, type Truba } from "../../index.ts";
 import { cart, emails, order, reminders, returns } from "./definitions.ts";
 import type { Services } from "./services.ts";
@@ -11,8 +11,7 @@ const mailErrors = [
   "mail.example.com did not answer within 30 s",
 ];
 
-export const pick = (list: readonly string[]) =>
-  list[Math.floor(Math.random() * list.length)] ?? "";
+const pick = (list: readonly string[]) => list[Math.floor(Math.random() * list.length)] ?? "";
 
 /** Plays visit number `count`, from 0. Each kind of trouble comes in the first few visits. */
 export async function visit(db: Truba, services: Services, count: number): Promise<void> {
@@ -43,7 +42,7 @@ export async function visit(db: Truba, services: Services, count: number): Promi
   if (every(40, 1)) await db.queue(returns).push(wish, { expiry: "10m" });
 }
 
-/** From one to three visits a second, and back, in five minutes. */
-export function visitPauseMs(): number {
-  return 1_000 / (2 + Math.sin((2 * Math.PI * Date.now()) / 300_000));
+export function changeOffer(db: Truba): Promise<unknown> {
+  const value = { item: pick(items), percentOff: Math.ceil(Math.random() * 30) };
+  return db.document("storefront").patch([{ op: "add", path: "/offer", value }]);
 }

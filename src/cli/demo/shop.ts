@@ -1,13 +1,17 @@
 /** The shop of `truba dev --demo`. It uses the library as any application does. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type Truba } from "../../index.ts";
-import { pick, visit, visitPauseMs } from "./customers.ts";
+import { changeOffer, visit } from "./customers.ts";
 import { cart, emails, order, reminders, reports, returns } from "./definitions.ts";
 import { Services } from "./services.ts";
 import { workers } from "./workers.ts";
 
-/** All but the last dozen. */
-const surplus = <T>(list: readonly T[]) => list.slice(0, -12);
+/** Milliseconds to wait after a job has run `count` times. */
+type Pause = (count: number) => number;
+/** From three visits a second to one, and back, in about five minutes. */
+const betweenVisits: Pause = (count) => 1_000 / (2 + Math.cos(count / 80));
+/** A document keeps its whole history, so its changes become rarer. */
+const betweenOffers: Pause = (count) => 5_000 + count * 1_000;
 
 interface ShopOptions {
   readonly token: string | undefined;
@@ -26,37 +30,20 @@ export async function openShop(
   });
   const closing = new AbortController();
   const { signal } = closing;
-  /** Runs the job again and again, whatever becomes of it. */
-  const repeat = async (
-    job: (count: number) => Promise<unknown>,
-    pauseMs: (count: number) => number,
-  ) => {
+  /** Runs the job again and again, also after an error. */
+  const repeat = async (pause: number | Pause, job: (count: number) => Promise<unknown>) => {
     for (let count = 0; !signal.aborted; count++) {
       await job(count).catch((error: unknown) => signal.aborted || onError(error));
-      await sleep(pauseMs(count), undefined, { ref: false });
+      await sleep(typeof pause === "number" ? pause : pause(count), undefined, { ref: false });
     }
   };
   const services = new Services();
   // A worker ends when its queue is deleted. The queue comes back, and then the worker does.
-  for (const start of workers(db, services))
-    void repeat(
-      () => start().finished(),
-      () => 2_000,
-    );
-  void repeat(
-    () => createQueues(db),
-    () => 10_000,
-  );
-  void repeat((count) => visit(db, services, count), visitPauseMs);
-  void repeat(
-    () => dropOldFailures(db),
-    () => 30_000,
-  );
-  // A document keeps its whole history, so its changes become rarer.
-  void repeat(
-    () => changeOffer(db),
-    (count) => 5_000 + count * 1_000,
-  );
+  for (const start of workers(db, services)) void repeat(2_000, () => start().finished());
+  void repeat(10_000, () => createQueues(db));
+  void repeat(betweenVisits, (count) => visit(db, services, count));
+  void repeat(betweenOffers, () => changeOffer(db));
+  void repeat(30_000, () => dropOldFailures(db));
   return () => {
     closing.abort();
     return db.close();
@@ -81,15 +68,17 @@ async function createQueues(db: Truba): Promise<void> {
 
 /** Failed work stays until somebody decides about it, and nobody may be watching. */
 async function dropOldFailures(db: Truba): Promise<void> {
-  for (const { id } of surplus(await db.workflows(order).list({ state: "failed" })))
+  const runs = await db.workflows(order).list({ state: "failed" });
+  for (const { id } of surplus(runs, (run) => run.createdAtMs))
     await db.workflows(order).remove(id);
-  for (const { session } of surplus(await db.sessions(cart).list({ state: "dead" })))
+  const carts = await db.sessions(cart).list({ state: "dead" });
+  for (const { session } of surplus(carts, (each) => each.createdAtMs))
     await db.sessions(cart).remove(session);
-  for (const { task } of surplus(await db.queue(emails).peek({ state: "dead", count: 100 })))
-    await db.queue(emails).cancel(task);
+  const letters = await db.queue(emails).peek({ state: "dead", count: 100 });
+  for (const { task } of surplus(letters, (each) => each.task)) await db.queue(emails).cancel(task);
 }
 
-function changeOffer(db: Truba): Promise<unknown> {
-  const value = { item: pick(["fig", "pear", "plum"]), percentOff: Math.ceil(Math.random() * 30) };
-  return db.document("storefront").patch([{ op: "add", path: "/offer", value }]);
+/** All but the newest twelve. */
+function surplus<T>(list: readonly T[], timeOf: (each: T) => number): T[] {
+  return list.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(0, -12);
 }

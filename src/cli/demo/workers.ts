@@ -35,7 +35,7 @@ export function workers(db: Truba, services: Services): (() => Pick<Worker<never
 }
 
 function fulfilOrders(db: Truba, services: Services) {
-  return db.workflows(order).work(quiet, async (ctx, { customer, item, quantity }) => {
+  return db.workflows(order).work(quiet, async (ctx, { item, quantity }) => {
     try {
       await ctx.step("reserve", () => addStock(db, item, -quantity), {
         undo: () => addStock(db, item, quantity),
@@ -53,10 +53,6 @@ function fulfilOrders(db: Truba, services: Services) {
     await ctx.step("pack", (step) => services.call(`pack ${ctx.id}`, 800, step));
     await ctx.sleep("3s");
     await ctx.step("ship", (step) => services.call(`ship ${ctx.id}`, 600, step));
-    const letter = { to: customer, subject: `We have shipped ${ctx.id}` };
-    await ctx.step("notify", ({ key }) =>
-      db.queue(emails).push(letter, { dedup: key, expiry: "10m" }),
-    );
     return "shipped";
   });
 }
