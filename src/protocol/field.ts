@@ -145,4 +145,5 @@ export const taking = {
     "COUNT",
   ),
   waitMs: duration("how long to wait (0)", { max: limits.waitMaxMs }).option("WAIT"),
+  detached: flag("what is taken outlives the connection, as always over HTTP").option("DETACHED"),
 };

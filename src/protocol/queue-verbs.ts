@@ -113,7 +113,13 @@ export const queueVerbs = defineVerbs(group, {
   "queue.pop": {
     kind: "take",
     help: "Takes tasks, for the time of a lease. With WAIT it waits for the first, without polling.",
-    request: { queue, count: taking.count, leaseMs: ownLease, waitMs: taking.waitMs },
+    request: {
+      queue,
+      count: taking.count,
+      leaseMs: ownLease,
+      waitMs: taking.waitMs,
+      detached: taking.detached,
+    },
     response: { tasks: list(deliveredTask) },
     errors: ["NOQUEUE"],
   },

@@ -183,6 +183,7 @@ function logCommand(
     const request = parser.parse(call);
     const { requests } = client.context.node;
     const count = numberIn(request, "count") ?? 1;
+    const isHeld = isTake && request["detached"] !== true;
     return {
       scope: requests.slot(verb, request),
       // A take of sessions joins the wait queue even without WAIT.
@@ -192,7 +193,7 @@ function logCommand(
         requests.submit(
           verb,
           request,
-          { owner: isTake ? client.owner : detached, requestId },
+          { owner: isHeld ? client.owner : detached, requestId },
           sink,
           tag,
         ),
