@@ -114,6 +114,8 @@ const lightCommands = [
   "dev",
   "node-commands",
   "repl/run",
+  "shell/run",
+  "shell/verb-commands",
   "status",
   "token",
 ].map((name) => `src/cli/${name}.ts`);

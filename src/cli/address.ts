@@ -2,6 +2,8 @@
 import { isIPv4, isIPv6 } from "node:net";
 import type { Address } from "../base/network.ts";
 import { shown } from "../base/shown-value.ts";
+import { badUsage } from "./command-failure.ts";
+import { addressVariable } from "./reach-flags.ts";
 
 const hostName =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
@@ -20,7 +22,17 @@ export function parseAddress(text: string): Address | undefined {
   return valid ? { host, port: Number(digits) } : undefined;
 }
 
+/** The addresses in a value of `--address`. Throws CommandFailure. */
+export function addressesOf(given: string): Address[] {
+  return given.split(",").map((text) => {
+    const address = parseAddress(text.trim());
+    if (address === undefined || address.port === 0) throw badUsage(addressProblem(given));
+    return address;
+  });
+}
+
 /** The refusal of a value of `--address`. */
 export function addressProblem(given: string): string {
-  return `--address is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
+  const source = given === process.env[addressVariable] ? addressVariable : "--address";
+  return `${source} is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
 }

@@ -1,5 +1,6 @@
 /** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
+import { withClusterFlags } from "./address-flag.ts";
 import { withReachFlags } from "./reach-flags.ts";
 
 export function addBackupCommands(program: Command): void {
@@ -7,16 +8,18 @@ export function addBackupCommands(program: Command): void {
     .command("backup")
     .description("write a backup of a running node, a stopped folder or a log in PostgreSQL")
     .argument("<FILE>", "the file to write; - is standard output")
-    .option("-a, --address <HOST:PORT>", "any node's client port (default: 127.0.0.1:8765)")
     .option("-d, --data <DIR>", "read the data directory of a stopped node instead")
     .option("--log <URL>", "read postgres://USER@HOST[,HOST]/DATABASE instead")
     .option("--log-schema <NAME>", "its schema; without it, truba")
     .option("--log-password-file <FILE>", "file with its password")
     .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
     .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists");
-  withReachFlags(backup).action(async (file, options) => {
+  withClusterFlags(backup).action(async (file, options, command) => {
     const { runBackup } = await import("./backup.ts");
-    await runBackup(file, options);
+    await runBackup(file, {
+      ...options,
+      hasAddress: command.getOptionValueSource("address") === "cli",
+    });
   });
   backup
     .command("verify")

@@ -17,11 +17,15 @@ import { badConfigurationExitCode, processConfiguration } from "./configuration.
 import { findDataDirectory } from "./data-directory.ts";
 import { print } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
-import type { ReachFlags } from "./reach-flags.ts";
+import type { NodeFlags } from "./reach-flags.ts";
+import { firstAnswering } from "./resp-connection.ts";
 import { systemEnvironment } from "./system-environment.ts";
 
-type BackupFlags = ReachFlags &
-  Readonly<Partial<Record<"address" | "data" | "log" | "logSchema" | "config", string>>>;
+interface BackupFlags
+  extends NodeFlags, Readonly<Partial<Record<"data" | "log" | "logSchema" | "config", string>>> {
+  /** The address was given by its flag, not by default. */
+  readonly hasAddress: boolean;
+}
 
 export async function runBackup(file: string, flags: BackupFlags): Promise<void> {
   const isPipe = file === "-";
@@ -29,7 +33,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
     throw badUsage("a backup is not written to a terminal; name a file, or redirect the output");
   const path = isPipe ? undefined : pathArgument("FILE", file);
   const notes: string[] = [];
-  const source = sourceOf(flags, notes);
+  const source = await sourceOf(flags, notes);
   const reader = new BackupReader();
   // A pipe whose reader has gone ends the process at once.
   process.exitCode = 1;
@@ -48,11 +52,11 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
   (isPipe ? process.stderr : process.stdout).write(`backed up ${summaryText(reader.end())}\n`);
 }
 
-function sourceOf(flags: BackupFlags, notes: string[]): BackupStream {
-  const { address, data, log = flags.logSchema } = flags;
+async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
+  const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined)
-    return backupOfNode({ ...flags, address: address ?? "127.0.0.1:8765" });
-  if (address !== undefined)
+    return backupOfNode({ ...flags, address: await firstAnswering(flags) });
+  if (hasAddress)
     throw badUsage("--address names a running node; it does not go with --data or --log");
   return data === undefined ? backupOfDatabase(flags, notes) : backupOfFolder(data, flags, notes);
 }

@@ -33,6 +33,7 @@ import {
 } from "./options.ts";
 import { passwordReader } from "./password-file.ts";
 import { tokenVariable } from "./reach.ts";
+import { addressVariable } from "./reach-flags.ts";
 import { readSecrets } from "./secret.ts";
 import { type ValueKind, refusalOf } from "./value-kinds.ts";
 import { Variables } from "./variables.ts";
@@ -287,7 +288,7 @@ function readEnvironment(
 ): void {
   const names = new Map(optionNames.map((name) => [environmentNameOf(name), name]));
   for (const [variable, text] of Object.entries(environment)) {
-    if (!variable.startsWith("TRUBA_") || text === undefined || variable === tokenVariable)
+    if (!variable.startsWith("TRUBA_") || text === undefined || isForClients(variable, text))
       continue;
     const name = names.get(variable);
     if (name !== undefined) {
@@ -298,6 +299,12 @@ function readEnvironment(
       layers.problems.push({ source: variable, text: `is not an option${hint}` });
     }
   }
+}
+
+/** Whether other commands read it. A wildcard address can only be meant as TRUBA_LISTEN. */
+function isForClients(variable: string, text: string): boolean {
+  if (variable === addressVariable) return !/^(0\.0\.0\.0|\[::\]|:)/.test(text);
+  return variable === tokenVariable;
 }
 
 /** A port that other machines can reach must be protected. */

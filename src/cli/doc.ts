@@ -1,6 +1,6 @@
 /** The flags and help of `truba doc`. The commands are in doc-commands.ts, loaded on demand. */
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
-import { withReachFlags } from "./reach-flags.ts";
+import { withNodeFlags } from "./address-flag.ts";
 
 const exitCodes =
   "\nExit codes: 0 done, 1 refused by the node, 2 wrong usage, 3 no node answered or it did not want us";
@@ -11,13 +11,7 @@ const commands = () => import("./doc-commands.ts");
 export function addDocCommands(program: Command): void {
   const doc = program.command("doc").description("read, change and follow documents");
   const command = (name: string, description: string) =>
-    withReachFlags(
-      doc
-        .command(name)
-        .description(description)
-        .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765")
-        .addHelpText("after", exitCodes),
-    );
+    withNodeFlags(doc.command(name).description(description).addHelpText("after", exitCodes));
   const ofDocument = (name: string, description: string) =>
     command(name, description).argument("<NAME>", "the document");
 

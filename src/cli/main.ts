@@ -1,23 +1,41 @@
 #!/usr/bin/env node
 /** The command line. Commands load on demand, so `truba status` need not load the server. */
-import { Command, CommanderError } from "@commander-js/extra-typings";
+import { Command, CommanderError, Option } from "@commander-js/extra-typings";
 import { systemErrorCode } from "../base/errors.ts";
+import { escaped } from "../base/shown-value.ts";
 import { packageVersion } from "../server/package-root.ts";
+import { withClusterFlags, withNodeFlags } from "./address-flag.ts";
 import { addBackupCommands } from "./backup-commands.ts";
 import { addClusterCommands } from "./cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./configuration-flags.ts";
 import { addDocCommands } from "./doc.ts";
-import { withReachFlags } from "./reach-flags.ts";
+import { examplesText } from "./examples-text.ts";
+import { addNouns } from "./shell/nouns.ts";
 
 const version = packageVersion();
+
+const examples = [
+  "dev --demo",
+  "status",
+  "queue create emails",
+  `queue push emails '{"to":"ann"}'`,
+  "queue peek emails --state dead",
+  "queue list --json",
+  "workflow --help",
+];
 
 const program = new Command("truba")
   .description("A durable log for Node.js with the state machines people put on top of one.")
   .version(version)
+  .addHelpText("after", examplesText(examples))
+  .configureHelp({ subcommandTerm: (command) => [command.name(), ...command.aliases()].join("|") })
+  .configureOutput({ outputError: (text, write) => write(text.replace(/.+/g, escaped)) })
   // Must precede the commands, which inherit it.
   .exitOverride()
   .showHelpAfterError("(add --help for help)");
+
+program.commandsGroup("Run nodes:");
 
 const serve = program
   .command("serve")
@@ -50,54 +68,7 @@ program
     await runDev(options, flags);
   });
 
-const status = program
-  .command("status")
-  .description("what a running node says of itself")
-  .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765")
-  .option("--json", "print one line of JSON", false);
-withReachFlags(status).action(async (options) => {
-  const { runStatus } = await import("./status.ts");
-  await runStatus(options);
-});
-
-const where = program
-  .command("where")
-  .description("the nodes of a key, the leader first")
-  .argument("<KEY>", "a record's key, or a queue's name")
-  .option("-a, --address <HOST:PORT>", "any node's client port", "127.0.0.1:8765")
-  .option("--json", "print one line of JSON", false);
-withReachFlags(where).action(async (key, options) => {
-  const { runWhere } = await import("./node-commands.ts");
-  await runWhere(key, options);
-});
-
-const set = program
-  .command("set")
-  .description("change a setting of a running node; it stays so after a restart")
-  .argument("<SETTING>", "replication-factor or placement")
-  .argument("<VALUE>", "its new value")
-  .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765");
-withReachFlags(set).action(async (setting, value, options) => {
-  const { runSet } = await import("./node-commands.ts");
-  await runSet(setting, value, options);
-});
-
-addClusterCommands(program);
-addBackupCommands(program);
-
-const finish = program
-  .command("upgrade")
-  .description("manage a rolling upgrade")
-  .command("finish")
-  .description("enable the new version's features once all nodes run it; this ends rollback")
-  .option("-a, --address <HOST:PORT>", "any node's client port", "127.0.0.1:8765")
-  .option("--without <NAME...>", "skip a dead member that was not upgraded");
-withReachFlags(finish).action(async (options) => {
-  const { runFinishUpgrade } = await import("./upgrade.ts");
-  await runFinishUpgrade(options);
-});
-
-const config = program.command("config").description("look at the configuration");
+const config = program.command("config").description("check the configuration");
 config
   .command("check")
   .description(
@@ -121,22 +92,90 @@ program
     runToken(options);
   });
 
+program.commandsGroup("Work with data:");
+await addNouns(program, process.argv.slice(2));
+addDocCommands(program);
+
 const repl = program
   .command("repl")
   .description("type commands to a cluster; from a pipe, one command per line")
-  .option("-H, --host <HOST>", "a node's host", "127.0.0.1")
-  .option("-P, --port <PORT>", "its client port", "8765")
+  .addOption(
+    new Option("-H, --host <HOST>", "instead of --address: a node's host").conflicts("address"),
+  )
+  .addOption(
+    new Option("-P, --port <PORT>", "instead of --address: its client port").conflicts("address"),
+  )
   .option("-c, --command <COMMAND>", "do one command and end")
   .addHelpText(
     "after",
     "\nExit codes: 0 all commands succeeded, 1 one failed, 2 wrong usage, 3 no node answered",
   );
-withReachFlags(repl).action(async (options) => {
+withClusterFlags(repl).action(async (options) => {
   const { runRepl } = await import("./repl/run.ts");
   await runRepl(options);
 });
 
-addDocCommands(program);
+program.commandsGroup("Operate a cluster:");
+
+const status = program
+  .command("status")
+  .description("show the status of a running node")
+  .option("--json", "print one line of JSON", false);
+withNodeFlags(status).action(async (options) => {
+  const { runStatus } = await import("./status.ts");
+  await runStatus(options);
+});
+
+const where = program
+  .command("where")
+  .description("show the nodes of a key, the leader first")
+  .argument("<KEY>", "a record's key, or a queue's name")
+  .option("--json", "print one line of JSON", false);
+withNodeFlags(where).action(async (key, options) => {
+  const { runWhere } = await import("./node-commands.ts");
+  await runWhere(key, options);
+});
+
+const set = program
+  .command("set")
+  .description("change a setting of a running node; it stays so after a restart")
+  .argument("<SETTING>", "replication-factor or placement")
+  .argument("<VALUE>", "its new value");
+withNodeFlags(set).action(async (setting, value, options) => {
+  const { runSet } = await import("./node-commands.ts");
+  await runSet(setting, value, options);
+});
+
+addClusterCommands(program);
+
+const finish = program
+  .command("upgrade")
+  .description("manage a rolling upgrade")
+  .command("finish")
+  .description("enable the new version's features once all nodes run it; this ends rollback")
+  .option("--without <NAME...>", "skip a dead member that was not upgraded");
+withNodeFlags(finish).action(async (options) => {
+  const { runFinishUpgrade } = await import("./upgrade.ts");
+  await runFinishUpgrade(options);
+});
+
+const bench = program
+  .command("bench")
+  .description("put load on a running node and measure it")
+  .option("-c, --connections <N>", "connections", "64")
+  .option("-P, --pipeline <N>", "requests in flight on each connection", "1")
+  .option("-n, --requests <N>", "requests in all", "100000")
+  .option("-s, --value-bytes <N>", "size of a value", "128")
+  .option("-k, --keys <N>", "different keys", "100000")
+  .option("-t, --test <WORDS>", "set, get or mixed, separated by commas", "set,get")
+  .option("--json", "print one line of JSON", false);
+withNodeFlags(bench).action(async (options) => {
+  const { runBench } = await import("./bench.ts");
+  await runBench(options);
+});
+
+program.commandsGroup("Back up and repair:");
+addBackupCommands(program);
 
 const log = program
   .command("log")
@@ -173,21 +212,7 @@ log
     await runLogVerify(options);
   });
 
-const bench = program
-  .command("bench")
-  .description("put load on a running node and measure it")
-  .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765")
-  .option("-c, --connections <N>", "connections", "64")
-  .option("-P, --pipeline <N>", "requests in flight on each connection", "1")
-  .option("-n, --requests <N>", "requests in all", "100000")
-  .option("-s, --value-bytes <N>", "size of a value", "128")
-  .option("-k, --keys <N>", "different keys", "100000")
-  .option("-t, --test <WORDS>", "set, get or mixed, separated by commas", "set,get")
-  .option("--json", "print one line of JSON", false);
-withReachFlags(bench).action(async (options) => {
-  const { runBench } = await import("./bench.ts");
-  await runBench(options);
-});
+program.commandsGroup("Help:").helpCommand(true);
 
 // Standard error is only for people, so failed writes are ignored.
 process.stderr.on("error", () => {});

@@ -1,6 +1,9 @@
 /** The connection flags that commands share. reach.ts, loaded on demand, applies them. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 
+/** The default of `--address`. */
+export const addressVariable = "TRUBA_ADDRESS";
+
 /** The flags as commander gives them. */
 export interface ReachFlags {
   readonly token?: string | undefined;
@@ -15,14 +18,18 @@ export interface NodeFlags extends ReachFlags {
   readonly json?: boolean;
 }
 
-/** Adds them to a command. */
+export const connectionHeading = "Connection options:";
+
+/** Adds the flags for the token and for TLS. */
 export function withReachFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
 ) {
   return command
-    .option("--token <TOKEN>", "what the node knows you by (better: TRUBA_TOKEN)")
-    .option("--tls", "speak TLS", false)
+    .optionsGroup(connectionHeading)
+    .option("--token <TOKEN>", "the secret of a token (better: TRUBA_TOKEN)")
+    .option("--tls", "connect with TLS", false)
     .option("--ca <FILE>", "authorities to trust, in PEM; without it those of Node")
     .option("--cert <FILE>", "your certificate, in PEM, where the node wants one")
-    .option("--key <FILE>", "its key, in PEM");
+    .option("--key <FILE>", "its key, in PEM")
+    .optionsGroup("Options:");
 }

@@ -60,8 +60,12 @@ function pemOf(
 
 const started = "Is a node running there? Start one with: truba serve";
 
-/** OpenSSL's messages, each with a hint. */
-const tlsHints: readonly (readonly [RegExp, string])[] = [
+/** Messages of OpenSSL and of the RESP decoder, each with a hint. */
+const hints: readonly (readonly [RegExp, string])[] = [
+  [
+    /no reply starts with "H"/,
+    "That is an HTTP port; give the node's client port, by default 8765",
+  ],
   [
     /self.signed certificate|unable to (?:verify|get)|certificate.*(?:issuer|authority)/i,
     "Its certificate is of an authority that is not trusted here; --ca FILE names one that is",
@@ -80,7 +84,7 @@ const tlsHints: readonly (readonly [RegExp, string])[] = [
 
 /** For an address where nobody answered, with a hint by the system's or OpenSSL's words. */
 export function silenceText(reason: string): string {
-  const hint = tlsHints.find(([words]) => words.test(reason))?.[1] ?? started;
+  const hint = hints.find(([words]) => words.test(reason))?.[1] ?? started;
   return `no node answers at ${reason}\n${hint}`;
 }
 

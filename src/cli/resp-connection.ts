@@ -1,11 +1,12 @@
 /** The command line's RESP connection to a running node: requests out, replies in, in order. */
+import { must } from "../base/assert.ts";
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
 import { addressText } from "../client/addresses.ts";
 import { RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
-import { addressProblem, parseAddress } from "./address.ts";
+import { addressesOf, addressProblem, parseAddress } from "./address.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { networkOf, silenceText, tokenOf } from "./reach.ts";
 import type { NodeFlags } from "./reach-flags.ts";
@@ -92,6 +93,22 @@ export function reachOf(flags: NodeFlags): {
     login: token === undefined ? [] : [["AUTH", token]],
     network: networkOf(flags),
   };
+}
+
+/** As long as the REPL waits for a connection. */
+const probeMaxMs = 2_000;
+
+/**
+ * The first of the addresses at which a node answers. The last is not probed, so that the command
+ * reports its failure as it does for a single address.
+ */
+export async function firstAnswering(flags: NodeFlags): Promise<string> {
+  const addresses = addressesOf(flags.address).map(addressText);
+  for (const address of addresses.slice(0, -1)) {
+    const replies = await askNode({ ...flags, address }, [["PING"]], probeMaxMs).catch(() => []);
+    if (replies.length > 0) return address;
+  }
+  return must(addresses.at(-1));
 }
 
 /** A node answers most commands of {@link askNode} at once, whatever else it does. */

@@ -286,6 +286,11 @@ suite("options", () => {
     assert.deepEqual(problems({ environment }), []);
   });
 
+  test("TRUBA_ADDRESS is left to other commands, unless it is meant for listening", () => {
+    assert.deepEqual(problems({ environment: { TRUBA_ADDRESS: "db-1:8765" } }), []);
+    refuses({ environment: { TRUBA_ADDRESS: "0.0.0.0:8765" } }, /did you mean TRUBA_LISTEN/);
+  });
+
   test("no option's environment name is taken for such a variable, and every default is in range", () => {
     for (const name of optionNames) {
       const standard = options[name].default;

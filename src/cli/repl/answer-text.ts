@@ -4,13 +4,14 @@
  * must be typed.
  */
 import { isUtf8 } from "node:buffer";
+import { durationText } from "../../base/duration.ts";
 import { responseIn } from "../../client/resp-responses.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { runStates } from "../../protocol/workflow-verbs.ts";
 import { placeText } from "../node-commands.ts";
 import { cellText, momentText, pairsText, tableText } from "../output.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
-import { runDetailsText, runListText, runResultText } from "./run-text.ts";
+import { cut, runDetailsText, runListText, runResultText } from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface PrintedAnswer {
@@ -24,6 +25,8 @@ export interface Screen {
   /** On a terminal, control characters are escaped. */
   readonly isTerminal: boolean;
   readonly hasColors: boolean;
+  /** Tables have no empty columns and no long cells, and durations have units: `1m30s`. */
+  readonly isCompact?: boolean;
 }
 
 export function errorAnswer(text: string): PrintedAnswer {
@@ -81,7 +84,7 @@ function recordAnswer(fields: ReplyFields): PrintedAnswer {
 }
 
 /** The value as it was given; a terminal gets no control characters but tabs and line breaks. */
-function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer {
+export function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer {
   const value = fields.get("value") ?? null;
   if (!Buffer.isBuffer(value)) return { text: "Not found", succeeded: true };
   if (!screen.isTerminal) return { text: value, succeeded: true };
@@ -90,16 +93,18 @@ function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer {
   return { text: safe.join("\n"), succeeded: true };
 }
 
-function verbText(fields: ReplyFields, screen: Screen): string {
+/** Any response: pairs for its single values, and tables for its lists. */
+export function verbText(fields: ReplyFields, screen: Screen): string {
   const [first] = fields;
   if (first === undefined) return "Done";
   const [name, value] = first;
   if (fields.size > 1) return detailsAndTables(fields, screen);
-  if (!Array.isArray(value)) return detailsText(fields);
+  if (!Array.isArray(value)) return detailsText(fields, screen);
   if (value.length === 0) return `No ${name}`;
   const rows = value.map(fieldsOf);
   // Records of a session are a list of their own; they do not fit into a row.
-  if (rows.some((row) => row.has("records"))) return rows.map(detailsText).join("\n\n");
+  if (rows.some((row) => row.has("records")))
+    return rows.map((row) => detailsText(row, screen)).join("\n\n");
   return listText(rows, listColumns[name], screen);
 }
 
@@ -107,7 +112,7 @@ function verbText(fields: ReplyFields, screen: Screen): string {
 function detailsAndTables(fields: ReplyFields, screen: Screen): string {
   const parts: string[] = [];
   const single = [...fields].filter(([, value]) => !isList(value));
-  if (single.length > 0) parts.push(detailsText(new Map(single)));
+  if (single.length > 0) parts.push(detailsText(new Map(single), screen));
   for (const [name, value] of fields)
     if (isList(value)) parts.push(listText(value.map(fieldsOf), listColumns[name], screen));
   return parts.join("\n\n");
@@ -146,6 +151,9 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
   transactions: ["position", "source", "id", "final", "verdict", "operations"],
 };
 
+/** Names and ids are never cut, since other commands need them. */
+const longFields = new Set(["payload", "result", "progress", "failures", "reason", "lastError"]);
+
 function listText(
   rows: readonly ReplyFields[],
   chosen: readonly string[] | undefined,
@@ -154,22 +162,30 @@ function listText(
   // A lease's end makes its length redundant.
   const all = new Set(rows.flatMap((row) => [...row.keys()]));
   if (all.has("leaseEndsAtMs")) all.delete("leaseMs");
-  const names = chosen ?? [...all];
+  const cell = (row: ReplyFields, name: string): string => {
+    const value = row.get(name) ?? null;
+    if (screen.isCompact !== true || !longFields.has(name)) return fieldText(name, value, screen);
+    // Of several failures, the last one fits.
+    return cut(fieldText(name, Array.isArray(value) ? value.slice(-1) : value, screen));
+  };
+  const names = (chosen ?? [...all]).filter(
+    (name) => screen.isCompact !== true || rows.some((row) => cell(row, name) !== "-"),
+  );
   const columns = names.map((name) => ({
     title: titleOf(name),
     align: rows.every((row) => isNumber(row.get(name))) && !isMoment(name) ? "right" : "left",
   })) satisfies { title: string; align: "left" | "right" }[];
-  const cells = rows.map((row) => names.map((name) => fieldText(name, row.get(name) ?? null)));
+  const cells = rows.map((row) => names.map((name) => cell(row, name)));
   const table = tableText(columns, cells).trimEnd();
   if (!screen.hasColors) return table;
   const headEnd = table.indexOf("\n");
   return `${bold(table.slice(0, headEnd))}${table.slice(headEnd)}`;
 }
 
-function detailsText(fields: ReplyFields): string {
+function detailsText(fields: ReplyFields, screen: Screen): string {
   const pairs = [...fields].flatMap(([name, value]): [string, string][] => {
     if (name !== "records" || !Array.isArray(value))
-      return [[titleOf(name), fieldText(name, value)]];
+      return [[titleOf(name), fieldText(name, value, screen)]];
     return value.map((record, at) => [`record ${at + 1}`, plainText(record)]);
   });
   return pairsText(pairs).trimEnd();
@@ -183,12 +199,12 @@ function titleOf(name: string): string {
     .trim();
 }
 
-function fieldText(name: string, value: RespReply): string {
+function fieldText(name: string, value: RespReply, screen: Screen): string {
   if (name === "failures" && Array.isArray(value))
     return value.map((each) => plainText(fieldsOf(each).get("reason") ?? null)).join("; ");
   if (!isNumber(value) || !name.endsWith("Ms")) return plainText(value);
   if (isMoment(name)) return momentText(Number(value));
-  return `${Number(value) / 1_000} s`;
+  return screen.isCompact === true ? durationText(Number(value)) : `${Number(value) / 1_000} s`;
 }
 
 function isNumber(value: RespReply | undefined): boolean {

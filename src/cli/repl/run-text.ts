@@ -36,16 +36,19 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
   return [details, ...tables].join("\n").trimEnd();
 }
 
-export function runListText({ runs }: ResponseOf<"workflow.list">): string {
+export function runListText(
+  { runs }: ResponseOf<"workflow.list">,
+  { hasCursors } = { hasCursors: true },
+): string {
   if (runs.length === 0) return "No runs";
   return tableText(
-    ["id", "state", "started at", "ended at", "cursor", "error"],
+    ["id", "state", "started at", "ended at", ...(hasCursors ? ["cursor"] : []), "error"],
     runs.map(({ id, state, createdAtMs, endedAtMs = 0, cursor, error }) => [
       id,
       state,
       momentText(createdAtMs),
       momentText(endedAtMs),
-      cursor,
+      ...(hasCursors ? [cursor] : []),
       cut(error?.message),
     ]),
   ).trimEnd();
@@ -94,7 +97,7 @@ function errorsText(steps: readonly RunStep[]): string {
   return rows.length === 0 ? "" : tableText(["step", "type", "failed at", "error"], rows);
 }
 
-function errorText(error: RecordedError | undefined): string | undefined {
+export function errorText(error: RecordedError | undefined): string | undefined {
   return error && `${error.code ?? error.name}: ${error.message}`;
 }
 
@@ -102,6 +105,6 @@ function timeText(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : momentText(ms);
 }
 
-function cut(text = "-"): string {
+export function cut(text = "-"): string {
   return text.length <= cellMaxLength ? text : `${text.slice(0, cellMaxLength - 1)}…`;
 }

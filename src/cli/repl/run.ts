@@ -3,22 +3,19 @@
  * failovers. From a pipe or with `-c` it prints only one answer per command, and the exit code
  * reports failures.
  */
-import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { SystemClock } from "../../base/system-clock.ts";
-import { SystemRandom } from "../../base/system-random.ts";
 import { addressText } from "../../client/addresses.ts";
 import { LineDecoder } from "../../protocol/line-decoder.ts";
 import { parseAddress } from "../address.ts";
-import { badUsage, CommandFailure, noConnectionExitCode } from "../command-failure.ts";
-import { cellText, print } from "../output.ts";
-import { networkOf, refusalHint, silenceText, tokenOf } from "../reach.ts";
-import type { ReachFlags } from "../reach-flags.ts";
+import { badUsage, noConnectionExitCode } from "../command-failure.ts";
+import { print } from "../output.ts";
+import type { NodeFlags } from "../reach-flags.ts";
 import { errorAnswer } from "./answer-text.ts";
 import { ClusterNews } from "./cluster-news.ts";
-import { CommandSender, personsPatience } from "./command-sender.ts";
+import type { CommandSender } from "./command-sender.ts";
 import { Completer } from "./completer.ts";
+import { connectSender } from "./connect-sender.ts";
 import { historyPath, LineHistory } from "./line-history.ts";
 import { LineRunner } from "./line-runner.ts";
 import { Terminal } from "./terminal.ts";
@@ -26,9 +23,9 @@ import { Terminal } from "./terminal.ts";
 /** A command failed. */
 const failedExitCode = 1;
 
-interface ReplFlags extends ReachFlags {
-  readonly host: string;
-  readonly port: string;
+interface ReplFlags extends NodeFlags {
+  readonly host?: string;
+  readonly port?: string;
   /** One command instead of those of standard input. */
   readonly command?: string;
 }
@@ -38,27 +35,11 @@ interface ReplFlags extends ReachFlags {
  * the first node does not answer.
  */
 export async function runRepl(flags: ReplFlags): Promise<void> {
-  const { host, port, command } = flags;
-  const bracketed = host.includes(":") && !host.startsWith("[") ? `[${host}]` : host;
-  const address = parseAddress(`${bracketed}:${port}`);
-  if (address === undefined || address.port === 0)
-    throw badUsage(
-      `--host is ${shown(host)} and --port is ${shown(port)}; they must be the name or number of a host, and 1 to 65535`,
-    );
+  const { command } = flags;
   const isTerminal = command === undefined && process.stdin.isTTY && process.stdout.isTTY;
   const news = new ClusterNews();
-  const options = {
-    network: networkOf(flags),
-    clock: new SystemClock({ keepsAlive: true }),
-    random: new SystemRandom(),
-    addresses: [address],
-    token: tokenOf(flags),
-    name: "truba-repl",
-    patience: personsPatience,
-  };
-  const client = new CommandSender(options, news);
+  const client = await connectSender({ ...flags, address: addressOf(flags) }, "truba-repl", news);
   try {
-    await connected(client, addressText(address));
     if (isTerminal) await atTerminal(client, news);
     else process.exitCode = await fromPipe(client, command);
   } finally {
@@ -66,17 +47,16 @@ export async function runRepl(flags: ReplFlags): Promise<void> {
   }
 }
 
-async function connected(client: CommandSender, address: string): Promise<void> {
-  try {
-    await client.connected;
-  } catch (error) {
-    if (!(error instanceof TrubaError)) throw error;
-    const { code, message } = error;
-    let text = `the node at ${address} refuses: ${cellText(message)}${refusalHint(code)}`;
-    if (code === "NOCONNECTION") text = silenceText(cellText(message));
-    if (code === "BADANSWER") text = `${address} is a server of another kind, no node of Truba`;
-    throw new CommandFailure(text, noConnectionExitCode);
-  }
+/** `--host` and `--port` are another way to write `--address`. */
+function addressOf(flags: ReplFlags): string {
+  if (flags.host === undefined && flags.port === undefined) return flags.address;
+  const { host = "127.0.0.1", port = "8765" } = flags;
+  const bracketed = host.includes(":") && !host.startsWith("[") ? `[${host}]` : host;
+  const address = parseAddress(`${bracketed}:${port}`);
+  if (address !== undefined && address.port !== 0) return addressText(address);
+  throw badUsage(
+    `--host is ${shown(host)} and --port is ${shown(port)}; they must be the name or number of a host, and 1 to 65535`,
+  );
 }
 
 async function atTerminal(client: CommandSender, news: ClusterNews): Promise<void> {

@@ -40,7 +40,6 @@ async function follow(deployment: Deployment, node: DeployedNode, title: string)
 
 /** The command with the node's port in place of the default one, and with the test's user. */
 function aimed(line: string, { address }: DeployedNode): string {
-  if (line.startsWith("truba repl")) return `${line} -P ${address.split(":")[1]}`;
   if (/^truba (?!backup verify)(?!.* --data)/.test(line)) return `${line} --address ${address}`;
   return line.replace("chown -R truba:", `chown -R ${userInfo().uid}`);
 }

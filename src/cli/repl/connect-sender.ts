@@ -1,0 +1,47 @@
+/** Connects the REPL and the shell's commands to the nodes that their flags name. */
+import { TrubaError } from "../../base/errors.ts";
+import { SystemClock } from "../../base/system-clock.ts";
+import { SystemRandom } from "../../base/system-random.ts";
+import { addressText } from "../../client/addresses.ts";
+import { addressesOf } from "../address.ts";
+import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
+import { cellText } from "../output.ts";
+import { networkOf, refusalHint, silenceText, tokenOf } from "../reach.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { ClusterNews } from "./cluster-news.ts";
+import { CommandSender, personsPatience } from "./command-sender.ts";
+
+/**
+ * `name` appears in the node's list of clients. The caller closes the sender. Throws
+ * CommandFailure for bad flags, and if no node accepts the connection.
+ */
+export async function connectSender(
+  flags: NodeFlags,
+  name: string,
+  news = new ClusterNews(),
+): Promise<CommandSender> {
+  const addresses = addressesOf(flags.address);
+  const options = {
+    network: networkOf(flags),
+    clock: new SystemClock({ keepsAlive: true }),
+    random: new SystemRandom(),
+    addresses,
+    token: tokenOf(flags),
+    name,
+    patience: personsPatience,
+  };
+  const sender = new CommandSender(options, news);
+  try {
+    await sender.connected;
+    return sender;
+  } catch (error) {
+    await sender.close();
+    if (!(error instanceof TrubaError)) throw error;
+    const { code, message } = error;
+    const address = addresses.map(addressText).join(" or ");
+    let text = `the node at ${address} refuses: ${cellText(message)}${refusalHint(code)}`;
+    if (code === "NOCONNECTION") text = silenceText(cellText(message));
+    if (code === "BADANSWER") text = `${address} is a server of another kind, no node of Truba`;
+    throw new CommandFailure(text, noConnectionExitCode);
+  }
+}

@@ -1,0 +1,21 @@
+/** Declares `truba queue` and the other nouns. The table of verbs loads only if one is named. */
+import type { Command } from "@commander-js/extra-typings";
+
+export const nouns = {
+  queue: "create and inspect queues; push, revive and cancel tasks",
+  workflow: "start, inspect, signal and retry runs of workflows",
+  session: "open, inspect and revive sessions",
+  schedule: "create, pause and run schedules",
+  record: "read, write and list records",
+} as const;
+
+/** `args` are the program's arguments. */
+export async function addNouns(program: Command, args: readonly string[]): Promise<void> {
+  const named = args.find((word) => word !== "help" && word !== "--");
+  for (const [noun, description] of Object.entries(nouns)) {
+    // Otherwise the program would take the `--version` of `workflow start` as its own.
+    if (noun === named) program.enablePositionalOptions();
+    const command = program.command(noun).description(description);
+    if (noun === named) (await import("./verb-commands.ts")).addVerbs(command);
+  }
+}

@@ -1,0 +1,168 @@
+/** The requests of one shell command: the verb itself, its further pages, and checks of names. */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { suggestion } from "../../base/suggestion.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+
+import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
+import { cellText } from "../output.ts";
+import { refusalHint } from "../reach.ts";
+import { plainText } from "../repl/answer-text.ts";
+import { type CommandSender, Unanswered } from "../repl/command-sender.ts";
+import { fieldsOf, textOf } from "../repl/reply-fields.ts";
+import { takesRequestId } from "../repl/verb-usage.ts";
+import { isPaged, type ShellVerb } from "./shell-verbs.ts";
+import { type Values, type Word, wordsOf } from "./values.ts";
+
+export interface Answer {
+  readonly reply: RespReply;
+  /** How to get the rest of a list, if there is any. */
+  readonly rest?: string | undefined;
+}
+
+/** The request that lists the names that a field can have. */
+const nameLists = {
+  queue: ["QUEUE.LIST", "COUNT", String(limits.listMaxCount)],
+  kind: ["SESSION.KINDS"],
+  workflow: ["WORKFLOW.DEFINITIONS"],
+};
+
+/** Refusals that a misspelt name can cause. */
+const missingCodes = new Set(["NOQUEUE", "NOKIND", "NOWORKFLOW", "NORUN", "NOSCHEDULE"]);
+
+/** All methods throw CommandFailure. */
+export class VerbRequests {
+  readonly #sender: CommandSender;
+  readonly #verb: ShellVerb;
+  readonly #values: Values;
+
+  constructor(sender: CommandSender, verb: ShellVerb, values: Values) {
+    this.#sender = sender;
+    this.#verb = verb;
+    this.#values = values;
+  }
+
+  /** The verb's reply. With `all`, a list has the items of all its pages. */
+  async answer(all: boolean): Promise<Answer> {
+    if (this.#verb.name === "record.list") return { reply: await this.#keys() };
+    if (!isPaged(this.#verb)) return { reply: await this.#call() };
+    const size = all ? { count: String(limits.listMaxCount) } : {};
+    const reply = await this.#call(size);
+    const items = itemsOf(reply);
+    if (items.length === 0) await this.#checkNames();
+    const waiting = await this.#waitingByPriority();
+    if (waiting !== undefined) {
+      const rest = `--count shows up to ${limits.listMaxCount} of the ${waiting} tasks that wait`;
+      return { reply, rest: waiting > items.length ? rest : undefined };
+    }
+    // A page can be short because of its bytes, so only an empty page shows the end.
+    while (items.length > 0) {
+      const after = cursorOf(must(items.at(-1)));
+      const more = itemsOf(await this.#call({ after, count: "1", ...size }));
+      if (more.length === 0) break;
+      if (!all) return { reply, rest: `add --all, or --after ${quoted(after)} for the next page` };
+      items.push(...more);
+    }
+    return { reply };
+  }
+
+  async #call(changes: Values = {}): Promise<RespReply> {
+    const reply = await this.#send(
+      wordsOf(this.#verb, { ...this.#values, ...changes }),
+      takesRequestId(this.#verb),
+    );
+    if (!(reply instanceof RespError)) return reply;
+    if (missingCodes.has(reply.code)) await this.#checkNames();
+    throw failureOf(reply);
+  }
+
+  /**
+   * The number of waiting tasks, if the request lists them by priority. A task's number is then no
+   * cursor: the next page would leave out tasks with lower numbers.
+   */
+  async #waitingByPriority(): Promise<number | undefined> {
+    const { queue, state = "waiting" } = this.#values;
+    if (this.#verb.name !== "queue.peek" || !/^waiting$/i.test(String(state))) return undefined;
+    const stats = fieldsOf(await this.#send(["QUEUE.STATS", String(queue)]));
+    return textOf(stats.get("implementation")) === "fifo"
+      ? undefined
+      : Number(stats.get("waiting"));
+  }
+
+  async #keys(): Promise<RespReply> {
+    const { pattern = "*" } = this.#values;
+    const options = ["MATCH", String(pattern), "COUNT", String(limits.scanMaxCount)];
+    // A scan may return a key twice.
+    const keys = new Set<string>();
+    let cursor = "0";
+    do {
+      const reply = await this.#send(["SCAN", cursor, ...options]);
+      if (reply instanceof RespError) throw failureOf(reply);
+      const [next, page] = reply as [RespReply, RespReply[]];
+      for (const key of page) keys.add(textOf(key));
+      cursor = textOf(next);
+    } while (cursor !== "0");
+    return new Map([["keys", [...keys].sort()]]);
+  }
+
+  /** Throws if the request names a queue, kind or workflow that does not exist. */
+  async #checkNames(): Promise<void> {
+    for (const [field, request] of Object.entries(nameLists)) {
+      const given = this.#values[field];
+      // The default queue exists before it is listed.
+      if (typeof given !== "string" || (field === "queue" && given === "default")) continue;
+      const reply = await this.#send(request);
+      const names = itemsOf(reply).map((item) => textOf(fieldsOf(item).get(field)));
+      const isComplete = !(reply instanceof RespError) && names.length < limits.listMaxCount;
+      if (!isComplete || names.includes(given)) continue;
+      const lister = must(request[0]).toLowerCase().replace(".", " ");
+      const hint = suggestion(given, names) || `; see truba ${lister}`;
+      const text = `there is no ${field} ${shown(given)}${cellText(hint)}`;
+      throw new CommandFailure(`NO${field.toUpperCase()} ${text}`);
+    }
+  }
+
+  async #send(words: readonly Word[], writes = false): Promise<RespReply> {
+    const command = { words, writes, takesRequestId: writes, onlyOnce: false };
+    try {
+      return await this.#sender.call(command, new AbortController().signal);
+    } catch (error) {
+      if (!(error instanceof Unanswered)) throw error;
+      const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;
+      const outcome = error.wasSent ? "; the write was sent, and may have been done" : "";
+      throw new CommandFailure(`no node answers any more${detail}${outcome}`, noConnectionExitCode);
+    }
+  }
+}
+
+/** The list that is the first field of a reply. */
+function itemsOf(reply: RespReply): RespReply[] {
+  const [first] = fieldsOf(reply).values();
+  return Array.isArray(first) ? first : [];
+}
+
+/** An item without a cursor is listed by its first field, which is its name or number. */
+function cursorOf(item: RespReply): string {
+  const fields = fieldsOf(item);
+  const [first = null] = fields.values();
+  return plainText(fields.get("cursor") ?? first);
+}
+
+/** As one word of a POSIX shell. */
+function quoted(text: string): string {
+  return /^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}
+
+function failureOf({ code, text }: RespError): CommandFailure {
+  const isOlder = code === "ERR" && /^unknown command|^\S+ has no option/.test(text);
+  if (isOlder)
+    return new CommandFailure(
+      "the node runs a version without this command or one of its options; upgrade it first",
+    );
+  // The node names the fields of a schedule, which are flags here.
+  const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
+    fields.replace(/\b(?!and\b)\w+/g, "--$&"),
+  );
+  return new CommandFailure(`${code} ${cellText(flagged)}${refusalHint(code)}`);
+}

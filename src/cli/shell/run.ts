@@ -1,0 +1,82 @@
+/**
+ * Runs one verb from the shell and prints its answer. Standard output gets the result only; notes
+ * and failures go to standard error.
+ */
+import { responseIn } from "../../client/resp-responses.ts";
+import type { ResponseOf } from "../../protocol/requests.ts";
+import type { RespReply } from "../../protocol/resp-reply.ts";
+import { cellText, jsonLine, print } from "../output.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { valueAnswer, verbText } from "../repl/answer-text.ts";
+import { connectSender } from "../repl/connect-sender.ts";
+import { fieldsOf } from "../repl/reply-fields.ts";
+import { runDetailsText, runListText } from "../repl/run-text.ts";
+import { emptyText, outcomeOf } from "./outcomes.ts";
+import { VerbRequests } from "./requests.ts";
+import type { ShellVerb } from "./shell-verbs.ts";
+import type { Values } from "./values.ts";
+
+/** Sets exit code 1 if the answer is a failure. Throws CommandFailure if there is no answer. */
+export async function runVerb(
+  verb: ShellVerb,
+  values: Values,
+  flags: NodeFlags & { readonly all?: boolean },
+): Promise<void> {
+  const sender = await connectSender(flags, "truba-shell");
+  const { reply, rest } = await new VerbRequests(sender, verb, values)
+    .answer(flags.all === true)
+    .finally(() => sender.close());
+  const outcome = outcomeOf(verb.name, responseIn(reply), values);
+  if (typeof outcome === "object") {
+    process.exitCode = 1;
+    note(`truba: ${outcome.failure}`);
+  }
+  if (flags.json === true) await print(jsonLine(declared(verb, responseIn(reply))));
+  else if (typeof outcome === "string") await print(`${cellText(outcome)}\n`);
+  else if (outcome === undefined) await printReply(verb, values, reply);
+  if (rest !== undefined) note(`There are more: ${rest}.`);
+}
+
+/** The fields that HTTP answers with. RESP has more for a record. */
+function declared(verb: ShellVerb, response: object): object {
+  return Object.fromEntries(Object.entries(response).filter(([name]) => name in verb.response));
+}
+
+async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Promise<void> {
+  const fields = fieldsOf(reply);
+  const [[name, first] = ["", null]] = fields;
+  if (fields.size === 1 && Array.isArray(first) && first.length === 0) {
+    const filters = verb.fields.filter(
+      (field) => field.optional === true && field.name !== "count",
+    );
+    note(
+      emptyText(
+        verb.name,
+        name,
+        filters.some((field) => values[field.name] !== undefined),
+      ),
+    );
+    return;
+  }
+  const screen = { isTerminal: process.stdout.isTTY, hasColors: false, isCompact: true };
+  if (verb.name === "record.get") {
+    const { text } = valueAnswer(fields, screen);
+    await print(typeof text === "string" ? `${text}\n` : text);
+    return;
+  }
+  const text = ownTexts[verb.name]?.(responseIn(reply) as never) ?? verbText(fields, screen);
+  if (text !== "") await print(`${text}\n`);
+}
+
+const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
+  "record.list": ({ keys }: { keys: string[] }) => keys.map(cellText).join("\n"),
+  "workflow.get": runDetailsText,
+  "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
+  // The text stays JSON: only its line breaks and tabs would not survive being escaped.
+  "workflow.result": ({ output = "" }: ResponseOf<"workflow.result">) =>
+    cellText(output.replace(/[\t\n\r]/g, " ")),
+};
+
+function note(text: string): void {
+  process.stderr.write(`${cellText(text)}\n`);
+}

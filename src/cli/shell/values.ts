@@ -1,0 +1,128 @@
+/** Checks the values of arguments and flags, reads files, and makes the words of a request. */
+import { createReadStream } from "node:fs";
+import { InvalidArgumentError } from "@commander-js/extra-typings";
+import {
+  durationExamples,
+  durationText,
+  meantDuration,
+  readDuration,
+} from "../../base/duration.ts";
+import { errorText } from "../../base/errors.ts";
+import { readText } from "../../base/given-text.ts";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { suggestion } from "../../base/suggestion.ts";
+import { int64Max, int64Min, parseInt64 } from "../../protocol/int64.ts";
+import { timeMsOf } from "../../protocol/moment.ts";
+import type { VerbField } from "../../protocol/verb-facts.ts";
+import { badUsage } from "../command-failure.ts";
+import { cellText } from "../output.ts";
+import { pathArgument } from "../path-argument.ts";
+import { dataField, detached, labelOf, type ShellVerb } from "./shell-verbs.ts";
+
+export type Word = string | Buffer;
+
+/** The given values by the names of their fields. A flag is `true`. */
+export type Values = Readonly<Partial<Record<string, Word | readonly Word[] | true>>>;
+
+/** The word that the node gets for this text. Throws InvalidArgumentError. */
+export function checkedWord(field: VerbField, text: string): string {
+  if (field.nullable === true && text.toLowerCase() === "none") return text;
+  const { type, choices = [], min = 0, max = Number.MAX_SAFE_INTEGER } = field;
+  const refuse = (wanted: string, hint = ""): never => {
+    const orNone = field.nullable === true ? ", or none" : "";
+    throw new InvalidArgumentError(`It must be ${wanted}${orNone}${hint || "."}`);
+  };
+  if (type === "duration") {
+    const ms =
+      readDuration(text, "s") ??
+      refuse(`a duration such as ${durationExamples}`, meantDuration(text, "s"));
+    if (ms < min) refuse(`at least ${durationText(min)}`);
+    if (ms > max) refuse(`at most ${durationText(max)}`);
+    return field.inMs === true ? String(ms) : text;
+  }
+  if (type === "count" && !(/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max))
+    refuse(`a whole number from ${min}${field.max === undefined ? "" : ` to ${max}`}`);
+  if (type === "leases" && !/^\d+$/.test(text)) refuse("the number of a task or of its lease");
+  if (type === "int64" && parseInt64(text) === undefined)
+    refuse(`a whole number from ${int64Min} to ${int64Max}`);
+  if (type === "choice" && !choices.includes(text.toLowerCase()))
+    refuse(`one of ${choices.join(", ")}`, suggestion(text, choices));
+  if (type === "moment" && !isMoment(text))
+    refuse("a time such as 2026-01-31T12:00:00Z, or milliseconds since 1970");
+  return text;
+}
+
+function isMoment(text: string): boolean {
+  try {
+    return timeMsOf(text, "") !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** Reads the data field from `file`, or from standard input for `-`. Throws CommandFailure. */
+export async function withData(verb: ShellVerb, values: Values, file?: string): Promise<Values> {
+  const field = dataField(verb);
+  if (field === undefined) return values;
+  const label = labelOf(field);
+  const given = [values[field.name] ?? []].flat();
+  if (given.length > 0 && file !== undefined)
+    throw badUsage(`${label} and --file are both given; leave one out`);
+  if (given.length > 1 && given.includes("-"))
+    throw badUsage(`${label} has - among other values; - must be the only one`);
+  const source = given[0] === "-" ? "-" : file;
+  if (source !== undefined) return { ...values, [field.name]: await readData(field, source) };
+  if (given.length > 0 || field.optional === true) return values;
+  throw badUsage(
+    `${label} is missing; give it as an argument, as - for standard input, or by --file`,
+  );
+}
+
+async function readData({ type }: VerbField, file: string): Promise<Word | Word[]> {
+  const source = file === "-" ? "standard input" : `--file ${shown(file)}`;
+  const stream = file === "-" ? process.stdin : createReadStream(pathArgument("--file", file));
+  const maxBytes = type === "payloads" ? limits.pushMaxBytes : limits.valueMaxBytes;
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      chunks.push(chunk);
+      length += chunk.length;
+      if (length > maxBytes) break;
+    }
+  } catch (error) {
+    throw badUsage(`${source} cannot be read: ${cellText(errorText(error))}`);
+  }
+  if (length > maxBytes)
+    throw badUsage(`${source} is longer than the limit of ${cellText(maxBytes)} bytes`);
+  const bytes = Buffer.concat(chunks);
+  if (type === "bytes") return bytes;
+  if (type === "payloads") {
+    const lines = bytes
+      .toString("latin1")
+      .split(/\r?\n/)
+      .filter((line) => line !== "");
+    if (lines.length === 0) throw badUsage(`${source} is empty; it must have one value per line`);
+    return lines.map((line) => Buffer.from(line, "latin1"));
+  }
+  const reading = readText(bytes);
+  if ("text" in reading) return reading.text;
+  throw badUsage(`${source} ${reading.problem}`);
+}
+
+/** The request as RESP has it; see protocol/verb-facts.ts. Throws CommandFailure. */
+export function wordsOf(verb: ShellVerb, values: Values): Word[] {
+  const words = verb.fields.flatMap(({ name, type, word }): Word[] => {
+    const value = name === detached || values[name];
+    if (value === undefined) return [];
+    const given = value === true ? [] : [value].flat();
+    if (type === "leases" && given.length % 2 === 1)
+      throw badUsage(
+        `task ${String(given.at(-1))} has no lease; give each task with its lease, as pop prints them`,
+      );
+    const count = type === "payloads" ? [String(given.length)] : [];
+    return [...(word === undefined ? [] : [word]), ...count, ...given];
+  });
+  return [verb.name.toUpperCase(), ...words];
+}

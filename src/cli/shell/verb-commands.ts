@@ -1,0 +1,129 @@
+/** Makes a command with its help from each row of the table of verbs. run.ts carries it out. */
+import { Argument, type Command, Option } from "@commander-js/extra-typings";
+import type { FieldType } from "../../protocol/field.ts";
+import type { VerbField } from "../../protocol/verb-facts.ts";
+import { withClusterFlags } from "../address-flag.ts";
+import { examplesText } from "../examples-text.ts";
+import { examplesOfNoun, examplesOfVerb } from "./examples.ts";
+import {
+  dataField,
+  isPaged,
+  labelOf,
+  offeredFields,
+  type ShellVerb,
+  shellVerbs,
+  withFlagNames,
+} from "./shell-verbs.ts";
+import { checkedWord, type Values, withData } from "./values.ts";
+
+const exitCodes =
+  "\nExit codes: 0 done, 1 refused or not found, 2 wrong usage, 3 no connection to a node";
+
+/** Adds the verbs that begin with the name of this command. */
+export function addVerbs(noun: Command): void {
+  const prefix = `${noun.name()}.`;
+  noun.addHelpText("after", examplesText(examplesOfNoun(noun.name())));
+  const verbs = shellVerbs.filter(({ name }) => name.startsWith(prefix));
+  const reads = verbs.filter(({ kind }) => kind === "read");
+  for (const verb of new Set([...reads, ...verbs])) {
+    const group = verb.kind === "read" ? "Commands that read:" : "Commands that write:";
+    defineVerb(noun.command(verb.name.slice(prefix.length)).helpGroup(group), verb);
+  }
+  noun.commandsGroup("Help:").helpCommand(true);
+}
+
+function defineVerb(command: Command, verb: ShellVerb): void {
+  const description = withFlagNames(verb.help, verb);
+  command.description(description).summary(description.replace(/\. .*/, "."));
+  command.addHelpText("after", `${examplesText(examplesOfVerb(verb))}\n${exitCodes}`);
+  const fields = offeredFields(verb);
+  const places = fields.filter(({ word }) => word === undefined);
+  const options = fields
+    .filter(({ word }) => word !== undefined)
+    .map((field) => ({ field, option: optionOf(field, verb) }));
+  for (const field of places) command.addArgument(argumentOf(field, verb));
+  // A write has one condition at most.
+  const conditions = fields.map(({ name }) => name).filter((name) => /^if[A-Z]/.test(name));
+  for (const { field, option } of options) {
+    if (conditions.includes(field.name))
+      option.conflicts(conditions.filter((name) => name !== field.name));
+    command.addOption(option);
+  }
+  const data = dataField(verb);
+  if (data !== undefined) {
+    const lines = data.type === "payloads" ? ", one per line" : "";
+    command.option("-f, --file <FILE>", `read ${labelOf(data)} from a file${lines}`);
+    command.showHelpAfterError(
+      "(add --help for help; put -- before a value that begins with a dash)",
+    );
+  }
+  if (isPaged(verb)) command.addOption(new Option("--all", "print all pages").conflicts("count"));
+  const complete = withClusterFlags(command.option("--json", "print one line of JSON"));
+  complete.action(async () => {
+    const given: Values = Object.fromEntries([
+      ...places.map(({ name }, at) => [name, (command.processedArgs as unknown[])[at]]),
+      ...options.map(({ field, option }) => [
+        field.name,
+        command.getOptionValue(option.attributeName()),
+      ]),
+    ]);
+    const values = await withData(
+      verb,
+      given,
+      command.getOptionValue("file") as string | undefined,
+    );
+    const { runVerb } = await import("./run.ts");
+    await runVerb(verb, values, complete.opts());
+  });
+}
+
+function argumentOf(field: VerbField, verb: ShellVerb): Argument {
+  const name = `${labelOf(field)}${isSeveral(field) ? "..." : ""}`;
+  const isOptional = field.optional === true || field === dataField(verb);
+  const usage: string = isOptional ? `[${name}]` : `<${name}>`;
+  return new Argument(usage, helpOf(field, verb)).argParser(parserOf(field));
+}
+
+/** For other types it is the name of the type. */
+const placeholders: Partial<Record<FieldType, string>> = {
+  count: "N",
+  int64: "N",
+  moment: "TIME",
+  bytes: "DATA",
+  payloads: "DATA...",
+};
+
+function optionOf(field: VerbField, verb: ShellVerb): Option {
+  const label = labelOf(field);
+  if (field.type === "flag") return new Option(label, helpOf(field, verb));
+  const own = field.type === "choice" ? label.slice(2) : field.type;
+  const usage: string = `${label} <${placeholders[field.type] ?? own.toUpperCase()}>`;
+  return new Option(usage, helpOf(field, verb))
+    .argParser(parserOf(field))
+    .makeOptionMandatory(field.optional !== true);
+}
+
+function parserOf(field: VerbField): (text: string, earlier: unknown) => string | string[] {
+  return (text, earlier) => {
+    const word = checkedWord(field, text);
+    return isSeveral(field) ? [...((earlier ?? []) as string[]), word] : word;
+  };
+}
+
+function isSeveral({ type }: VerbField): boolean {
+  return type === "leases" || type === "payloads";
+}
+
+function helpOf(field: VerbField, verb: ShellVerb): string {
+  // The table's help for a list explains the count that precedes it in RESP.
+  const own = field.type === "payloads" ? `one or more ${field.name}` : field.help;
+  const help = withFlagNames(own, verb);
+  const { choices = [] } = field;
+  return [
+    choices.every((choice) => help.includes(choice))
+      ? help
+      : `${help}; one of ${choices.join(", ")}`,
+    ...(field.nullable === true ? ["none removes the setting"] : []),
+    ...(field === dataField(verb) ? ["- reads standard input"] : []),
+  ].join("; ");
+}

@@ -1,0 +1,128 @@
+/** `truba queue` and the other nouns of the built program, against a real node. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { after, before, describe, test } from "node:test";
+import { splitWords } from "../../src/cli/repl/words.ts";
+import { connect, workflow } from "../../src/index.ts";
+import { type Ended, freePort, main, notBuilt, run, ServerProcess } from "./fixtures/program.ts";
+
+describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
+  let node: ServerProcess;
+  let db: Awaited<ReturnType<typeof connect>>;
+  before(async () => {
+    node = await ServerProcess.start({ http: "127.0.0.1:0" });
+    db = await connect(node.address);
+  });
+  after(async () => {
+    await db.close();
+    await node[Symbol.asyncDispose]();
+  });
+
+  function truba(line: string, input: string | Uint8Array = ""): Promise<Ended> {
+    const words = (splitWords(Buffer.from(line)) as Buffer[]).map(String);
+    return run(words, { input, environment: { TRUBA_ADDRESS: node.address } });
+  }
+
+  async function succeeds(line: string, input?: string | Uint8Array): Promise<string> {
+    const { code, stdout, stderr } = await truba(line, input);
+    assert.equal(code, 0, `${line}: ${stderr}`);
+    return stdout;
+  }
+
+  async function fails(line: string, exitCode: number, message: RegExp): Promise<void> {
+    const { code, stdout, stderr } = await truba(line);
+    assert.match(stderr, message);
+    assert.deepEqual({ code, stdout }, { code: exitCode, stdout: "" });
+  }
+
+  async function post(verb: string, body: object): Promise<unknown> {
+    const headers = { "content-type": "application/json" };
+    const request = { method: "POST", headers, body: JSON.stringify(body) };
+    const response = await fetch(`${node.url}/v1/${verb}`, request);
+    assert.ok(response.ok, verb);
+    return response.json();
+  }
+
+  test("the examples of truba --help work", async () => {
+    const help = await succeeds("--help");
+    assert.match(help, /Work with data:\n +queue /);
+    for (const example of help.match(/(?<=\$ truba ).*/g) ?? assert.fail("no examples")) {
+      const [, flag] = /^dev (.*)/.exec(example) ?? [];
+      if (flag === undefined) await succeeds(example);
+      else assert.ok((await succeeds("dev --help")).includes(flag));
+    }
+  });
+
+  test("a popped task stays leased for a later command", async () => {
+    await post("queue.create", { queue: "jobs" });
+    assert.match(await succeeds("queue push jobs -5"), /^Pushed task \d+ to queue "jobs"\.\n$/);
+    const [, task, lease] =
+      /\n *(\d+) +(\d+) .* -5\n$/.exec(await succeeds("queue pop jobs")) ?? [];
+    assert.equal(await succeeds(`queue ack jobs ${task} ${lease}`), "Acknowledged 1 task.\n");
+  });
+
+  test("a new session stays active for a later command", async () => {
+    await post("session.createkind", { kind: "cart" });
+    const [, session, epoch] =
+      /"(.*)" with epoch (\d+)/.exec(await succeeds("session new cart")) ?? [];
+    await succeeds(`session append ${session} ${epoch} -- --json`);
+    assert.match(await succeeds(`session get ${session}`), /state +active\n[^]*record 1 +--json\n/);
+  });
+
+  test("a record keeps its bytes, and --json is the answer of HTTP", async () => {
+    const bytes = Buffer.from(Array.from({ length: 50_000 }, (_, at) => at % 256));
+    await succeeds("record set logo - --expiry 1h", bytes);
+    const get = [main, "record", "get", "logo", "--address", node.address];
+    assert.ok(execFileSync(process.execPath, get).equals(bytes));
+    const json: unknown = JSON.parse(await succeeds("record get logo --json"));
+    assert.deepEqual(json, await post("record.get", { key: "logo" }));
+    await post("record.set", { key: "other", text: "x" });
+    assert.equal(await succeeds("record list lo*"), "logo\n");
+    await fails("record set logo x --if-version 0", 1, /"logo" exists with version \d+/);
+    await fails("record get missing", 1, /there is no record "missing"/);
+  });
+
+  test("a list names its next page, and --all follows the cursor", async () => {
+    await post("queue.create", { queue: "many" });
+    const lines = [
+      "\u001b[2J",
+      "x".repeat(50_000),
+      ...Array.from({ length: 1_100 }, (_, at) => at),
+    ];
+    await succeeds("queue pushmany many -", lines.join("\n"));
+    const { stdout, stderr } = await truba("queue peek many --count 2");
+    assert.match(stdout, /^task .*\n.* \\u001b\[2J\n.* x{79}…\n$/);
+    const [next] = /--after \d+/.exec(stderr) ?? [];
+    assert.match(await succeeds(`queue peek many --count 1 ${next}`), /Z +0\n$/);
+    assert.equal((await succeeds("queue peek many --all")).split("\n").length, lines.length + 2);
+  });
+
+  test("tasks in the order of priority get no cursor, which would skip some", async () => {
+    await post("queue.create", { queue: "urgent", implementation: "priority" });
+    for (const priority of [2, 1])
+      await post("queue.push", { queue: "urgent", text: "x", priority });
+    const { stderr } = await truba("queue peek urgent --count 1");
+    assert.equal(stderr, "There are more: --count shows up to 1000 of the 2 tasks that wait.\n");
+  });
+
+  test("the result of a run decides the exit code, and a misspelt workflow is named", async () => {
+    await post("workflow.define", { workflow: "order" });
+    db.workflows(workflow("order")).work((_, input) => {
+      if (input === "bad") throw new Error("out of stock");
+      return Promise.resolve(input);
+    });
+    await succeeds("workflow start order --id a --version 1 --input -", '"pear"\n');
+    assert.equal(await succeeds("workflow result order a --wait 30s"), '"pear"\n');
+    await post("workflow.start", { workflow: "order", id: "b", input: '"bad"' });
+    await fails("workflow result order b --wait 30s", 1, /"b" .* has failed: .*out of stock/);
+    await fails("workflow list ordr", 1, /no workflow "ordr"; did you mean order\?/);
+    await fails("workflow list order --state blocked", 0, /^No runs match\.\n$/);
+  });
+
+  test("commands use the first address that answers", async () => {
+    const dead = `127.0.0.1:${await freePort()}`;
+    for (const command of ["queue list", "status", "repl -c 'queue list'", "backup -"])
+      await succeeds(`${command} --address ${dead},${node.address}`);
+    await fails(`queue list --address ${dead}`, 3, /no node answers at/);
+  });
+});
