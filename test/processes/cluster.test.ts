@@ -10,7 +10,6 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { closePage, launch, noChromium, openPage, shoot } from "./fixtures/chromium.ts";
 import { Client, keyOf, textOf } from "./fixtures/client.ts";
 import { openLines } from "./fixtures/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
@@ -138,18 +137,6 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     assert.match(metrics, /^truba_member_lag_entries\{member="n1"\} [1-9]/m);
     using client = await follower.connect();
     assert.equal(await client.call("WAIT", "2", "0"), 1);
-  });
-
-  test("so does the page", { skip: noChromium }, async () => {
-    await using browser = await launch();
-    const page = await openPage(browser, follower.url);
-    await page.getByText("2 of 3 up").waitFor();
-    assert.match(
-      await page.locator("#nodes tbody").innerText(),
-      /^n1\tdown\tyes.*\nn2.*\nn3 \(this one\)/,
-    );
-    await shoot(page, "cluster");
-    await closePage(page);
   });
 });
 

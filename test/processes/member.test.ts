@@ -44,11 +44,14 @@ suite("truba member", { skip: notBuilt }, () => {
     assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
   });
 
-  test("the page shows the leaving member", { skip: noChromium }, async () => {
+  test("the console shows the leaving member", { skip: noChromium }, async () => {
     await using browser = await launch();
-    const page = await openPage(browser, cluster.node(1).url);
+    const page = await openPage(browser, `${cluster.node(1).url}/#/cluster`);
     await page.getByText("3 of 4 up").waitFor();
-    assert.match(await page.locator("#nodes tbody").innerText(), /n5\tdown, leaving: waiting for/);
+    assert.match(
+      await page.getByRole("table", { name: "Nodes" }).innerText(),
+      /n5\s+leaving: waiting for.*\s+down/,
+    );
     await closePage(page);
   });
 

@@ -5,7 +5,7 @@ import { limits } from "../../src/base/limits.ts";
 import { inboxInfo, inboxMetrics, inboxWarnings } from "../../src/server/inbox-status.ts";
 import { type Instance, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
-import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
+import { checkPage, closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
 
@@ -52,15 +52,14 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
       /^Warning +the inbox keeps and retries 30 refused pushes, such as to "<img/m,
     );
 
-    await context.test("the page", { skip: noChromium }, async () => {
+    await context.test("the console", { skip: noChromium }, async () => {
       await using browser = await launch();
-      const page = await openPage(browser, node.url, { viewport: { width: 360, height: 740 } });
-      await page.locator("#inbox-count", { hasText: "0 waiting, 30 refused" }).waitFor();
-      assert.equal(await page.locator("#inbox tbody th").first().innerText(), "<img/src=x>");
-      assert.match(await page.locator("#warning").innerText(), /30 refused pushes/);
-      assert.equal(await page.locator("img").count(), 0);
-      assert.equal(await overflowOf(page), 0);
-      await shoot(page, "page-inbox");
+      const page = await openPage(browser, node.url);
+      await page.getByRole("link", { name: "30 refused pushes" }).click();
+      await page.getByText("<img/src=x>: 3 refused with NOQUEUE").waitFor();
+      await page.getByRole("table", { name: "Replicas by node" }).waitFor();
+      assert.equal(await page.locator("main img").count(), 0);
+      await checkPage(page, "cluster-postgres");
       await closePage(page);
     });
   });

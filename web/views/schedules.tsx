@@ -18,7 +18,12 @@ export function Schedules({ path: [type, target, schedule], query }: Address) {
 
 function ScheduleList({ after }: { after: string | undefined }) {
   const polled = usePolled(
-    (signal) => call("schedule.list", { after, count: pageCount + 1 }, signal),
+    async (signal) => {
+      const { schedules } = await call("schedule.list", { after, count: pageCount }, signal);
+      // A page ends only after all schedules of its last name, so it may be longer than asked.
+      const last = schedules.length < pageCount ? undefined : schedules.at(-1)?.schedule;
+      return { schedules, last };
+    },
     [after],
   );
   return (
@@ -26,27 +31,20 @@ function ScheduleList({ after }: { after: string | undefined }) {
       <Title>Schedules</Title>
       <Card>
         <Loaded polled={polled}>
-          {({ schedules }) => (
+          {({ schedules, last }) => (
             <>
               {schedules.length === 0 ? (
                 <Empty>
-                  There are no schedules. Create one with{" "}
+                  There are no {after !== undefined && "further"} schedules. Create one with{" "}
                   <code>truba schedule create NAME --queue QUEUE --cron "0 3 * * *"</code>.
                 </Empty>
               ) : (
-                <Table
-                  label="Schedules"
-                  rows={schedules.slice(0, pageCount)}
-                  keyOf={scheduleHref}
-                  columns={columns}
-                />
+                <Table label="Schedules" rows={schedules} keyOf={scheduleHref} columns={columns} />
               )}
               <Pager
                 links={{
                   First: after !== undefined && href(["schedules"]),
-                  Next:
-                    schedules.length > pageCount &&
-                    href(["schedules"], { after: schedules[pageCount - 1]?.schedule }),
+                  Next: last !== undefined && href(["schedules"], { after: last }),
                 }}
               />
             </>

@@ -59,7 +59,7 @@ export interface FastifyParts {
 /** Of every answer. Nothing may embed the node's pages, and they load nothing from elsewhere. */
 const securityHeaders: Readonly<Record<string, string>> = {
   "content-security-policy":
-    "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'",
+    "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'",
   "x-content-type-options": "nosniff",
   "x-frame-options": "DENY",
   "referrer-policy": "no-referrer",

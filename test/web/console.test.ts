@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import fc from "fast-check";
+import type { FoundQueues, NodeStatus } from "../../src/protocol/node-status.ts";
+import { addressOf, href } from "../../web/address.ts";
+import { findingsOf } from "../../web/attention.ts";
+import { relativeText, spanText } from "../../web/text.ts";
+import { base64Of, bytesOf, indented, textOf } from "../../web/values.ts";
+
+const seeded = { seed: 28, numRuns: 300 };
+
+suite("the console's addresses and texts", () => {
+  test("an address keeps any name and any parameter", () => {
+    const name = fc.string({ unit: "grapheme", minLength: 1 });
+    const awkward = fc.oneof(name, fc.constantFrom("..", "a/b", "?", "#", "%", "a b+c", "&x=1"));
+    const kept = fc.property(fc.array(awkward), awkward, (path, match) => {
+      const { hash } = new URL(href(path, { match }), "http://localhost/");
+      assert.deepEqual(addressOf(hash), { path, query: { match } });
+    });
+    fc.assert(kept, seeded);
+  });
+
+  test("JSON is indented as JSON.stringify does it, without rounding numbers", () => {
+    const same = fc.property(fc.json({ maxDepth: 4 }), (text) => {
+      assert.equal(indented(text), JSON.stringify(JSON.parse(text), undefined, 2));
+    });
+    fc.assert(same, seeded);
+    assert.equal(indented("[ 9007199254740993,1.10 ]"), "[\n  9007199254740993,\n  1.10\n]");
+    assert.equal(indented("not {json}, at: all"), "not {json}, at: all");
+    assert.ok(indented(`${"[".repeat(2_000)}${"]".repeat(2_000)}`).length < 200_000);
+  });
+
+  test("text keeps its byte order mark, and other bytes are not text", () => {
+    assert.equal(textOf(bytesOf(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
+    assert.equal(textOf(Uint8Array.of(0xff)), undefined);
+    assert.equal(textOf(Uint8Array.of(0x61, 0)), undefined);
+  });
+
+  test("times are rounded to two units", () => {
+    const spans = [0, 999, 1_250, 59_600, 90_000, 3_599_600, 86_400_000, 259_200_000];
+    assert.equal(
+      spans.map(spanText).join("|"),
+      "0 ms|999 ms|1.3 s|1 min|1 min 30 s|1 h|24 h|3 days",
+    );
+    const around = [-95_000, -5_000, 400, 30_000].map((ms) => relativeText(ms, 0));
+    assert.deepEqual(around, ["2 min ago", "5 s ago", "now", "in 30 s"]);
+  });
+});
+
+suite("what needs attention", () => {
+  const calm = {
+    node: "n1",
+    condition: "serving",
+    nodes: [{ name: "n1", up: true, lag: 3 }],
+    memoryLimit: { percent: 79, full: false },
+    disk: { freeBytes: 2 ** 30, totalBytes: 2 ** 32 },
+    kinds: [{ kind: "cart", dead: 0, due: 4, overdueMs: 900 }],
+    workflows: [{ workflow: "order", failed: 0, blocked: 0, due: 4, overdueMs: 900 }],
+    handlers: [{ source: "queue", name: "emails", up: true }],
+    failingSchedules: [],
+    failingSchedulesCount: 0,
+  };
+  const none = { total: 0, queues: [] };
+  const found = (changes: object, dead: object = none, unattended: object = none) =>
+    findingsOf({ ...calm, ...changes } as unknown as NodeStatus, {
+      dead: dead as FoundQueues,
+      unattended: unattended as FoundQueues,
+    }).map(({ tone, text, href: to }) => `${tone} ${to} ${text}`);
+
+  test("nothing, on a busy and healthy node", () => {
+    assert.deepEqual(found({}), []);
+  });
+
+  test("work that has failed comes before work that is late, each with its address", () => {
+    const changes = {
+      kinds: [{ kind: "cart", dead: 1, due: 4, overdueMs: 60_000 }],
+      workflows: [{ workflow: "order", failed: 0, blocked: 2, due: 1, overdueMs: 45_000 }],
+      handlers: [{ source: "kind", name: "cart", up: false, reason: "ECONNREFUSED" }],
+      failingSchedules: [{ schedule: "daily", queue: null, kind: "cart", error: "KINDCLOSED" }],
+      failingSchedulesCount: 3,
+    };
+    const dead = { total: 7, queues: [{ queue: "emails", dead: 1, deadLetters: 2 }] };
+    const unattended = { total: 2, queues: [{ queue: "returns", waiting: 1_200 }] };
+    assert.deepEqual(found(changes, dead, unattended), [
+      "bad #/queues/emails?state=dead 3 dead tasks in emails",
+      "bad #/queues?only=dead&sort=dead Dead tasks in 6 more queues",
+      "bad #/workflows/order?state=blocked 2 blocked runs of order",
+      "bad #/sessions?kind=cart&state=dead 1 dead session of cart",
+      "bad #/sessions?kind=cart The handler of cart is paused: ECONNREFUSED",
+      "bad #/schedules/kind/cart/daily The schedule daily cannot fire: KINDCLOSED",
+      "bad #/schedules 2 more schedules cannot fire",
+      "mild #/queues/returns No worker takes the 1,200 tasks in returns",
+      "mild #/queues?only=unattended No worker on 1 more queue",
+      "mild #/workflows/order 1 run of order waiting for a worker, for up to 45 s",
+      "mild #/sessions?kind=cart&state=stored 4 sessions of cart waiting for a handler, for up to 1 min",
+    ]);
+  });
+
+  test("memory, disk, lag and an unfinished upgrade lead to the cluster", () => {
+    const changes = {
+      memoryLimit: { percent: 80, full: false },
+      disk: { freeBytes: 2 ** 28, totalBytes: 2 ** 32 },
+      nodes: [{ name: "n2", up: true, lag: 5_000 }],
+      upgrade: "run truba upgrade",
+    };
+    assert.deepEqual(found(changes), [
+      "mild #/cluster The disk of n1 has only 256 MiB free",
+      "mild #/cluster The memory of n1 is 80 % full",
+      "mild #/cluster The node n2 lags by 5,000 entries",
+      "mild #/cluster Upgrade: run truba upgrade",
+    ]);
+    const full = found({ condition: "diskfull", memoryLimit: { percent: 5, full: true } });
+    assert.match(
+      full.join("\n"),
+      /^bad #\/cluster The disk of n1 is full.*\nbad #\/cluster Memory is full/,
+    );
+  });
+});
