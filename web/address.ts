@@ -15,7 +15,7 @@ export type Query = Readonly<Record<string, string | number | boolean | undefine
 
 /** `?a=1&b=2`, without the parameters that are undefined or empty. */
 export function queryText(query: Query): string {
-  const pairs = Object.entries(query).flatMap(([name, value]) =>
+  const pairs = Object.entries(query).flatMap(([name, value]): [string, string][] =>
     value === undefined || value === "" ? [] : [[name, String(value)]],
   );
   return pairs.length === 0 ? "" : `?${new URLSearchParams(pairs).toString()}`;

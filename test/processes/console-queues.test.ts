@@ -95,7 +95,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
 
   test("creates a queue, and pushes, moves and cancels a task", async () => {
     const { db, ui } = shared;
-    await db.queue("{shop}other").create({ implementation: "priority" });
+    await db.queue(queue("{shop}other", { type: "priority" })).create();
     await ui.visit("queues");
     await ui.button("Create a queue").click();
     await ui.page.getByLabel("Type").selectOption("priority");
@@ -131,8 +131,8 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
 
   test("pauses, alters and deletes a queue, and keeps a setting that changed meanwhile", async () => {
     const { db, ui } = shared;
-    const tasks = db.queue("tuned");
-    await tasks.create({ maxSize: 10 });
+    const tasks = db.queue(queue("tuned", { maxSize: 10 }));
+    await tasks.create();
     await tasks.push("x");
     await ui.visit("queues/tuned?state=settings");
     await ui.button("Pause").click();

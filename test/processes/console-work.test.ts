@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FatalError, json, workflow } from "../../src/index.ts";
+import { FatalError, json, queue, session as kind, workflow } from "../../src/index.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -96,9 +96,9 @@ suite(
 
     test("retries a dead session, signals it and removes it", async () => {
       const { db, ui } = shared;
-      const carts = db.sessions("cart");
-      await carts.create({ repeats: 1 });
-      const { session } = await carts.start(markup, { after: 0 });
+      const carts = db.sessions(kind("cart", { repeats: 1 }));
+      await carts.create();
+      const session = await carts.start(markup, { after: 0 });
       {
         await using _worker = carts.handle(quiet, () => Promise.reject(new Error("mail is down")));
         await eventually(async () => (await carts.get(session)).state === "dead");
@@ -128,8 +128,8 @@ suite(
 
     test("runs, pauses, resumes and deletes a schedule, and reports one that cannot fire", async () => {
       const { db, ui } = shared;
-      const reports = db.queue("reports");
-      await reports.create({ maxSize: 1 });
+      const reports = db.queue(queue("reports", { maxSize: 1 }));
+      await reports.create();
       await reports.schedules.create("nightly", "sales", {
         cron: "0 3 * * *",
         timeZone: "Europe/Berlin",

@@ -101,7 +101,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     await db.records().set("key", "value");
     await db.workflows(workflow("order")).start(undefined, { id: "one" });
     await db.sessions("cart").create();
-    const { session } = await db.sessions("cart").start("x", { after: "1h" });
+    const session = await db.sessions("cart").start("x", { after: "1h" });
     await using ui = await ConsolePage.open(browser, `${server.url}/#/queues/default`);
     const { keyboard } = ui.page;
     const signIn = async (token: string): Promise<void> => {

@@ -57,7 +57,6 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
       const page = await openPage(browser, node.url);
       await page.getByRole("link", { name: "30 refused pushes" }).click();
       await page.getByText("<img/src=x>: 3 refused with NOQUEUE").waitFor();
-      await page.getByRole("table", { name: "Replicas by node" }).waitFor();
       assert.equal(await page.locator("main img").count(), 0);
       await checkPage(page, "cluster-postgres");
       await closePage(page);

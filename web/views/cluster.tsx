@@ -24,10 +24,6 @@ const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
 export function Cluster() {
   const status = useStatus();
   const { nodes, advice, database } = status;
-  const polled = usePolled(
-    (signal) => sendForJson<NodeStatus>("/v1/status?queues=false&placement=true", { signal }),
-    [],
-  );
   const upCount = nodes.filter(({ up }) => up).length;
   return (
     <>
@@ -39,21 +35,7 @@ export function Cluster() {
       <Card title="Nodes" note={`${upCount} of ${nodes.length} up, feature level ${status.level}`}>
         <Table label="Nodes" rows={nodes} keyOf={({ id }) => id} columns={memberColumns} />
       </Card>
-      <Card
-        title="Partitions"
-        note={
-          database
-            ? "each node caches what PostgreSQL stores"
-            : `replication factor ${status.replicationFactor}`
-        }
-      >
-        <Loaded polled={polled}>
-          {({ placement, nodes: members }) =>
-            placement && <PartitionMap placement={placement} members={members} />
-          }
-        </Loaded>
-      </Card>
-      {database && <Database database={database} />}
+      {database ? <Database database={database} /> : <Partitions />}
       <ThisNode status={status} />
     </>
   );
@@ -81,6 +63,22 @@ const memberColumns: readonly Column<MemberStatus>[] = [
   { title: "HTTP", class: "minor", cell: ({ http }) => http ?? "–" },
   { title: "Lag", class: "number", cell: ({ lag }) => countText(lag) },
 ];
+
+function Partitions() {
+  const polled = usePolled(
+    (signal) => sendForJson<NodeStatus>("/v1/status?queues=false&placement=true", { signal }),
+    [],
+  );
+  return (
+    <Card title="Partitions" note={`replication factor ${useStatus().replicationFactor}`}>
+      <Loaded polled={polled}>
+        {({ placement, nodes }) =>
+          placement && <PartitionMap placement={placement} members={nodes} />
+        }
+      </Loaded>
+    </Card>
+  );
+}
 
 function PartitionMap({
   placement,
@@ -154,6 +152,7 @@ function Database({
       <div class="stack">
         <Facts
           facts={[
+            ["Partitions", "each node has all"],
             ["Connection", connection],
             ["Pushes waiting", inbox && countText(inbox.waiting)],
             ["Pushes refused", inbox && countText(inbox.refused)],
