@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { FatalError, type Truba, json, queue } from "../../src/index.ts";
+import { type Truba, json, queue } from "../../src/index.ts";
 import type { Activity } from "../../src/protocol/node-status.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
@@ -11,11 +11,11 @@ import { notBuilt } from "./fixtures/program.ts";
 
 /** Creates a queue whose tasks have died of `reason`. Resolves with their numbers. */
 async function deadTasks(db: Truba, name: string, payloads: readonly string[], reason: string) {
-  const tasks = db.queue(name);
+  const tasks = db.queue(queue(name, { maxDeliveries: 1 }));
   await tasks.create();
   for (const payload of payloads) await tasks.push(payload);
   await using _worker = tasks.work({ onError: () => {} }, () => {
-    throw new FatalError(reason);
+    throw new Error(reason);
   });
   await eventually(async () => (await tasks.count()).dead === payloads.length);
   return (await tasks.peek({ state: "dead", count: 100 })).map(({ task }) => task);
@@ -95,7 +95,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
 
   test("creates a queue, and pushes, moves and cancels a task", async () => {
     const { db, ui } = shared;
-    await db.queue(queue("{shop}other", { type: "priority" })).create();
+    await db.queue(queue("{shop}other", { priorities: "any" })).create();
     await ui.visit("queues");
     await ui.button("Create a queue").click();
     await ui.page.getByLabel("Type").selectOption("priority");
