@@ -2,7 +2,7 @@
 import { sizeText } from "../src/base/size.ts";
 import type { FoundQueues, NodeStatus } from "../src/protocol/node-status.ts";
 import { href, scheduleHref } from "./address.ts";
-import { countText, counted, spanText } from "./text.ts";
+import { capitalized, countText, counted, spanText } from "./text.ts";
 
 /** Due work that has waited this long has no worker, or too few. */
 const overdueMinMs = 30_000;
@@ -117,7 +117,7 @@ export function clusterFindings(status: NodeStatus): Finding[] {
       if (!up) return bad(to, `The node ${name} is down`);
       return lag > lagMaxEntries && mild(to, `The node ${name} lags by ${countText(lag)} entries`);
     }),
-    ...[...warnings].map((text) => text !== undefined && bad(to, `Cluster: ${text}`)),
+    ...[...warnings].map((text) => text !== undefined && bad(to, capitalized(text))),
     ...(database?.inboxWarnings ?? []).map((text) => mild(to, `PostgreSQL: ${text}`)),
     status.incomplete === true && mild(to, "A partition does not answer, so counts are incomplete"),
     status.upgrade !== undefined && mild(to, `Upgrade: ${status.upgrade}`),

@@ -30,7 +30,6 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
   test("says what to do in each empty view of an embedded database", async () => {
     await using db = await open({ memory: true });
     const { url } = await db.listen({ port: 0 });
-    await db.queue("default").delete();
     await using ui = await ConsolePage.open(browser, url);
     for (const [section, text] of [
       ["Queues", "truba queue create"],
@@ -144,17 +143,19 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
 
   test("is operated by the keyboard alone", async () => {
     await using server = await ServerProcess.start({ http: anyPort });
+    await fetch(`${server.url}/v1/queues/emails`, { method: "PUT" });
     await using ui = await ConsolePage.open(browser, server.url);
+    await ui.loaded();
     const { keyboard } = ui.page;
     const press = async (name: string): Promise<void> => {
-      await ui.loaded();
+      await ui.page.getByText(name, { exact: true }).last().waitFor();
       for (let tabs = 0; (await ui.page.evaluate(focused)) !== name; tabs++) {
         assert.ok(tabs < 40, `Tab does not reach ${name}`);
         await keyboard.press("Tab");
       }
       await keyboard.press("Enter");
     };
-    for (const name of ["Queues", "default", "Push a task"]) await press(name);
+    for (const name of ["Queues", "emails", "Push a task"]) await press(name);
     await ui.page.locator("textarea:focus").waitFor();
     await keyboard.type("typed");
     await press("Push");

@@ -1,5 +1,4 @@
 /** Fields that lead to an address, so that every search has a URL. */
-import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 /** Filters while the user types. The browser's history gets no entry for each key. */
@@ -22,15 +21,8 @@ export function Filter(props: { label: string; value: string; hrefOf: (text: str
   );
 }
 
-interface FindProps {
-  readonly label: string;
-  readonly hrefOf: (text: string) => string;
-  /** Further controls, before the field. */
-  readonly children?: ComponentChildren;
-}
-
 /** Opens the thing with the typed id. */
-export function Find({ label, hrefOf, children }: FindProps) {
+export function Find({ label, hrefOf }: { label: string; hrefOf: (text: string) => string }) {
   const field = useRef<HTMLInputElement>(null);
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -38,7 +30,6 @@ export function Find({ label, hrefOf, children }: FindProps) {
   };
   return (
     <form class="row find" onSubmit={submit}>
-      {children}
       <input ref={field} type="search" aria-label={label} placeholder={label} required />
       <button>Find</button>
     </form>

@@ -70,7 +70,7 @@ export function StateActions({ stats, state }: { stats: Stats; state: TaskState 
           destructive
           ask={{
             title: "Purge tasks?",
-            text: `This deletes ${purged}, and any that arrive before you confirm. It cannot be undone.`,
+            text: `This deletes ${purged}, and any that arrive before you confirm. It cannot be undone.${isDead && stats.deadLetters ? " Tasks in its dead-letter queue stay." : ""}`,
             submit: `Purge ${counted(purgeable, "task")}`,
           }}
           run={async () => {

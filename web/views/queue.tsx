@@ -1,5 +1,4 @@
 /** One queue: its tasks by state, its events, and its settings. */
-import { limits } from "../../src/base/limits.ts";
 import type { TaskState } from "../../src/protocol/requests.ts";
 import { type Address, href, oneOf, wholeOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
@@ -80,26 +79,19 @@ function Tasks({
 }) {
   const { queue } = stats;
   const after = wholeOf(query["after"]);
-  const count = Math.min(wholeOf(query["count"]) || pageCount, limits.listMaxCount);
-  // Waiting tasks come by priority, and a task's number is no position in that order.
-  const isByNumber = state !== "waiting" || stats.implementation === "fifo";
   const polled = usePolled(
     async (signal) => {
-      const { tasks } = await call("queue.peek", { queue, state, after, count }, signal);
+      const { tasks } = await call("queue.peek", { queue, state, after, count: pageCount }, signal);
       const last = tasks.at(-1)?.task;
       // A page of large tasks ends early, so its length does not show that it is the last.
       const probe = { queue, state, after: last, count: 1 };
       const hasNext =
-        isByNumber &&
-        last !== undefined &&
-        (await call("queue.peek", probe, signal)).tasks.length > 0;
+        last !== undefined && (await call("queue.peek", probe, signal)).tasks.length > 0;
       return { tasks, next: hasNext ? last : undefined };
     },
-    [queue, state, after, count],
+    [queue, state, after],
   );
-  const to = (page: { after?: number; count?: number }) =>
-    href(["queues", queue], { state, ...page });
-  const canShowMore = !isByNumber && stats.waiting > count && count < limits.listMaxCount;
+  const to = (page: { after?: number }) => href(["queues", queue], { state, ...page });
   return (
     <>
       <div class="row toolbar">
@@ -125,7 +117,6 @@ function Tasks({
               links={{
                 First: after !== undefined && to({}),
                 Next: next !== undefined && to({ after: next }),
-                "Show more": canShowMore && to({ count: 4 * count }),
               }}
             />
           </>
