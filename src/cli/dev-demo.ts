@@ -20,9 +20,9 @@ export async function startDemo(addresses: readonly string[]): Promise<() => Pro
     return await openShop(addresses, { token: tokenOf({ tls: false }), onError });
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
-    const remedy = accessCodes.has(error.code)
-      ? "; set TRUBA_TOKEN to a token with the role admin"
-      : "";
-    throw new CommandFailure(`the demo did not start: ${error.message}${remedy}`);
+    const cause = accessCodes.has(error.code)
+      ? `the nodes refused it (${error.code}); set TRUBA_TOKEN to a token with the role admin`
+      : error.message;
+    throw new CommandFailure(`the demo did not start: ${cause}`);
   }
 }

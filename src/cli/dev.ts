@@ -155,9 +155,11 @@ function start(node: DevNode, detached: boolean): Started {
       env: { TRUBA_LOG_LEVEL: "warn", ...process.env },
     },
   );
-  createInterface(child.stderr).on("line", (line) =>
-    process.stderr.write(`${node.name} | ${line}\n`),
-  );
+  createInterface(child.stderr).on("line", (line) => {
+    // Nodes that stop together miss each other.
+    if (child.killed && line.includes('"a node is not reached"')) return;
+    process.stderr.write(`${node.name} | ${line}\n`);
+  });
   const ready = new Promise<string | undefined>((resolve) => {
     createInterface(child.stdout).on("line", (line) => {
       const page = /ready on \S+, (http\S+),/.exec(line)?.[1];

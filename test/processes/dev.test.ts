@@ -1,5 +1,7 @@
 /** `truba dev`: a cluster on this machine, from its first line to Ctrl-C. */
 import assert from "node:assert/strict";
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { NodeNetwork } from "../../src/base/node-network.ts";
@@ -86,6 +88,18 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
     const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
     assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
+  });
+
+  test("--demo says which token it needs", async () => {
+    using directory = new TemporaryDirectory();
+    const port = await freePorts();
+    const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
+    writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
+    const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;
+    const { code, stderr } = await run(line.split(" "), { directory: directory.path });
+    assert.match(stderr, /the demo did not start: .*NOAUTH.*set TRUBA_TOKEN/);
+    assert.equal(code, 1);
+    assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
   });
 
   test("refuses wrong flags by name, with exit code 2", async () => {
