@@ -238,9 +238,9 @@ const pages = {
     { in: "web/page.css", out: "console/page" },
     { in: "web/index.html", out: "console/index" },
     { in: "web/icon.svg", out: "console/icon" },
-    { in: "web/documents/test.js", out: "console/test" },
-    { in: "web/documents/test.css", out: "console/test" },
-    { in: "web/documents/test.html", out: "console/test" },
+    { in: "web/exercise/main.tsx", out: "console/test" },
+    { in: "web/exercise/test.css", out: "console/test" },
+    { in: "web/exercise/test.html", out: "console/test" },
   ],
 };
 

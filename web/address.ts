@@ -30,7 +30,7 @@ export function addressOf(fragment: string): Address {
 }
 
 /** A typed address may have a percent sign that encodes nothing. */
-export function decoded(part: string): string {
+function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

@@ -1,12 +1,12 @@
 /** The entry point of the console. */
 import { render } from "preact";
-import { decoded, href } from "./address.ts";
+import { href } from "./address.ts";
 import { App } from "./app.tsx";
 
-// `/documents#NAME` is another address of `/#/documents/NAME`.
+// `/documents?name=NAME` is another address of `/#/documents/NAME`.
 if (location.pathname === "/documents") {
-  const name = decoded(location.hash.slice(1));
-  history.replaceState(null, "", `/${href(name === "" ? ["documents"] : ["documents", name])}`);
+  const name = new URLSearchParams(location.search).get("name") || "default";
+  history.replaceState(null, "", `/${href(["documents", name])}`);
 }
 
 render(<App />, document.body);

@@ -1,6 +1,7 @@
 /** The sections of the console. A view gets the address below its section. */
 import type { FunctionComponent } from "preact";
 import type { Address } from "./address.ts";
+import { Documents } from "./documents/documents.tsx";
 import { Cluster } from "./views/cluster.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Queues } from "./views/queues.tsx";
@@ -22,5 +23,6 @@ export const sections: readonly Section[] = [
   { name: "sessions", title: "Sessions", View: Sessions },
   { name: "schedules", title: "Schedules", View: Schedules },
   { name: "records", title: "Records", View: Records },
+  { name: "documents", title: "Documents", View: Documents },
   { name: "cluster", title: "Cluster", View: Cluster },
 ];

@@ -58,8 +58,6 @@ function checkImports(source: Source): Finding[] {
   const findings: Finding[] = [];
   for (const { specifier, target, line } of source.imports) {
     if (target === undefined || /\.(tsx?|mjs|json)$/.test(target)) continue;
-    // Scripts of pages are served as they stand, so they are plain JavaScript.
-    if (/^web\/.*\.js$/.test(target)) continue;
     const text = `"${specifier}" has no .ts; write the whole file name`;
     findings.push({ path: source.path, line, rule: "import", text });
   }

@@ -1,32 +1,32 @@
-/** The documents' page over several real nodes. Screenshots go to test-artifacts/. */
+/** The console's page of a document over several real nodes. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
 import type { DocumentStatus } from "../../src/documents/vocabulary.ts";
-import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
+import { checkPage, closePage, launch, noChromium, openPage, shoot } from "./fixtures/chromium.ts";
 import {
   append,
   apply,
-  dark,
+  button,
   follow,
   list,
-  narrow,
   outcome,
   row,
-  wide,
+  selectedPointer,
+  shows,
 } from "./fixtures/documents-page.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 
-suite("the documents' page over several nodes", { skip: notBuilt || noChromium }, () => {
+suite("the page of a document over several nodes", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
   before(async () => {
     browser = await launch();
   });
   after(() => browser.close());
 
-  test("over five nodes: links, clocks, tentative and final, a conflict and what was lost applied again, a member evicted", async () => {
+  test("shows links, clocks and finality of five nodes, repeats a lost change, and evicts a member", async () => {
     await using a = await documentNode("a");
     await using b = await documentNode("b", { peers: [a.host] });
     await using c = await documentNode("c", { peers: [a.host, b.host] });
@@ -40,24 +40,23 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await b.patch(append("Hello"));
     await everywhere(`{"0":["Hello"]}`);
     const page = await follow(browser, a);
-    await page.locator("#agreement", { hasText: "converged" }).waitFor();
-    await page.locator("#links-count", { hasText: "4 of 4 up" }).waitFor();
+    await shows(page, "Agreement", "converged");
+    await shows(page, "Nodes", "4 of 4 links up");
     assert.equal(
-      await page.locator("#matrix tbody th").count(),
+      await page.getByLabel("Vector clocks").locator("tbody th").count(),
       6,
       "five members, and what all hold",
     );
-    assert.equal(await page.locator("#map circle").count(), 5);
-    await page.locator("#timeline-count", { hasText: "all final" }).waitFor();
-    await shoot(page, "documents-five");
+    assert.equal(await page.locator(".link-map circle").count(), 5);
+    await shows(page, "History", "all final");
 
     // Without e nothing new becomes final. Then a and b write one path while they are apart.
     await e.kill();
-    await page.locator("#links-count", { hasText: "3 of 3 up" }).waitFor();
+    await shows(page, "Nodes", "3 of 3 links up");
     for (const node of [b, c, d]) await node.end("SIGTERM");
     await a.patch([{ op: "replace", path: "/0/0", value: "of a" }]);
-    await page.locator("#tentative li", { hasText: "of a" }).waitFor();
-    await page.locator("#waits", { hasText: "no word of" }).waitFor();
+    await shows(page, "Tentative transactions", "of a");
+    await shows(page, "History", "waiting for");
     await a.end("SIGTERM");
     await b.start();
     await b.patch([
@@ -69,71 +68,65 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await eventually(
       async () => (await a.text()) === (await b.text()) && /of/.test(await a.text()),
     );
-    const conflict = page.locator("#conflicts li", { hasText: "/0/0" }).first();
+    const conflict = page.locator(".conflicts li", { hasText: "/0/0" }).first();
     await conflict.waitFor();
-    await shoot(page, "documents-conflict");
+    await conflict.getByRole("button", { name: "/0/0", exact: true }).click();
+    assert.equal(await selectedPointer(page), "/0/0");
     const kept = await a.text();
     const lost = kept.includes("of a") ? "of b" : "of a";
-    await conflict.getByRole("button", { name: /Apply .* again/ }).click();
-    await outcome(page, "It would be ok here and now");
+    await conflict.getByRole("button", { name: "Apply again" }).click();
+    await outcome(page, "It would succeed");
     await outcome(page, `replace /0/0 "${lost}" was "`);
     await apply(page);
     await everywhere(`{"0":["${lost}"]}`);
 
-    const other = await follow(browser, b, narrow);
-    await other.locator("#links tbody tr").nth(2).waitFor();
-    assert.equal(await overflowOf(other), 0);
-    await shoot(other, "documents-five-narrow");
-    await closePage(other);
-    const night = await follow(browser, b, dark);
-    await night.locator("#conflicts li").first().waitFor();
-    await shoot(night, "documents-five-dark");
-    await closePage(night);
+    await checkPage(page, "documents-five");
 
-    await page.getByRole("button", { name: "Evict e…" }).click();
+    await button(page, "Evict e…").click();
     const dialog = page.getByRole("dialog");
     await dialog.getByRole("textbox").fill("d");
-    assert.equal(await dialog.getByRole("button", { name: "Evict" }).isDisabled(), true);
+    await page.keyboard.press("Enter");
+    await dialog.getByText("To evict this member, type its name: e").waitFor();
+    await dialog.getByText(/This node holds \d+ transactions? of e/).waitFor();
     await dialog.getByRole("textbox").fill("e");
     await shoot(page, "documents-evict");
     await page.keyboard.press("Enter");
-    await dialog.getByText(/Done: transactions of e above \d+ are refused/).waitFor();
-    await page.keyboard.press("Escape");
-    await page.locator("#members tr", { hasText: "evicted above" }).waitFor();
-    await page.locator("#timeline-count", { hasText: "all final" }).waitFor();
+    await shows(page, "Outcome", /Evicted e. All nodes refuse its transactions above \d+/);
+    await shows(page, "Members", "evicted above");
+    await shows(page, "History", "all final");
     await closePage(page);
   });
 
-  test("while the other node is down, and over a restart: what was final, who was not heard, and the past", async () => {
+  test("names a member that is down or unheard, and keeps finality and the past over a restart", async () => {
     await using b = await documentNode("b");
     await using a = await documentNode("a", { peers: [b.host] });
     await a.patch(list);
     await a.patch(append("both"));
     const page = await follow(browser, a);
-    await page.locator("#agreement", { hasText: "converged" }).waitFor();
-    await page.locator("#timeline-count", { hasText: "2, all final" }).waitFor();
+    await shows(page, "Agreement", "converged");
+    await shows(page, "History", "2, all final");
     await b.end("SIGTERM");
-    await page.locator("#reason", { hasText: "Not linked now" }).waitFor();
+    await page.getByText("Not linked now").waitFor();
     await a.patch(append("alone"));
-    await page.locator("#reason", { hasText: "b lacks 1 transaction" }).waitFor();
+    await page.getByText("b lacks 1 transaction").waitFor();
 
     await a.kill();
-    await page.locator("#agreement", { hasText: "not known" }).waitFor();
+    await shows(page, "Agreement", "unknown");
     await a.start();
-    await page.locator("#agreement", { hasText: "not heard" }).waitFor();
-    await page.locator("#reason", { hasText: "Not heard since this node started: b." }).waitFor();
-    await page.locator("#timeline-count", { hasText: "3, 1 tentative" }).waitFor();
-    await page.getByLabel("Time: behind so many").focus();
+    await shows(page, "Agreement", "not heard");
+    await page.getByText("Not heard since this node started: b.").waitFor();
+    await shows(page, "History", "3, 1 tentative");
+    await page.getByRole("slider").focus();
     await page.keyboard.press("ArrowLeft");
     await row(page, "alone").waitFor({ state: "detached" });
     await row(page, "both").waitFor();
-    await page.getByRole("button", { name: "Back to now" }).click();
-    await page.locator("#conflicts-none", { hasText: "None" }).waitFor();
+    await button(page, "Back to now").click();
+    await shows(page, "Conflicts", "None");
     await shoot(page, "documents-not-heard");
 
     await b.start({ flags: ["--name", "b", "--document-peers", a.host] });
-    await page.locator("#agreement", { hasText: "converged" }).waitFor();
-    await page.locator("#timeline-count", { hasText: "3, all final" }).waitFor();
+    await shows(page, "Agreement", "converged");
+    await shows(page, "History", "3, all final");
     await closePage(page);
   });
 
@@ -142,7 +135,7 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await using b = await documentNode("b", { peers: [a.host] });
     await a.patch(list);
     await b.holds(`{"0":[]}`);
-    const page = await openPage(browser, `${a.url}/`, wide);
+    const page = await openPage(browser, `${a.url}/`);
     // Replicas cannot be made to differ, so the node's status is altered instead.
     await page.route("**/status", async (route) => {
       const answer = await route.fetch();
@@ -162,16 +155,16 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     const alarm = page.getByRole("alert").filter({ hasText: "DIVERGED" });
     await alarm.waitFor();
     assert.match(await alarm.innerText(), /b has beefbeef/);
-    assert.match(await page.locator("#agreement").innerText(), /DIVERGED/);
-    await page.locator("#matrix .hash.bad", { hasText: "DIFFERS" }).waitFor();
+    await shows(page, "Agreement", /DIVERGED/);
+    await shows(page, "Vector clocks", "beefbeef DIFFERS");
     await shoot(page, "documents-diverged");
     await page.unrouteAll({ behavior: "ignoreErrors" });
     await closePage(page);
 
     const other = await follow(browser, b);
     await a.end("SIGTERM");
-    await other.locator("#links .state.waiting").waitFor();
-    await other.locator("#links .trouble").waitFor();
+    await shows(other, "Links", "down");
+    await other.getByLabel("Nodes", { exact: true }).locator("p.bad").waitFor();
     await shoot(other, "documents-peer-down");
     await closePage(other);
   });

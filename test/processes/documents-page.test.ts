@@ -1,36 +1,42 @@
-/** The documents' page in Chromium over one real node. Screenshots go to test-artifacts/. */
+/** The console's page of a document in Chromium over one real node. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
+import {
+  checkPage,
+  closePage,
+  launch,
+  noChromium,
+  openPage,
+  overflowOf,
+  shoot,
+} from "./fixtures/chromium.ts";
 import {
   append,
   apply,
-  dark,
+  button,
   follow,
   list,
   narrow,
   outcome,
   row,
+  selectedPointer,
+  shows,
+  transactions,
 } from "./fixtures/documents-page.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
-suite("the documents' page", { skip: notBuilt || noChromium }, () => {
+suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
   before(async () => {
     browser = await launch();
   });
   after(() => browser.close());
 
-  test("over one node: writes, shows, goes back in time and restores, live and without polling the document", async () => {
+  test("applies patches, follows changes without polling, shows the past and restores it", async () => {
     await using a = await documentNode("a");
-    const front = await openPage(browser, `${a.url}/`);
-    await front.getByRole("link", { name: "Documents" }).click();
-    await front.getByRole("heading", { name: "State" }).waitFor();
-    await closePage(front);
-
     const page = await follow(browser, a);
     const asked: string[] = [];
     page.on("request", (request) => {
@@ -44,22 +50,23 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     }
     await row(page, "World").waitFor();
     assert.equal(await a.text(), `{"0":["Hello","World"]}`);
-    assert.match(await page.locator("#agreement").innerText(), /converged/);
+    await shows(page, "Agreement", /converged/);
     await a.patch(append("from elsewhere"));
     await row(page, "from elsewhere").waitFor();
-    await page.locator("#final li", { hasText: "from elsewhere" }).waitFor();
-    assert.equal(await page.locator("#final li").count(), 4);
+    await shows(page, "Final transactions", "from elsewhere");
+    assert.equal(await transactions(page).count(), 4);
 
-    await page.getByLabel("Time: behind so many").focus();
+    await page.getByRole("slider").focus();
     await page.keyboard.press("ArrowLeft");
     await page.keyboard.press("ArrowLeft");
-    await page.locator("#past-text", { hasText: "behind 2 transactions" }).waitFor();
+    await shows(page, "State", "This is the document after 2 transactions. 2 differences");
     await row(page, "World").waitFor({ state: "detached" });
-    assert.match(await page.locator("#time-text").innerText(), /^2 of 4, behind a:2/);
-    await shoot(page, "documents-past");
-    await page.getByRole("button", { name: "Restore as a new patch" }).click();
-    await outcome(page, "It would be ok here and now");
-    await page.getByRole("button", { name: "Back to now" }).click();
+    assert.match(await page.locator("output").innerText(), /^2 of 4, after a:2/);
+    assert.match(page.url(), /#\/documents\/default\?at=2$/);
+    await button(page, "Restore as a new patch…").click();
+    await outcome(page, "It would succeed");
+    await checkPage(page, "documents-past");
+    await button(page, "Back to now").click();
     await row(page, "World").waitFor();
     await apply(page);
     await row(page, "World").waitFor({ state: "detached" });
@@ -70,66 +77,109 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
       [],
       "the document comes by events only",
     );
-
-    await page.getByRole("button", { name: "New document" }).click();
-    await page.getByLabel("Name", { exact: true }).fill("no/name");
-    await page.keyboard.press("Enter");
-    await page.getByText("A name has 1 to 128").waitFor();
-    await page.getByLabel("Name", { exact: true }).fill("notes");
-    await page.keyboard.press("Enter");
-    await page.locator("#reason", { hasText: "no document of this name yet" }).waitFor();
-    assert.equal(await page.locator("#final li").count(), 0);
-    await page.getByRole("button", { name: "Object" }).click();
-    await apply(page);
-    await row(page, "anna").waitFor();
-    assert.match(page.url(), /\?name=notes$/);
-    await page.goBack();
-    await row(page, "Hello").waitFor();
-    await shoot(page, "documents-one");
     await closePage(page);
-    for (const [name, options] of Object.entries({ narrow, dark })) {
-      const other = await follow(browser, a, options);
-      await row(other, "Hello").waitFor();
-      await other.locator("#final li").first().waitFor();
-      assert.equal(await overflowOf(other), 0, name);
-      await shoot(other, `documents-one-${name}`);
-      await closePage(other);
-    }
   });
 
-  test("the composer says what is wrong, by operation, before and after the node is asked", async () => {
+  test("lists documents and opens them by name; each document and position has an address", async () => {
+    await using a = await documentNode("a");
+    await a.patch(list);
+    await a.patch(append("Hello"));
+    const page = await openPage(browser, `${a.url}/`);
+    await page.getByLabel("Sections").getByRole("link", { name: "Documents" }).click();
+    await shows(page, "Documents", /default.*final.*2/);
+    for (const name of ["no/name", ".."]) {
+      await page.getByLabel("Name").fill(name);
+      await page.keyboard.press("Enter");
+      await page.getByText("A name has 1 to 128").waitFor();
+    }
+    await checkPage(page, "documents-list");
+    await page.getByLabel("Name").fill("notes");
+    await page.keyboard.press("Enter");
+    await page.getByText("This document does not exist yet").waitFor();
+    await shows(page, "History", "No transactions yet");
+    await button(page, "Object").click();
+    await apply(page);
+    await row(page, "anna").waitFor();
+    assert.match(page.url(), /#\/documents\/notes$/);
+    await page.goBack();
+    await page.getByRole("link", { name: "default" }).click();
+    await row(page, "Hello").waitFor();
+    assert.equal(await overflowOf(page), 0);
+
+    await page.goto(`${a.url}/documents?name=notes`);
+    await row(page, "anna").waitFor();
+    await page.goto(`${a.url}/documents`);
+    await row(page, "Hello").waitFor();
+    await page.goto(`${a.url}/#/documents/default?at=1`);
+    await page.reload();
+    await shows(page, "State", "after 1 transaction.");
+    assert.equal(await row(page, "Hello").count(), 0);
+    await closePage(page);
+  });
+
+  test("pages and filters the history, and goes from a transaction to its state", async () => {
+    await using a = await documentNode("a");
+    await a.patch(list);
+    for (let i = 2; i <= 30; i++) await a.patch(append(`item ${i}`));
+    const page = await follow(browser, a);
+    await row(page, `"item 3"`).click();
+    await button(page, "Last writer").click();
+    await shows(page, "State", "Written by a:3 at");
+    await button(page, "Older").click();
+    await shows(page, "History", "1 to 5");
+    assert.equal(await transactions(page).count(), 5);
+    await transactions(page).getByText("a:4").click();
+    await button(page, "Apply again…").click();
+    await outcome(page, `add /0/29 "item 4"`);
+    await button(page, "Show the document after it").click();
+    await shows(page, "State", "after 4 transactions");
+    await page.getByLabel("Verdict").selectOption("rejected");
+    await shows(page, "History", "No match among 30 transactions");
+    await closePage(page);
+  });
+
+  test("the form names the operation that is wrong, before and after it asks the node", async () => {
     await using a = await documentNode("a");
     await a.patch(list);
     const page = await follow(browser, a);
     const field = page.getByLabel("JSON Patch");
     await field.fill(`[{"op":"add","path":"x"}, {"op":"remove","path":"/0"}]`);
-    await page.locator("#mistakes li", { hasText: `Operation 0: "path" is "x"` }).waitFor();
-    await page.locator("#mistakes li", { hasText: `Operation 0: "value" is missing` }).waitFor();
-    assert.equal(await page.getByRole("button", { name: "Dry run" }).isDisabled(), true);
+    await shows(page, "Change", `Operation 0: "path" is "x"`);
+    await shows(page, "Change", `Operation 0: "value" is missing`);
+    assert.equal(await button(page, "Dry run").isDisabled(), true);
     await shoot(page, "documents-mistakes");
     await field.fill(`[{"op":"add","path":"/1","value":2},\n {"op":"test","path":"/1","value":3}]`);
-    await page.getByRole("button", { name: "Dry run" }).click();
+    await button(page, "Dry run").click();
     await outcome(page, "It would be refused");
     await outcome(page, "Expected 3, found 2");
-    await page.getByRole("button", { name: "Show it" }).click();
+    await button(page, "Show it").click();
     assert.equal(
       await page.evaluate(
-        `{ const field = document.getElementById("patch"); field.value.slice(field.selectionStart, field.selectionEnd) }`,
+        `{ const field = document.activeElement; field.value.slice(field.selectionStart, field.selectionEnd) }`,
       ),
       `{"op":"test","path":"/1","value":3}`,
     );
     await shoot(page, "documents-refused");
     await field.fill(`[{"op":"replace","path":"/0","value":"x"}]`);
     await page.keyboard.press("Control+Shift+Enter");
-    await outcome(page, "It would be ok here and now");
+    await outcome(page, "It would succeed");
     await outcome(page, `replace /0 "x" was []`);
     assert.equal(await a.text(), `{"0":[]}`, "a dry run changes nothing");
-    await page.getByRole("button", { name: "Guard with tests" }).click();
+    await button(page, "Guard with tests").click();
     await a.patch(append("meanwhile"));
     await page.keyboard.press("Tab");
-    await page.getByRole("button", { name: "Apply", exact: true }).click();
+    await button(page, "Apply").click();
     await outcome(page, /Refused.*PATCHFAILED/);
     assert.equal(await a.text(), `{"0":["meanwhile"]}`);
+
+    // The page cannot learn of the next change's hash, as if it had happened just before the click.
+    await page.route("**/default/status", (route) => route.abort());
+    await shows(page, "Agreement", "unknown");
+    await a.patch(append("unseen"));
+    await page.getByLabel("Only if the document is unchanged").check();
+    await button(page, "Append Hello").click();
+    await button(page, "Apply").click();
+    await outcome(page, /Refused.*HASHCONFLICT/);
     await closePage(page);
   });
 
@@ -141,25 +191,25 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
       { op: "add", path: `/${evil}`, value: { [evil]: [evil, `<script>1</script>`] } },
     ]);
     const page = await follow(browser, a);
-    await page.getByRole("button", { name: "Open all" }).click();
+    await button(page, "Open all").click();
     await row(page, "polluted").waitFor();
     await row(page, "<script>").waitFor();
     await row(page, "onerror").click();
-    await page.getByRole("button", { name: "Last writer?" }).click();
-    await page.locator("#writer-text", { hasText: "a:2" }).waitFor();
-    await page.locator("#final summary").first().click();
-    await page.locator("#final pre", { hasText: "onerror" }).waitFor();
-    await page.getByRole("button", { name: "Change…" }).click();
-    await outcome(page, "It would be ok");
+    await button(page, "Last writer").click();
+    await shows(page, "State", "Written by a:2");
+    await transactions(page).locator("summary").first().click();
+    await transactions(page).locator("pre", { hasText: "onerror" }).waitFor();
+    await button(page, "Change…").click();
+    await outcome(page, "It would succeed");
     await page
       .getByLabel("JSON Patch")
       .fill(JSON.stringify([{ op: "add", path: "/x", value: evil }]));
-    await page.getByRole("button", { name: "Dry run" }).click();
+    await button(page, "Dry run").click();
     await page.getByText("The document as it would be").click();
-    await page.getByLabel("Time: behind so many").focus();
+    await page.getByRole("slider").focus();
     await page.keyboard.press("ArrowLeft");
-    await page.locator("#past-text").waitFor();
-    assert.equal(await page.locator("img, #shown script").count(), 0);
+    await shows(page, "State", "after 1 transaction");
+    assert.equal(await page.locator("main img, main script").count(), 0);
     assert.deepEqual(await page.evaluate("[globalThis.ran, ({}).polluted]"), [
       undefined,
       undefined,
@@ -180,19 +230,19 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await row(page, "part4").waitFor();
     await page.getByLabel("Find a name or a value").fill("user-14998");
     for (let i = 0; i < 3; i++) await page.keyboard.press("Enter");
-    await page.locator("#find-text", { hasText: "3 of 5" }).waitFor();
-    assert.equal(await page.locator("#pointer").innerText(), "/part2/user-14998");
+    await shows(page, "State", "3 of 5");
+    assert.equal(await selectedPointer(page), "/part2/user-14998");
     await row(page, "user-14998").waitFor();
     await row(page, "user-14998").click();
-    await page.locator("#tree").focus();
+    await page.getByRole("tree").focus();
     await page.keyboard.press("End");
-    assert.ok((await page.locator("#tree .tree-row").count()) < 120);
+    assert.ok((await page.getByRole("treeitem").count()) < 120);
     await page.evaluate(
       `{ globalThis.longest = 0; new PerformanceObserver((list) => { for (const { duration } of list.getEntries()) globalThis.longest = Math.max(globalThis.longest, duration); }).observe({ entryTypes: ["longtask"] }); }`,
     );
     for (let i = 0; i < 10; i++)
       await a.patch([{ op: "replace", path: "/part4/user-14999/i", value: -i }], "big");
-    await page.locator("#final li", { hasText: "-9" }).waitFor();
+    await shows(page, "Final transactions", "-9");
     const longestMs = Number(await page.evaluate("globalThis.longest"));
     assert.ok(longestMs < 1_000, `the page stood still for ${longestMs} ms`);
     await shoot(page, "documents-big");
@@ -205,7 +255,7 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await a.patch(append("Hello"));
     const page = await follow(browser, a);
     await row(page, "Hello").waitFor();
-    await page.locator("#final li").nth(1).waitFor();
+    await transactions(page).nth(1).waitFor();
     const focused = () =>
       page.evaluate(
         `document.activeElement.getAttribute("aria-label") ?? document.activeElement.id + document.activeElement.textContent.trim()`,
@@ -219,8 +269,8 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     };
     await tabTo(/State of the document/);
     for (const key of ["Home", "ArrowDown", "ArrowDown"]) await page.keyboard.press(key);
-    assert.equal(await page.locator("#pointer").innerText(), "/0/0");
-    const active = await page.locator("#tree").getAttribute("aria-activedescendant");
+    assert.equal(await selectedPointer(page), "/0/0");
+    const active = await page.getByRole("tree").getAttribute("aria-activedescendant");
     const item = page.locator(`#${active}`);
     assert.equal(await item.getAttribute("aria-level"), "3");
     await page.keyboard.press("ArrowLeft");
@@ -230,56 +280,80 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
       await page.locator("[role=treeitem][aria-selected=true]").getAttribute("aria-expanded"),
       "false",
     );
-    await tabTo(/^#2|a:2/);
+    await tabTo(/^#2/);
     await page.keyboard.press("Enter");
-    await page.locator("#final pre").first().waitFor();
-    await tabTo(/^patch/);
+    await transactions(page).locator("pre").first().waitFor();
+    await tabTo(/^JSON Patch/);
     await page.keyboard.type(`[{"op":"add","path":"/keys","value":true}]`);
     await page.keyboard.press("Control+Shift+Enter");
-    await outcome(page, "It would be ok");
+    await outcome(page, "It would succeed");
     await page.keyboard.press("Control+Enter");
-    await outcome(page, "done and durable");
+    await outcome(page, "applied and durable");
     assert.equal(await a.text(), `{"0":["Hello"],"keys":true}`);
     await closePage(page);
   });
 
-  test("is locked where tokens are wanted; a reader looks, and is told what it may not", async () => {
-    await using a = await documentNode("a", { settings: tokensYaml(tokenOf("read", "a-secret")) });
+  test("asks for a token, and shows no actions to a reader", async () => {
+    await using a = await documentNode("a", {
+      settings: tokensYaml(tokenOf("read", "a-secret"), tokenOf("write", "b-secret")),
+    });
+    const headers = { authorization: "Bearer b-secret" };
+    await a.ask("/replace", { method: "POST", headers, body: JSON.stringify(list) });
     const page = await openPage(browser, `${a.url}/documents`);
-    await page.getByLabel("Token").waitFor();
-    await page.keyboard.type("wrong");
+    await page.getByLabel("Token").fill("wrong");
     await page.keyboard.press("Enter");
     await page.getByText("does not know this token").waitFor();
-    await page.keyboard.type("a-secret");
+    await page.getByLabel("Token").fill("a-secret");
     await page.keyboard.press("Enter");
-    await page.locator("#live", { hasText: "live" }).waitFor();
-    await page.getByRole("button", { name: "Make a list" }).click();
-    await page.getByRole("button", { name: "Apply", exact: true }).click();
-    await outcome(page, "NOPERM");
+    await shows(page, "Updates", "live");
+    await transactions(page).locator("summary").click();
+    await button(page, "One transaction earlier").click();
+    await shows(page, "State", "after 0 transactions");
+    await button(page, "Show the document after it").waitFor();
+    const actions = page.getByRole("button", { name: /Apply|Dry run|Change|Restore/ });
+    assert.deepEqual(await actions.allInnerTexts(), []);
     await closePage(page);
   });
 
-  test("says when it is not connected, and follows again when the node is back", async () => {
+  test("reports a lost connection, and follows the document again when the node is back", async () => {
     await using a = await documentNode("a");
     await a.patch(list);
     const page = await follow(browser, a, narrow);
-    await row(page, "0:").waitFor();
+    await shows(page, "Agreement", "converged");
     await a.kill();
-    await page.locator("#live", { hasText: "not connected" }).waitFor();
-    await page
-      .locator("#lost-text", { hasText: "What is shown is what the node said last" })
-      .waitFor();
+    await shows(page, "Updates", "not connected");
+    const notice = page.getByRole("alert").filter({ hasText: "This page shows its state at" });
+    await notice.waitFor();
     await row(page, "0:").waitFor();
-    await page.locator("#agreement", { hasText: "not known" }).waitFor();
-    await page.locator("#reason", { hasText: "It was converged when" }).waitFor();
+    await shows(page, "Agreement", "unknown");
+    await page.getByText("It was converged when").waitFor();
+    assert.equal(await overflowOf(page), 0);
     await shoot(page, "documents-lost");
-    await page.getByRole("button", { name: "Try now" }).click();
-    await page.locator("#live", { hasText: "not connected" }).waitFor();
+    await button(page, "Try now").click();
+    await shows(page, "Updates", "not connected");
     await a.start();
     await a.patch(append("back"));
     await row(page, "back").waitFor();
-    assert.equal(await page.locator("#lost").isVisible(), false);
-    await page.locator("#agreement", { hasText: "converged" }).waitFor();
+    assert.equal(await notice.count(), 0);
+    await shows(page, "Agreement", "converged");
+    await closePage(page);
+  });
+
+  test("closes its connection in a hidden tab and on leaving, and catches up on return", async () => {
+    await using a = await documentNode("a");
+    const page = await follow(browser, a);
+    const closed = () =>
+      page.waitForEvent("requestfailed", (request) => request.url().endsWith("/events"));
+    const hide = (value: boolean) =>
+      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange", { bubbles: true }))`);
+    await page.clock.install();
+    await hide(true);
+    await Promise.all([closed(), page.clock.fastForward(60_000)]);
+    await a.patch([{ op: "add", path: "/while", value: "hidden" }]);
+    await hide(false);
+    await row(page, "hidden").waitFor();
+    await Promise.all([closed(), page.getByLabel("Breadcrumbs").getByRole("link").click()]);
     await closePage(page);
   });
 });

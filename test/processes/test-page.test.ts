@@ -7,7 +7,15 @@ import type { AddressInfo } from "node:net";
 import { after, before, suite, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { WebSocketServer } from "ws";
-import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
+import {
+  checkPage,
+  closePage,
+  launch,
+  noChromium,
+  openPage,
+  overflowOf,
+  shoot,
+} from "./fixtures/chromium.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
@@ -68,7 +76,6 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
     }
     assert.equal(await a.text(), helloWorld);
     assert.equal(await b.text(), helloWorld);
-    await shoot(onA, "test-page");
     await using c = await documentNode("c", { peers: [b.host] });
     await c.holds(helloWorld);
 
@@ -76,7 +83,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
     await onA.locator("#answer.bad", { hasText: /^409: .*\/0\/0/ }).waitFor();
     await submit(onA, "[");
     await onA.locator("#answer.bad", { hasText: /^400: / }).waitFor();
-    await shoot(onA, "test-page-refused");
+    await checkPage(onA, "test-page");
     assert.equal(await a.text(), helloWorld);
     await closePage(onA);
     await closePage(onB);
@@ -106,14 +113,11 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   });
 
   test("works unchanged where there is nothing but the exercise's four addresses", async () => {
-    const folder = new URL("../../web/", import.meta.url);
+    const folder = new URL("../../dist/console/", import.meta.url);
     const files: Readonly<Record<string, readonly [string, string]>> = {
-      "/test": ["documents/test.html", "text/html"],
-      "/page.css": ["page.css", "text/css"],
-      "/documents/test.css": ["documents/test.css", "text/css"],
-      "/documents/test.js": ["documents/test.js", "text/javascript"],
-      "/documents/asking.js": ["documents/asking.js", "text/javascript"],
-      "/documents/elements.js": ["documents/elements.js", "text/javascript"],
+      "/test": ["test.html", "text/html"],
+      "/documents/test.css": ["test.css", "text/css"],
+      "/documents/test.js": ["test.js", "text/javascript"],
     };
     const bodies: string[] = [];
     const asked = new Set<string>();
@@ -172,7 +176,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
       settings: tokensYaml(tokenOf("write", "a-secret/+")),
     });
     const page = await openPage(browser, `${a.url}/test`);
-    await page.getByLabel("This node wants a token").fill("a-secret/+");
+    await page.getByLabel("This node needs a token").fill("a-secret/+");
     await page.keyboard.press("Enter");
     await page.getByText("connected", { exact: true }).waitFor();
     await submit(page, `[{"op":"add","path":"/0","value":"locked"}]`);

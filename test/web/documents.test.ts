@@ -1,26 +1,27 @@
-/** The logic of the documents' page. Tests with a browser are in test/processes/. */
+/** The logic of the console's page of a document. Tests with a browser are in test/processes/. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { canonicalText } from "../../src/patch/canonical.ts";
+import { canonicalText, jsonEqual } from "../../src/patch/canonical.ts";
 import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
+import { pointerText } from "../../src/patch/pointer.ts";
 import { Tree } from "../../src/patch/tree.ts";
-import { differenceOf, isEqual } from "../../web/documents/difference.js";
-import { EventLines } from "../../web/documents/event-lines.js";
-import { find } from "../../web/documents/find.js";
-import { checkPatch, elementRanges } from "../../web/documents/patch-check.js";
+import { differenceOf } from "../../web/documents/difference.ts";
+import { briefJson } from "../../web/documents/document-text.ts";
+import { type Operation, guarded, maybeApply, valueAt } from "../../web/documents/operations.ts";
+import { checkPatch, elementRanges } from "../../web/documents/patch-check.ts";
 import {
-  type Operation,
-  applied,
-  pointerOf,
-  tokensOf,
-  valueAt,
-} from "../../web/documents/patching.js";
-import { TreeRows, childrenStep } from "../../web/documents/tree-rows.js";
-import { briefJson } from "../../web/documents/words.js";
+  childrenStep,
+  find,
+  firstExpansion,
+  fullExpansion,
+  revealed,
+  rowsOf,
+  toggled,
+} from "../../web/documents/tree-rows.ts";
 
 const strict = { upsert: false, maxWeight: 1e9 };
 const names = ["a", "b", "__proto__", "constructor", "x/y", "~", "", "0", "ü"];
@@ -48,7 +49,7 @@ function pick<T>(random: SeededRandom, among: readonly T[]): T {
 const copy = (value: Json): Json => JSON.parse(JSON.stringify(value)) as Json;
 
 function pointers(value: Json, at: readonly string[] = []): string[] {
-  const own = pointerOf(at);
+  const own = pointerText(at);
   if (typeof value !== "object" || value === null) return [own];
   return [own, ...Object.entries(value).flatMap(([key, each]) => pointers(each, [...at, key]))];
 }
@@ -59,15 +60,15 @@ function randomOperation(random: SeededRandom, value: Json): Operation {
   const other = pick(random, places);
   const added =
     randomBelow(random, 2) === 0 ? `${other}/-` : `${other}/${pick(random, ["a", "0", "x~1y"])}`;
-  const op = pick(random, ["add", "remove", "replace", "move", "copy", "test"]);
+  const op = pick(random, ["add", "remove", "replace", "move", "copy", "test"] as const);
   if (op === "add") return { op, path: added, value: randomValue(random, 2) };
   if (op === "replace") return { op, path, value: randomValue(random, 2) };
   if (op === "move" || op === "copy") return { op, from: path, path: added };
-  return op === "test" ? { op, path, value: valueAt(value, tokensOf(path)) ?? null } : { op, path };
+  return op === "test" ? { op, path, value: valueAt(value, path) ?? null } : { op, path };
 }
 
-suite("the documents' page without a browser", () => {
-  test("changes that the node tells make the same document here as there, whatever names are in it", () => {
+suite("the page of a document, without a browser", () => {
+  test("the node's changes lead to the node's document, whatever names it has", () => {
     const seed = 20_261;
     const random = new SeededRandom(seed);
     let done = 0;
@@ -78,10 +79,10 @@ suite("the documents' page without a browser", () => {
       const failure = tree.apply(decodePatch([operation]), undefined, strict);
       if (failure !== undefined) continue;
       done++;
-      const here = applied(copy(value), [operation]);
+      const here = new Tree(copy(value));
       const what = `seed ${seed}, round ${round}: ${JSON.stringify(operation)}`;
-      // Removing the whole document leaves null on both sides.
-      assert.equal(canonicalText(here), canonicalText(tree.value), what);
+      assert.ok(maybeApply(here, [operation]), what);
+      assert.equal(canonicalText(here.value), canonicalText(tree.value), what);
     }
     assert.ok(done > 1_000, `${done} operations could be done`);
     assert.equal(({} as Record<string, unknown>)["a"], undefined, "no prototype was changed");
@@ -98,7 +99,7 @@ suite("the documents' page without a browser", () => {
       const what = `seed ${seed}, round ${round}: ${JSON.stringify(operations)}`;
       assert.equal(failure, undefined, what);
       assert.equal(canonicalText(tree.value), canonicalText(to), what);
-      assert.equal(isEqual(from, to), operations.length === 0, what);
+      assert.equal(jsonEqual(from, to), operations.length === 0, what);
     }
   });
 
@@ -109,10 +110,23 @@ suite("the documents' page without a browser", () => {
     assert.deepEqual(differenceOf([1, 2, 3, 4], [1, 3, 4]), [{ op: "remove", path: "/1" }]);
   });
 
+  test("guarding adds a test before each overwrite that has none, and leaves the document alone", () => {
+    const value = { a: 1, b: [2], c: 3 };
+    const patch: Operation[] = [
+      { op: "test", path: "/c", value: 3 },
+      { op: "remove", path: "/c" },
+      { op: "add", path: "/b/-", value: 4 },
+      { op: "move", from: "/b", path: "/d" },
+    ];
+    const guard = { op: "test", path: "/b", value: [2, 4] } as const;
+    assert.deepEqual(guarded(patch, value), patch.toSpliced(3, 0, guard));
+    assert.deepEqual(value, { a: 1, b: [2], c: 3 });
+  });
+
   const mistakes: readonly (readonly [string, readonly (string | RegExp)[]])[] = [
     [`[{"op":"add","path":"/a","value":null}]`, []],
-    ["", [/Write a JSON Patch/]],
-    ["{}", [/a list of operations/]],
+    ["", []],
+    ["{}", [/an array of operations/]],
     ["[x]", [/Not JSON/]],
     ["[", [/Not JSON at line 1, column 2/]],
     ["[3]", [/Operation 0: it must be an object/]],
@@ -123,16 +137,16 @@ suite("the documents' page without a browser", () => {
     [`[{"op":"add","path":"/a~2","value":1}]`, [/neither ~0/]],
     [`[{"op":"move","from":"/a","path":"/a/b"}]`, [/into itself/]],
     [`[{"op":"copy","path":"/a"}]`, [/"from" is missing/]],
-    [`[{"op":"remove","path":"/a","~":{}}]`, [/own member/]],
+    [`[{"op":"remove","path":"/a","~":{}}]`, [/reserved for Truba/]],
   ];
   for (const [text, expected] of mistakes)
-    test(`the composer says what is wrong with ${text === "" ? "nothing" : text}`, () => {
+    test(`lists the mistakes of ${text === "" ? "an empty text" : text}`, () => {
       const found = checkPatch(text).mistakes.map((each) => each.text);
       assert.equal(found.length, expected.length, found.join("\n"));
       found.forEach((each, i) => assert.match(each, new RegExp(expected[i] ?? /^$/)));
     });
 
-  test("operations are found in the text, whatever stands in their strings", () => {
+  test("operations are found in the text, whatever their strings contain", () => {
     const text = ` [ {"op":"add","path":"/a","value":[1,{"x":"]\\""}]} ,\n 3, "x,]" , [[]], {} ] `;
     assert.deepEqual(
       elementRanges(text).map(({ from, to }) => text.slice(from, to)),
@@ -141,80 +155,61 @@ suite("the documents' page without a browser", () => {
     assert.deepEqual(elementRanges("[]"), []);
   });
 
-  test("a tree of 23,000 members shows some at once and more when asked, sorted, and opens no more than can be looked at", () => {
+  test("a tree of 23,000 members shows them sorted and in steps, and does not open them all", () => {
     const value = Object.fromEntries(
       Array.from({ length: 23_000 }, (_, i) => [
         `k${(i * 7_919) % 23_000}`.padStart(6, "0"),
         { i },
       ]),
     );
-    const rows = new TreeRows();
-    rows.begin(value);
-    const first = rows.rows(value);
+    const expansion = firstExpansion(value);
+    const first = rowsOf(value, expansion);
     assert.equal(first.length, 1 + childrenStep + 1);
     assert.equal(first.at(-1)?.kind, "more");
     const keys = first.slice(1, -1).map(({ key }) => String(key));
     assert.deepEqual(keys, [...keys].sort());
-    rows.more("");
-    assert.equal(rows.rows(value).length, 1 + 2 * childrenStep + 1);
-    assert.equal(new TreeRows().openAll(value), false);
+    const more = toggled(expansion, must(first.at(-1)));
+    assert.equal(rowsOf(value, more).length, 1 + 2 * childrenStep + 1);
+    assert.equal(fullExpansion(value).isComplete, false);
   });
 
   test("the tree follows members that come and go, and names like __proto__", () => {
-    const rows = new TreeRows();
-    const value = JSON.parse(`{"b":1,"__proto__":{"x":[]}}`) as Json;
-    rows.begin(value);
-    const shown = (now: Json): string[] => rows.rows(now).map(({ pointer }) => pointer);
-    assert.deepEqual(shown(value), ["", "/__proto__", "/__proto__/x", "/b"]);
-    const next = applied(
-      value,
-      [
-        { op: "add", path: "/a", value: 2 },
-        { op: "remove", path: "/b" },
-        { op: "add", path: "/__proto__/x/-", value: "y" },
-      ],
-      (container) => rows.touched(container),
-    );
-    assert.deepEqual(shown(next), ["", "/__proto__", "/__proto__/x", "/__proto__/x/0", "/a"]);
+    const tree = new Tree(JSON.parse(`{"b":1,"__proto__":{"x":[]}}`) as Json);
+    const expansion = firstExpansion(tree.value);
+    const shown = (): string[] => rowsOf(tree.value, expansion).map(({ pointer }) => pointer);
+    assert.deepEqual(shown(), ["", "/__proto__", "/__proto__/x", "/b"]);
+    maybeApply(tree, [
+      { op: "add", path: "/a", value: 2 },
+      { op: "remove", path: "/b" },
+      { op: "add", path: "/__proto__/x/-", value: "y" },
+    ]);
+    assert.deepEqual(shown(), ["", "/__proto__", "/__proto__/x", "/__proto__/x/0", "/a"]);
   });
 
-  test("finds names and values in the order of the tree, from what is chosen on and round again", () => {
+  test("finds names and values in the order of the tree, after the selection and then from the top", () => {
     const value = { b: ["Ada", { ada: 1 }], a: "ADA", "x/y": null, "1": true };
     const round: (string | undefined)[] = [];
     let at = "";
     for (let i = 0; i < 4; i++) {
-      const { pointer, count, place } = find(value, "ada", at);
+      const { pointer, count, place } = find(value, { text: "ada", after: at });
       assert.equal(count, 3);
       assert.equal(place, (i % 3) + 1);
       round.push(pointer);
       at = pointer ?? "";
     }
     assert.deepEqual(round, ["/a", "/b/0", "/b/1/ada", "/a"]);
-    assert.equal(find(value, "NULL", "").pointer, "/x~1y");
-    assert.deepEqual(find(value, "none", ""), { pointer: undefined, count: 0, place: 1 });
+    assert.equal(find(value, { text: "NULL", after: "" }).pointer, "/x~1y");
+    assert.deepEqual(find(value, { text: "none", after: "" }), {
+      pointer: undefined,
+      count: 0,
+      place: 1,
+    });
   });
 
   test("what is found far down in a long list is among the rows", () => {
     const value = { list: Array.from({ length: 20_000 }, (_, i) => ({ i })) };
-    const rows = new TreeRows();
-    rows.begin(value);
-    rows.reveal(["list", "12345", "i"], value);
-    assert.ok(rows.rows(value).some(({ pointer }) => pointer === "/list/12345/i"));
-  });
-
-  test("events are read however their text is cut", () => {
-    const text = `: hello\r\n\r\nevent: snapshot\ndata: {"a":"ü"}\n\nevent:change\r\ndata: 1\r\ndata: 2\r\n\r\nevent: none\n\ndata: last\r\r`;
-    const expected = [
-      ["snapshot", `{"a":"ü"}`],
-      ["change", "1\n2"],
-      ["message", "last"],
-    ];
-    for (const step of [1, 2, 3, 7, text.length]) {
-      const told: string[][] = [];
-      const lines = new EventLines((event, data) => told.push([event, data]));
-      for (let at = 0; at < text.length; at += step) lines.take(text.slice(at, at + step));
-      assert.deepEqual(told, expected, `in pieces of ${step}`);
-    }
+    const expansion = revealed(firstExpansion(value), value, "/list/12345/i");
+    assert.ok(rowsOf(value, expansion).some(({ pointer }) => pointer === "/list/12345/i"));
   });
 
   test("what is shown of a large value is cut without writing all of it", () => {

@@ -1,0 +1,97 @@
+/** Reads of a document's status and history. */
+import type { Json } from "../../src/base/json.ts";
+import type { LinkStatus } from "../../src/documents/vocabulary.ts";
+import type {
+  DocumentStatus,
+  HistoryPage,
+  PlacedTransaction,
+} from "../../src/protocol/documents.ts";
+import { queryText } from "../address.ts";
+import { hasCode, sendForJson } from "../http.ts";
+import { operationsOf, valueAt } from "./operations.ts";
+
+/** A search reads so many positions in one step, and gives up after so many steps. */
+const searchStepCount = 1_000;
+const searchMaxSteps = 10;
+
+export function documentUrl(name: string, suffix = ""): string {
+  return `/v1/documents/${encodeURIComponent(name)}${suffix}`;
+}
+
+export interface Peers {
+  /** A document has none before its first patch. */
+  readonly status: DocumentStatus | undefined;
+  readonly links: readonly LinkStatus[];
+}
+
+export async function loadPeers(name: string, signal: AbortSignal): Promise<Peers> {
+  const [status, { links }] = await Promise.all([
+    sendForJson<DocumentStatus>(documentUrl(name, "/status"), { signal }).catch(
+      (error: unknown) => {
+        if (hasCode(error, "NODOCUMENT")) return undefined;
+        throw error;
+      },
+    ),
+    sendForJson<Pick<Peers, "links">>("/v1/document-links", { signal }),
+  ]);
+  return { status, links };
+}
+
+interface Search {
+  /** The newest position to read. */
+  readonly end: number;
+  readonly count: number;
+  readonly source?: string;
+  readonly verdict?: string;
+  /** Called for the newest transaction first. */
+  readonly matches?: (transaction: PlacedTransaction) => boolean;
+  readonly signal?: AbortSignal;
+}
+
+/** Searches backwards. Returns the matches, newest first, and the oldest position that it read. */
+export async function searchHistory(name: string, search: Search) {
+  const { end, count, source, verdict, matches, signal } = search;
+  const step = source || verdict || matches ? searchStepCount : count;
+  const transactions: PlacedTransaction[] = [];
+  let from = end + 1;
+  for (let steps = 0; steps < searchMaxSteps && from > 1; steps++) {
+    const until = from - 1;
+    from = Math.max(1, from - step);
+    const read: PlacedTransaction[] = [];
+    // The node reads forwards, and ends a page early if its patches are large.
+    for (let next = from; next <= until;) {
+      const query = queryText({ from: next, count: until - next + 1, source, verdict });
+      const page = await sendForJson<HistoryPage>(documentUrl(name, `/history${query}`), {
+        signal,
+      });
+      read.push(...page.transactions.filter(({ position }) => position <= until));
+      next = page.next !== undefined && page.next > next ? page.next : Infinity;
+    }
+    for (const transaction of read.toReversed())
+      if ((matches?.(transaction) ?? true) && transactions.push(transaction) === count)
+        return { transactions, from: transaction.position };
+  }
+  return { transactions, from };
+}
+
+/**
+ * A search for transactions that wrote at, above or below the pointer. It counts appended elements
+ * from the end of their array, but does not follow other insertions and removals.
+ */
+export function writesAt(document: Json, pointer: string): NonNullable<Search["matches"]> {
+  const slash = pointer.lastIndexOf("/");
+  const parentPointer = pointer.slice(0, slash);
+  const parent = valueAt(document, parentPointer);
+  let later = Array.isArray(parent) ? parent.length - 1 - Number(pointer.slice(slash + 1)) : 0;
+  const overlaps = (path: string): boolean =>
+    `${pointer}/`.startsWith(`${path}/`) || path.startsWith(`${pointer}/`);
+  return (transaction) =>
+    transaction.kind === "patch" &&
+    operationsOf(transaction)
+      .toReversed()
+      .some(({ op, path, from = "" }) => {
+        if (op === "test") return false;
+        if (pointer !== "" && path === `${parentPointer}/-`) return later-- === 0;
+        return overlaps(path) || (op === "move" && overlaps(from));
+      });
+}
