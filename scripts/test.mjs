@@ -25,7 +25,7 @@ const unitParts = 6;
 
 /** Process suites of half a minute or more start first, and the short ones fill the end. */
 const longSuites =
-  /^(cluster|crash|damage|documents(-page.*)?|faults|package|readme|repl|sessions)\./;
+  /^(cluster|console.*|crash|damage|documents(-page.*)?|faults|package|readme|repl|sessions)\./;
 
 /** These steps are quick or make dist/, and pass before the others begin. */
 const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
@@ -34,7 +34,7 @@ const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
 const steps = {
   types: () => [
     tool("Types", "typescript/bin/tsc", "--noEmit"),
-    tool("Types of the page", "typescript/bin/tsc", "--noEmit", "-p", "web"),
+    tool("Types of the console", "typescript/bin/tsc", "--noEmit", "-p", "web"),
   ],
   lint: () => [tool("Lint", "oxlint/bin/oxlint", "--type-aware", "--deny-warnings")],
   format: () => [tool("Format", "oxfmt/bin/oxfmt", "--check", ".")],

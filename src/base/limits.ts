@@ -365,7 +365,7 @@ export const limits = {
   eventStallMaxMs: 60_000,
   /** Tasks or sessions that a stream of events prefetches for its client. */
   eventWindowCount: 32,
-  /** Queues listed singly in metrics and on the page; the others count only in the sums. */
+  /** Queues listed singly in metrics and in the status; the others count only in the sums. */
   queuesShownMaxCount: 200,
   /** How long status waits for partitions on other nodes, before it reports without them. */
   statusWaitMaxMs: 1_000,

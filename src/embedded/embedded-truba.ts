@@ -5,7 +5,7 @@ import { Truba, type TrubaOptions } from "../client/truba.ts";
 
 /** Options of `listen`. */
 export interface ListenOptions {
-  /** Port for HTTP and the pages. Default 8080; 0 takes any that is free. */
+  /** Port for HTTP and the console. Default 8080; 0 takes any that is free. */
   readonly port?: number;
   /** Port for `connect`, the command line and Redis clients; 0 = any free port. Default: none. */
   readonly clientPort?: number;
@@ -29,7 +29,7 @@ export interface ListenToken {
 
 /** Ports that a database listens on. */
 export interface Listening extends AsyncDisposable {
-  /** Where HTTP and the pages are: `http://127.0.0.1:8080`. */
+  /** Where HTTP and the console are: `http://127.0.0.1:8080`. */
   readonly url: string;
   /** The port of HTTP. */
   readonly port: number;
@@ -71,7 +71,7 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Serves HTTP and the pages, as `truba serve` does; with `clientPort` also `connect`, the command
+   * Serves HTTP and the console, as `truba serve` does; with `clientPort` also `connect`, the command
    * line and Redis clients. Only this machine can reach it unless `host` is set. Closing the
    * database closes the ports.
    *

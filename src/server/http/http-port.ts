@@ -1,5 +1,5 @@
 /**
- * The HTTP port: `/v1`, event streams, health, metrics, and the page. It serves from `listen` until
+ * The HTTP port: `/v1`, event streams, health, metrics, and the console. It serves from `listen` until
  * `close`.
  */
 import type { FastifyInstance } from "fastify";
