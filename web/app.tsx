@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useErrorBoundary, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import { type Address, addressOf, href } from "./address.ts";
-import { NoAnswer, errorText, needsToken, sendForJson, storeToken, storedToken } from "./http.ts";
+import { NoAnswer, errorText, needsToken, sendForJson, storeToken } from "./http.ts";
 import { type KnownNode, NodeContext } from "./node-context.ts";
 import { Actions } from "./parts/action.tsx";
 import { Badge, Notice, Title } from "./parts/layout.tsx";

@@ -44,9 +44,10 @@ export function deadCount(queue: { dead: number; deadLetters?: number }): number
   return queue.dead + (queue.deadLetters ?? 0);
 }
 
+const moreQueues = ({ total, queues }: FoundQueues): string =>
+  counted(total - queues.length, "more queue");
+
 function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
-  const more = ({ total, queues }: FoundQueues): string =>
-    counted(total - queues.length, "more queue");
   return [
     ...dead.queues.map((each) =>
       bad(
@@ -55,12 +56,12 @@ function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
       ),
     ),
     dead.total > dead.queues.length &&
-      bad(href(["queues"], { only: "dead", sort: "dead" }), `Dead tasks in ${more(dead)}`),
+      bad(href(["queues"], { only: "dead", sort: "dead" }), `Dead tasks in ${moreQueues(dead)}`),
     ...unattended.queues.map(({ queue, waiting }) =>
       mild(href(["queues", queue]), `No worker takes the ${counted(waiting, "task")} in ${queue}`),
     ),
     unattended.total > unattended.queues.length &&
-      mild(href(["queues"], { only: "unattended" }), `No worker on ${more(unattended)}`),
+      mild(href(["queues"], { only: "unattended" }), `No worker on ${moreQueues(unattended)}`),
   ];
 }
 

@@ -22,11 +22,12 @@ export function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
+const hexCell = (byte: number, at: number): string =>
+  byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " ");
+
 /** Sixteen bytes in a line. */
 export function hexOf(bytes: Uint8Array): string {
-  const cell = (byte: number, at: number): string =>
-    byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " ");
-  return Array.from(bytes, cell).join("").trimEnd();
+  return Array.from(bytes, hexCell).join("").trimEnd();
 }
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;

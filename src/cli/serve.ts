@@ -271,7 +271,7 @@ function warnOfOwnLog(logger: Logger, { sources }: LoadedConfiguration): void {
   }
 }
 
-/** Next steps for a running node: commands to paste into another terminal, and the page. */
+/** Next steps for a running node: commands to paste into another terminal, and the console. */
 function hints(parts: {
   address: Address;
   url: string | undefined;
@@ -288,7 +288,7 @@ function hints(parts: {
     `  ${cli} QUEUE.PUSH default 'a task'`,
     `  npx truba repl -H ${address.host} -P ${address.port}`,
     `  npx truba status --address ${addressText(address)}`,
-    ...(url === undefined ? [] : [`Look at it in a browser: ${url}/`]),
+    ...(url === undefined ? [] : [`The console is at ${url}/`]),
     "Stop it with Ctrl-C.",
     "",
   ].join("\n");

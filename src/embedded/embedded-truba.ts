@@ -71,9 +71,9 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Serves HTTP and the console, as `truba serve` does; with `clientPort` also `connect`, the command
-   * line and Redis clients. Only this machine can reach it unless `host` is set. Closing the
-   * database closes the ports.
+   * Serves HTTP and the console, as `truba serve` does; with `clientPort` also `connect`, the
+   * command line and Redis clients. Only this machine can reach it unless `host` is set. Closing
+   * the database closes the ports.
    *
    * ```ts
    * const { url } = await db.listen({ port: 8080 }); // http://127.0.0.1:8080

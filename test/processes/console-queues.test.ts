@@ -1,5 +1,6 @@
 /** The overview and the queues in the console: each action against a real node. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { type Truba, json, queue } from "../../src/index.ts";
@@ -167,10 +168,10 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     const { db, ui } = shared;
     const reports = db.queue(queue("reports", { result: json<{ url: string }>(), keep: "1h" }));
     await reports.create();
-    let finish = (): void => {};
+    const finished = new AbortController();
     await using _worker = reports.work(async (task) => {
       await task.progress({ percent: 40 });
-      await new Promise<void>((resolve) => (finish = resolve));
+      await once(finished.signal, "abort");
       return { url: "/sales.pdf" };
     });
     const { task } = await reports.push(new Uint8Array([0, 255]));
@@ -179,7 +180,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await ui.sees("binary, 2 bytes");
     await ui.link(String(task)).click();
     await ui.sees("00 ff");
-    finish();
+    finished.abort();
     await ui.sees('"url": "/sales.pdf"');
     await ui.visit("queues/reports?state=history");
     await ui.sees('{"url":"/sales.pdf"}');

@@ -115,14 +115,18 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
 
     const actions = ui.page.locator("main").getByRole("button", { name: /^(?!Copy|Find)/ });
     const views = [
-      ...[
-        "queues",
-        "queues/default",
-        `queues/default/${task.task}`,
-        "queues/default?state=settings",
-      ],
-      ...["workflows/order", "workflows/order/one", `sessions/${encodeURIComponent(session)}`],
-      ...["schedules", "schedules/queue/default/nightly", "records", "records/key", "cluster"],
+      "queues",
+      "queues/default",
+      `queues/default/${task.task}`,
+      "queues/default?state=settings",
+      "workflows/order",
+      "workflows/order/one",
+      `sessions/${encodeURIComponent(session)}`,
+      "schedules",
+      "schedules/queue/default/nightly",
+      "records",
+      "records/key",
+      "cluster",
     ];
     for (const [token, withActions] of [
       ["write-secret", []],

@@ -38,9 +38,12 @@ interface Message {
   readonly isError?: boolean;
 }
 
-const ActionsContext = createContext({
-  open: (_: Asked): void => {},
-  report: (_: Message): void => {},
+const ActionsContext = createContext<{
+  open: (asked: Asked) => void;
+  report: (message: Message) => void;
+}>({
+  open: () => {},
+  report: () => {},
 });
 
 /** Renders nothing for a token that lacks the role. */

@@ -66,6 +66,9 @@ export function Chart({ title, unit, timesMs, lines }: ChartProps) {
   );
 }
 
+const clockText = (ms: number, stepMs: number): string =>
+  new Date(ms).toTimeString().slice(0, stepMs < 60_000 ? 8 : 5);
+
 function optionsOf(
   element: HTMLElement,
   linesCount: number,
@@ -74,8 +77,6 @@ function optionsOf(
   // A canvas cannot use the variables of CSS, so they are read at each drawing.
   const colour = (name: string) => () => getComputedStyle(element).getPropertyValue(name);
   const axis = { stroke: colour("--quiet"), ticks: { show: false }, font: "12px system-ui" };
-  const clock = (ms: number, stepMs: number): string =>
-    new Date(ms).toTimeString().slice(0, stepMs < 60_000 ? 8 : 5);
   return {
     width: element.clientWidth,
     height,
@@ -99,7 +100,7 @@ function optionsOf(
         size: 26,
         space: 80,
         grid: { show: false },
-        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((ms) => clock(ms, stepMs)),
+        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((ms) => clockText(ms, stepMs)),
       },
       {
         ...axis,

@@ -103,9 +103,12 @@ function Charts({ activity }: { activity: Activity }) {
   );
 }
 
+const sectionLink = (section: string, count: number) => (
+  <a href={href([section])}>{countText(count)}</a>
+);
+
 function Totals() {
   const { queuesCount, tasks, workflows, sessions, records, documents, nodes } = useStatus();
-  const link = (section: string, count: number) => <a href={href([section])}>{countText(count)}</a>;
   const openRuns = sum(
     workflows.map(({ running, waiting, blocked }) => running + waiting + blocked),
   );
@@ -114,13 +117,13 @@ function Totals() {
       <Card title="Now">
         <Facts
           facts={[
-            ["Queues", link("queues", queuesCount)],
-            ["Tasks", link("queues", sum(Object.values(tasks)))],
-            ["Open runs", link("workflows", openRuns)],
-            ["Sessions", link("sessions", sum(Object.values(sessions)))],
-            ["Records", link("records", records)],
-            ["Documents", link("documents", documents.count)],
-            ["Nodes up", link("cluster", nodes.filter(({ up }) => up).length)],
+            ["Queues", sectionLink("queues", queuesCount)],
+            ["Tasks", sectionLink("queues", sum(Object.values(tasks)))],
+            ["Open runs", sectionLink("workflows", openRuns)],
+            ["Sessions", sectionLink("sessions", sum(Object.values(sessions)))],
+            ["Records", sectionLink("records", records)],
+            ["Documents", sectionLink("documents", documents.count)],
+            ["Nodes up", sectionLink("cluster", nodes.filter(({ up }) => up).length)],
           ]}
         />
       </Card>

@@ -58,41 +58,45 @@ export function QueueSettings({ stats }: { stats: Stats }) {
   );
 }
 
+const detailsOf = (value: number | string | null | undefined, hint: string, required = false) => ({
+  initial: String(value ?? ""),
+  hint,
+  required,
+});
+
 function fieldsOf(stats: Stats) {
-  const of = (value: number | string | null | undefined, hint: string, required = false) => ({
-    initial: String(value ?? ""),
-    hint,
-    required,
-  });
   const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
   return {
     leaseMs: durationField(
       "Lease",
-      of(initialDuration(leaseMs), "How long a worker holds a task.", true),
+      detailsOf(initialDuration(leaseMs), "How long a worker holds a task.", true),
     ),
     maxDeliveries: wholeField(
       "Max deliveries",
-      of(stats.maxDeliveries, "Then a task is dead; 0: never.", true),
+      detailsOf(stats.maxDeliveries, "Then a task is dead; 0: never.", true),
     ),
-    deadLetter: wordField("Dead-letter queue", of(stats.deadLetter, "Dead tasks go there.")),
+    deadLetter: wordField("Dead-letter queue", detailsOf(stats.deadLetter, "Dead tasks go there.")),
     keepMs: durationField(
       "Keep history",
-      of(initialDuration(keepMs), "For results and events, as 1h."),
+      detailsOf(initialDuration(keepMs), "For results and events, as 1h."),
     ),
-    maxSize: wholeField("Max tasks", of(stats.maxSize, "Further pushes are refused.")),
-    maxPayloadBytes: sizeField("Max payload", of(stats.maxPayloadBytes, "In bytes, or as 64KiB.")),
+    maxSize: wholeField("Max tasks", detailsOf(stats.maxSize, "Further pushes are refused.")),
+    maxPayloadBytes: sizeField(
+      "Max payload",
+      detailsOf(stats.maxPayloadBytes, "In bytes, or as 64KiB."),
+    ),
     concurrency: wholeField(
       "Concurrency",
-      of(stats.concurrency, "Leased tasks, over all workers."),
+      detailsOf(stats.concurrency, "Leased tasks, over all workers."),
     ),
     dedupMs: durationField(
       "Dedup window",
-      of(initialDuration(dedupMs), "How long an id is known.", true),
+      detailsOf(initialDuration(dedupMs), "How long an id is known.", true),
     ),
-    rate: wholeField("Rate limit", of(stats.rate, "Deliveries in one period.")),
+    rate: wholeField("Rate limit", detailsOf(stats.rate, "Deliveries in one period.")),
     ratePeriodMs: durationField(
       "Rate period",
-      of(initialDuration(ratePeriodMs), "For example 1m.", true),
+      detailsOf(initialDuration(ratePeriodMs), "For example 1m.", true),
     ),
   };
 }

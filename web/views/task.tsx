@@ -43,9 +43,10 @@ export function Task({ queue, task: typed }: { queue: string; task: string }) {
   );
 }
 
+const timeIfSet = (ms: number | undefined) => (ms ? <Time ms={ms} exact /> : undefined);
+
 function Details({ task }: { task: Answer<"queue.task"> }) {
   const { payload, failures = [], progress, result, to } = task;
-  const time = (ms: number | undefined) => (ms ? <Time ms={ms} exact /> : undefined);
   return (
     <>
       <Card>
@@ -54,10 +55,10 @@ function Details({ task }: { task: Answer<"queue.task"> }) {
             ["Deliveries", task.deliveries],
             ["Priority", task.priority],
             ["Group", task.group],
-            ["Pushed", time(task.pushedAtMs)],
-            [task.state === "leased" ? "Lease ends" : "Due", time(task.dueAtMs)],
-            ["Expires", time(task.expiresAtMs)],
-            ["Ended", time(task.endedAtMs)],
+            ["Pushed", timeIfSet(task.pushedAtMs)],
+            [task.state === "leased" ? "Lease ends" : "Due", timeIfSet(task.dueAtMs)],
+            ["Expires", timeIfSet(task.expiresAtMs)],
+            ["Ended", timeIfSet(task.endedAtMs)],
             ["Reason", task.reason],
             ["Moved to", to && <a href={href(["queues", to, task.task])}>{to}</a>],
             ["Trace", task.traceparent],

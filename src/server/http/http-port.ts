@@ -1,6 +1,6 @@
 /**
- * The HTTP port: `/v1`, event streams, health, metrics, and the console. It serves from `listen` until
- * `close`.
+ * The HTTP port: `/v1`, event streams, health, metrics, and the console. It serves from `listen`
+ * until `close`.
  */
 import type { FastifyInstance } from "fastify";
 import type { Server, ServerResponse } from "node:http";
