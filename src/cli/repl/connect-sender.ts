@@ -39,7 +39,9 @@ export async function connectSender(
     if (!(error instanceof TrubaError)) throw error;
     const { code, message } = error;
     const address = addresses.map(addressText).join(" or ");
-    let text = `the node at ${address} refuses: ${cellText(message)}${refusalHint(code)}`;
+    // The node's text for NOAUTH explains HELLO, which the user did not send.
+    const reason = code === "NOAUTH" ? "authentication is required" : cellText(message);
+    let text = `the node at ${address} refuses: ${reason}${refusalHint(code)}`;
     if (code === "NOCONNECTION") text = silenceText(cellText(message));
     if (code === "BADANSWER") text = `${address} is a server of another kind, no node of Truba`;
     throw new CommandFailure(text, noConnectionExitCode);

@@ -46,6 +46,7 @@ export class VerbRequests {
   /** The verb's reply. With `all`, a list has the items of all its pages. */
   async answer(all: boolean): Promise<Answer> {
     if (this.#verb.name === "record.list") return { reply: await this.#keys() };
+    if (this.#verb.name === "record.get") return { reply: await this.#record() };
     if (!isPaged(this.#verb)) return { reply: await this.#call() };
     const size = all ? { count: String(limits.listMaxCount) } : {};
     const reply = await this.#call(size);
@@ -88,6 +89,13 @@ export class VerbRequests {
     return textOf(stats.get("implementation")) === "fifo"
       ? undefined
       : Number(stats.get("waiting"));
+  }
+
+  /** RESP reports the expiry of a record by a command of its own. */
+  async #record(): Promise<RespReply> {
+    const record = new Map<RespReply, RespReply>(fieldsOf(await this.#call()));
+    const atMs = await this.#send(["PEXPIRETIME", String(this.#values["key"])]);
+    return typeof atMs === "number" && atMs > 0 ? record.set("expiresAtMs", atMs) : record;
   }
 
   async #keys(): Promise<RespReply> {

@@ -42,12 +42,15 @@ function declared(verb: ShellVerb, response: object): object {
   return Object.fromEntries(Object.entries(response).filter(([name]) => name in verb.response));
 }
 
+/** Options that cannot be the reason why a list is empty. */
+const notFilters = new Set(["count", "newest", "steps", "waitMs", "leaseMs"]);
+
 async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Promise<void> {
   const fields = fieldsOf(reply);
   const [[name, first] = ["", null]] = fields;
   if (fields.size === 1 && Array.isArray(first) && first.length === 0) {
     const filters = verb.fields.filter(
-      (field) => field.optional === true && field.name !== "count",
+      (field) => field.optional === true && !notFilters.has(field.name),
     );
     note(
       emptyText(
