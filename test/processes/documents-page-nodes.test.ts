@@ -78,6 +78,7 @@ suite("the page of a document over several nodes", { skip: notBuilt || noChromiu
     await outcome(page, "It would succeed");
     await outcome(page, `replace /0/0 "${lost}" was "`);
     await apply(page);
+    await shows(page, "Conflicts", `Now"${lost}"`);
     await everywhere(`{"0":["${lost}"]}`);
 
     await checkPage(page, "documents-five");

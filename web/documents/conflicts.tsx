@@ -78,11 +78,16 @@ function Item({ conflict, live, reveal, propose }: ConflictsProps & { conflict: 
           <b>{transactionName(loser)}</b> {kind === "rejected" && lost !== undefined && "expected "}
           {lost !== undefined && <code>{briefJson(lost, 160)}</code>}
         </dd>
-        <dt>{winner ? "Won" : "Kept"}</dt>
-        <dd>
-          <b>{winner ? transactionName(winner) : "no single winner"}</b>{" "}
-          {kept !== undefined && <code>{briefJson(kept, 160)}</code>}
-        </dd>
+        <dt>Won</dt>
+        <dd>{winner ? <b>{transactionName(winner)}</b> : "no single transaction"}</dd>
+        {kept !== undefined && (
+          <>
+            <dt>Now</dt>
+            <dd>
+              <code>{briefJson(kept, 160)}</code>
+            </dd>
+          </>
+        )}
       </dl>
       <p class="quiet">{text}</p>
       {propose && (
