@@ -102,7 +102,7 @@ function reasonText(status: DocumentStatus, links: Peers["links"]): string {
     const known = reporting === 0 ? "No other member has reported what it holds." : same;
     return known + (silence || " A configured peer has not reported its name.");
   }
-  if (others.length === 0) return "Only this node holds the document.";
+  if (others.length === 0) return "No other Truba node holds the document.";
   // A member without a link of its own may be reachable through any link that is up.
   const up = links.filter(({ state }) => state === "up").map(({ source }) => source);
   const away = others

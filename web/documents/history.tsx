@@ -159,7 +159,7 @@ function Summary({ transaction }: { transaction: PlacedTransaction }) {
       <span class="quiet">{stamp === null ? "no stamp yet" : timeText(stamp.ms)}</span>
       {verdict.kind === "ok" ? <span class="succeeded">✓ ok</span> : <b class="bad">✕ rejected</b>}
       {kind === "record" ? (
-        <i class="line quiet">a record of membership</i>
+        <i class="line quiet">an adoption, join or eviction</i>
       ) : (
         <code class="line">{content}</code>
       )}
