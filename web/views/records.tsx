@@ -57,6 +57,7 @@ function Keys({ query }: Pick<Address, "query">) {
                 ))}
               </ul>
               <Pager
+                note="Keys are sorted only within a page."
                 links={{
                   First: from !== 0 && href(["records"], { match }),
                   Next: cursor !== 0 && href(["records"], { match, cursor }),

@@ -61,10 +61,14 @@ function Details({ run }: { run: RunDetails }) {
             " — The run goes on when a worker has code that fits its history."}
         </Notice>
       )}
+      {isOpenRun(run.state) && (
+        <Card title="Waits for">
+          <Waits run={run} />
+        </Card>
+      )}
       <Card>
         <Facts
           facts={[
-            ["Waits for", isOpenRun(run.state) ? <Waits run={run} /> : undefined],
             ["Started", <Time ms={run.createdAtMs} exact />],
             ["Ended", endedAtMs && <Time ms={endedAtMs} exact />],
             ["Took", endedAtMs && spanText(endedAtMs - run.createdAtMs)],

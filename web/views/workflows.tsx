@@ -141,6 +141,11 @@ const runColumns: readonly Column<Answer<"workflow.list">["runs"][number]>[] = [
   { title: "State", cell: ({ state }) => <State state={state} /> },
   { title: "Started", class: "number", cell: ({ createdAtMs }) => <Time ms={createdAtMs} /> },
   {
+    title: "Wakes",
+    class: "number minor",
+    cell: ({ dueAtMs }) => dueAtMs && <Time ms={dueAtMs} />,
+  },
+  {
     title: "Took",
     class: "number minor",
     cell: ({ createdAtMs, endedAtMs }) =>
