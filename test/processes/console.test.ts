@@ -1,5 +1,8 @@
 /** The console's frame: empty views, tokens, the keyboard, a lost node, and the cluster. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -143,6 +146,20 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
       await signIn(token);
       await ui.loaded();
     }
+  });
+
+  test("leads from the overview to the reason why a handler is paused", async () => {
+    await using handler = createServer((_, answer) =>
+      answer.writeHead(429, { "retry-after": "60" }).end(),
+    );
+    await once(handler.listen(0, "127.0.0.1"), "listening");
+    const { port } = handler.address() as AddressInfo;
+    const settings = `queues:\n  default:\n    handler: http://127.0.0.1:${port}/\n`;
+    await using server = await ServerProcess.start({ http: anyPort, settings });
+    await fetch(`${server.url}/v1/queues/default/tasks`, { method: "POST", body: "x" });
+    await using ui = await ConsolePage.open(browser, server.url);
+    await ui.link(/^The handler of default is paused: .*429/).click();
+    await ui.sees(/The handler is paused: .*429/);
   });
 
   test("is operated by the keyboard alone", async () => {

@@ -118,6 +118,7 @@ function Dialog(props: { asked: Asked; report: (message: Message) => void; close
   const submit = async (form: HTMLFormElement): Promise<void> => {
     if (isRunning) return;
     setRunning(true);
+    setProblem(undefined);
     try {
       const textOf = (name: string) => (form.elements.namedItem(name) as HTMLInputElement).value;
       const values = fields.map(([name, field]) => [name, field.read(textOf(name))]);
