@@ -7,9 +7,10 @@ import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { ListenOptions } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import type { NodeStatus } from "../../src/protocol/node-status.ts";
 import { refusal } from "../checks.ts";
 import { noTasks } from "../client/ways.ts";
-import { listenLocally } from "../resources.ts";
+import { TemporaryDirectory, listenLocally } from "../resources.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? "").toString();
 
@@ -42,6 +43,20 @@ suite("listen", () => {
       clientAddress?: string;
     };
     assert.equal(clientAddress, listening.clientAddress);
+  });
+
+  test("the status reports the disk of a folder, and none for a database in memory", async () => {
+    using directory = new TemporaryDirectory();
+    await using stored = await open(directory.path);
+    await using inMemory = await open({ memory: true });
+    const [disk, none] = await Promise.all(
+      [stored, inMemory].map(async (db) => {
+        const { url } = await db.listen({ port: 0 });
+        return ((await (await fetch(`${url}/v1/status`)).json()) as NodeStatus).disk;
+      }),
+    );
+    assert.ok(disk !== undefined && disk.freeBytes > 0 && disk.freeBytes <= disk.totalBytes);
+    assert.equal(none, undefined);
   });
 
   test("closing frees the ports, and leaves the database open; closing that ends all", async () => {

@@ -10,6 +10,7 @@ import type { Activity, QueueSearch } from "../../src/protocol/node-status.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
 import { kindOfWorkflow } from "../../src/protocol/workflow-names.ts";
 import { ActivityRecorder } from "../../src/server/activity-recorder.ts";
+import { HttpPort } from "../../src/server/http/http-port.ts";
 import { searchQueues } from "../../src/server/queue-search.ts";
 import { TestedNode } from "../tested-node.ts";
 import { MemberWorld } from "./member-world.ts";
@@ -188,14 +189,22 @@ suite("the recorded activity", () => {
     recorder.stop();
   });
 
-  test("keeps one hour", async () => {
+  test("begins when the HTTP port opens, and keeps one hour", async () => {
     await using world = await openWorld();
-    const recorder = new ActivityRecorder(world.context);
-    await world.clock.drive(recorder.run());
+    const { context } = world;
+    const http = new HttpPort({
+      context,
+      access: context.access,
+      origins: [],
+      processMetrics: false,
+    });
+    const { port } = await http.listen({ host: "127.0.0.1", port: 0 });
+    await world.pass(1);
     world.clock.jumpWall(7_200_000);
     await world.pass(2 * intervalMs);
-    const { timesMs } = recorder.since(0);
-    recorder.stop();
+    const { timesMs } = await fetch(`http://127.0.0.1:${port}/v1/activity`)
+      .then((answer) => answer.json() as Promise<Activity>)
+      .finally(() => http.close());
     assert.equal(timesMs.length, 360);
     assert.equal(must(timesMs.at(-1)) - must(timesMs[0]), 359 * intervalMs);
   });
