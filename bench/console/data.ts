@@ -22,10 +22,6 @@ export async function fill(port: number, share: number): Promise<void> {
     }
   };
   const [some, many] = [Math.ceil(10_000 * share), Math.ceil(100_000 * share)];
-  const bulk = (queue: string, count: number) =>
-    ["QUEUE.PUSHMANY", queue, String(count)].concat(Array.from({ length: count }, () => payload));
-  const queueOf = (index: number): string => (index === 0 ? "emails" : `tenant-${index}`);
-
   await send(some, (i) => ["QUEUE.CREATE", queueOf(i)]);
   // Nine tenths go to one queue. The others get 1 to 19 each, so that a sort has work.
   await send(some, () => bulk("emails", bulkCount));
@@ -37,6 +33,14 @@ export async function fill(port: number, share: number): Promise<void> {
   await send(many, (i) => ["WORKFLOW.START", "order", "ID", `order-${i}`, "INPUT", String(i)]);
   client.close();
   await work(port, many);
+}
+
+function queueOf(index: number): string {
+  return index === 0 ? "emails" : `tenant-${index}`;
+}
+
+function bulk(queue: string, count: number): string[] {
+  return ["QUEUE.PUSHMANY", queue, String(count), ...Array.from({ length: count }, () => payload)];
 }
 
 /** Lets a few tasks die and a few runs fail. The other runs take one step, and then sleep. */
