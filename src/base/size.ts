@@ -50,6 +50,7 @@ export function meantSize(given: string): string {
 /** For people: `512 bytes`, `1.5 MiB`, `640 MiB`. */
 export function sizeText(bytes: number): string {
   const units = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
+  if (bytes === 1) return "1 byte";
   let amount = bytes;
   let unit = 0;
   while (amount >= 1_024 && unit < units.length - 1) {

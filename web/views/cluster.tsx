@@ -102,7 +102,7 @@ function PartitionMap({
   );
   const isDown = (id: number): boolean => members.find((member) => member.id === id)?.up === false;
   const columns: Column<PlacedPartition>[] = [
-    { title: "Partition", class: "short", cell: ({ partition }) => partition },
+    { title: "Partition", class: "index", cell: ({ partition }) => partition },
     ...nodes.map(({ name, id }) => ({
       title: isDown(id) ? `${name} (down)` : name,
       class: "replica",

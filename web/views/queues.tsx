@@ -114,7 +114,8 @@ function NoQueues({ isFiltered }: { isFiltered: boolean }) {
     </Empty>
   ) : (
     <Empty>
-      There are no queues yet. Create one with <code>truba queue create NAME</code>.
+      There are no queues yet. Create one here, in code, or with{" "}
+      <code>truba queue create NAME</code>.
     </Empty>
   );
 }

@@ -72,7 +72,8 @@ function Keys({ query }: Pick<Address, "query">) {
 }
 
 function noKeysText(records: number, cursor: number): string {
-  if (records === 0) return "There are no records yet. Write one with: truba record set KEY VALUE";
+  if (records === 0)
+    return "There are no records yet. Create one here, in code, or with: truba record set KEY VALUE";
   return cursor === 0 ? "No key matches." : "No key matches so far. Next searches further.";
 }
 

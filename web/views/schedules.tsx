@@ -35,8 +35,8 @@ function ScheduleList({ after }: { after: string | undefined }) {
             <>
               {schedules.length === 0 ? (
                 <Empty>
-                  There are no {after !== undefined && "further"} schedules. Create one with{" "}
-                  <code>truba schedule create NAME --queue QUEUE --cron "0 3 * * *"</code>.
+                  There are no {after !== undefined && "further"} schedules. Create one in code, or
+                  with <code>truba schedule create NAME --queue QUEUE --cron "0 3 * * *"</code>.
                 </Empty>
               ) : (
                 <Table label="Schedules" rows={schedules} keyOf={scheduleHref} columns={columns} />

@@ -83,8 +83,8 @@ function SessionList({ query }: Pick<Address, "query">) {
           <>
             {sessions.length === 0 ? (
               <Empty>
-                There are no {state} sessions. A session is listed from its opening until its
-                handler has finished it.
+                There are no {state} sessions. Open one with{" "}
+                <code>db.sessions("cart").start(…)</code>; it is listed until it is done.
               </Empty>
             ) : (
               <Table
