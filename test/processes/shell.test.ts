@@ -97,12 +97,14 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     assert.equal((await succeeds("queue peek many --all")).split("\n").length, lines.length + 2);
   });
 
-  test("tasks in the order of priority get no cursor, which would skip some", async () => {
+  test("pages of waiting tasks follow their priorities, not their numbers", async () => {
     await post("queue.create", { queue: "urgent", implementation: "priority" });
     for (const priority of [2, 1])
       await post("queue.push", { queue: "urgent", text: "x", priority });
     const { stderr } = await truba("queue peek urgent --count 1");
-    assert.equal(stderr, "There are more: --count shows up to 1000 of the 2 tasks that wait.\n");
+    const cursor = /--after (\d+)/.exec(stderr)?.[1];
+    const { tasks } = JSON.parse(await succeeds(`queue peek urgent --after ${cursor} --json`));
+    assert.deepEqual([tasks.length, tasks[0].priority], [1, 2]);
   });
 
   test("the result of a run decides the exit code, and a misspelt workflow is named", async () => {

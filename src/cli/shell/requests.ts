@@ -52,11 +52,6 @@ export class VerbRequests {
     const reply = await this.#call(size);
     const items = itemsOf(reply);
     if (items.length === 0) await this.#checkNames();
-    const waiting = await this.#waitingByPriority();
-    if (waiting !== undefined) {
-      const rest = `--count shows up to ${limits.listMaxCount} of the ${waiting} tasks that wait`;
-      return { reply, rest: waiting > items.length ? rest : undefined };
-    }
     // A page can be short because of its bytes, so only an empty page shows the end.
     while (items.length > 0) {
       const after = cursorOf(must(items.at(-1)));
@@ -76,19 +71,6 @@ export class VerbRequests {
     if (!(reply instanceof RespError)) return reply;
     if (missingCodes.has(reply.code)) await this.#checkNames();
     throw failureOf(reply);
-  }
-
-  /**
-   * The number of waiting tasks, if the request lists them by priority. A task's number is then no
-   * cursor: the next page would leave out tasks with lower numbers.
-   */
-  async #waitingByPriority(): Promise<number | undefined> {
-    const { queue, state = "waiting" } = this.#values;
-    if (this.#verb.name !== "queue.peek" || !/^waiting$/i.test(String(state))) return undefined;
-    const stats = fieldsOf(await this.#send(["QUEUE.STATS", String(queue)]));
-    return textOf(stats.get("implementation")) === "fifo"
-      ? undefined
-      : Number(stats.get("waiting"));
   }
 
   /** RESP reports the expiry of a record by a command of its own. */

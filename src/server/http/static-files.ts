@@ -42,8 +42,8 @@ function testPage(path: string): Route {
 }
 
 function testPageFiles(): Route {
-  const routeOf = (name: string): Route =>
-    fileRoute("/documents/{file}", `dist/console/${name}`, "Style and script of the test page");
+  const [path, summary] = ["/documents/{file}", "Style and script of the test page"];
+  const routeOf = (name: string): Route => fileRoute(path, `dist/console/${name}`, summary);
   const routes = new Map(["test.js", "test.css"].map((name) => [name, routeOf(name)]));
   return {
     ...must(routes.get("test.js")),
