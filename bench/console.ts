@@ -19,7 +19,7 @@ const targets = { ratio: 2, firstViewBytes: 150_000, cpuPercent: 2 };
 const views = {
   "/#/": "emails",
   "/#/queues": "tenant-1",
-  "/#/queues?sort=waiting": "tenant-18",
+  "/#/queues?sort=waiting": "\t19\t",
   "/#/queues/emails": "ann@example.com",
   "/#/queues/emails?state=dead": "the mailbox is full",
   "/#/workflows": "order",
