@@ -103,6 +103,29 @@ const browser = {
   plugins: [withoutHelp, withoutReplay],
 };
 
+/**
+ * Fastify loads these on demand: one for `inject`, which only tests call, and one for its own
+ * serializer, which fastify-server.ts replaces.
+ */
+const neverLoaded = ["light-my-request", "@fastify/fast-json-stringify-compiler"];
+
+/**
+ * Shortens the local names inside other packages, which are most of the server's bytes. Their
+ * top-level functions and methods keep their names for stack traces.
+ * @type {import("esbuild").Plugin}
+ */
+const shortLocals = {
+  name: "short-locals",
+  setup(build) {
+    build.onLoad({ filter: /[\\/]node_modules[\\/].*\.js$/ }, async ({ path: file }) => {
+      const source = fs.readFileSync(file, "utf8");
+      return {
+        contents: (await build.esbuild.transform(source, { minifyIdentifiers: true })).code,
+      };
+    });
+  },
+};
+
 const ports = "cli/embedded-ports";
 const commandLine = { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" };
 
@@ -257,10 +280,11 @@ function partsOf(shared) {
     {
       ...node,
       entryPoints: commandLine,
+      external: ["pg", ...neverLoaded],
       splitting: true,
       chunkNames: "cli/[name]-[hash]",
       banner: { js: withRequire },
-      plugins: [sharedFromDoor(shared)],
+      plugins: [sharedFromDoor(shared), shortLocals],
     },
   ];
 }

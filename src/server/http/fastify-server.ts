@@ -87,6 +87,8 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
         keywords: ["x-code"],
       },
     },
+    // Fastify gets no schemas of answers, so the package leaves out its compiler for them.
+    schemaController: { compilersFactory: { buildSerializer: () => () => JSON.stringify } },
     frameworkErrors: (error, _request, reply) => {
       void refuse(parts, reply, new TrubaError("ERR", error.message));
     },
