@@ -138,7 +138,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     ] as const) {
       const found = [];
       for (const view of views) {
-        await ui.visit(view);
+        await ui.switchTo(view);
         if ((await actions.count()) > 0) found.push(view);
       }
       assert.deepEqual(found, withActions, `before ${token}`);
