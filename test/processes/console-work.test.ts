@@ -47,7 +47,12 @@ suite(
       await ui.visit("workflows");
       await checkPage(ui.page, "workflows");
       await ui.link("Overview").click();
-      await ui.link("1 failed run of order").click();
+      await ui.link("1 failed run of order").focus();
+      // A finding that appears above the focused one must not take its place.
+      await db.queue("default").push("x");
+      await (await db.queue("default").pop())?.nack({ dead: true });
+      await ui.sees("1 dead task in default");
+      await ui.page.keyboard.press("Enter");
       await ui.seesRows("Runs", [id]);
       await checkPage(ui.page, "runs");
       await ui.link(id).click();

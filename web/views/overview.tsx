@@ -29,7 +29,8 @@ export function Overview() {
     <>
       <Title>Overview</Title>
       <Card title="Needs attention">
-        <Findings findings={findings} />
+        {/* Otherwise the findings about queues would push the others away under the pointer. */}
+        {(queues.value ?? queues.error) !== undefined && <Findings findings={findings} />}
         <Loaded polled={queues}>
           {() =>
             findings.length === 0 && (
@@ -61,8 +62,9 @@ function Findings({ findings }: { findings: readonly Finding[] }) {
   if (findings.length === 0) return null;
   return (
     <ul class="findings">
-      {findings.map(({ tone, text, href: to }) => (
-        <li>
+      {findings.map(({ tone, text, href: to }, at) => (
+        // A link keeps its element, and the focus, when findings come and go above it.
+        <li key={findings.findIndex((each) => each.href === to) === at ? to : text}>
           <Badge tone={tone}>{tone === "bad" ? "problem" : "warning"}</Badge>
           <a href={to}>{text}</a>
         </li>
