@@ -105,8 +105,12 @@ export function clusterFindings(status: NodeStatus): Finding[] {
   const { memoryLimit: memory, disk, nodes, database, node } = status;
   const to = href(["cluster"]);
   const warnings = new Set([status.warning, ...(status.placement?.warnings ?? [])]);
+  const needed = database ? "PostgreSQL" : "a majority of the nodes";
   const isDiskLow = disk !== undefined && disk.freeBytes < diskFreeMinShare * disk.totalBytes;
   return [
+    !status.ready &&
+      status.condition === "serving" &&
+      bad(to, `Requests to ${node} fail: it is loading, or cannot reach ${needed}`),
     status.condition === "diskfull"
       ? bad(to, `The disk of ${node} is full: writes are refused until there is free space`)
       : isDiskLow && mild(to, `The disk of ${node} has only ${sizeText(disk.freeBytes)} free`),

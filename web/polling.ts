@@ -57,8 +57,8 @@ export function usePolled<Value>(
       }));
       // The node would count each repeat of a wrong token as a failed sign-in.
       if (needsToken(outcome.error)) return;
-      const restMs = "error" in outcome ? 0 : restFactor * (performance.now() - startMs);
-      timer = setTimeout(reload, Math.max(everyMs, restMs));
+      const restMs = Math.max(everyMs, restFactor * (performance.now() - startMs));
+      timer = setTimeout(reload, "error" in outcome ? pollEveryMs : restMs);
     };
     const reload = (): void => void (document.hidden || poll());
     void poll();

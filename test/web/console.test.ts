@@ -51,6 +51,7 @@ suite("what needs attention", () => {
   const calm = {
     node: "n1",
     condition: "serving",
+    ready: true,
     nodes: [{ name: "n1", up: true, lag: 3 }],
     memoryLimit: { percent: 79, full: false },
     disk: { freeBytes: 2 ** 30, totalBytes: 2 ** 32 },
@@ -93,6 +94,12 @@ suite("what needs attention", () => {
       "mild #/queues?only=unattended No worker on 1 more queue",
       "mild #/workflows/order 1 run of order waiting for a worker, for up to 45 s",
       "mild #/sessions?kind=cart&state=stored 4 sessions of cart waiting for a handler, for up to 1 min",
+    ]);
+  });
+
+  test("a node without a majority says that its requests fail", () => {
+    assert.deepEqual(found({ ready: false }), [
+      "bad #/cluster Requests to n1 fail: it is loading, or cannot reach a majority of the nodes",
     ]);
   });
 

@@ -187,7 +187,7 @@ function ThisNode({ status }: { status: NodeStatus }) {
             ],
             [
               "Connections",
-              `${countText(connections.client)} clients, ${countText(connections.http)} HTTP`,
+              `${counted(connections.client, "client")}, ${countText(connections.http)} HTTP`,
             ],
           ]}
         />
