@@ -1,14 +1,8 @@
 /** Payloads, results and records arrive as base64. They may be JSON, other text, or binary. */
-
-export function bytesOf(base64: string): Uint8Array {
-  const binary = atob(base64);
-  return new Uint8Array(binary.length).map((_, at) => binary.charCodeAt(at));
-}
+import { toBase64 } from "../src/client/base64.ts";
 
 export function base64Of(text: string): string {
-  return btoa(
-    Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""),
-  );
+  return toBase64(new TextEncoder().encode(text));
 }
 
 /** `undefined` unless the bytes are UTF-8 without control characters other than white space. */

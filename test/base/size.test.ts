@@ -1,9 +1,13 @@
 /** The one reader of sizes and whole numbers, and what it makes of nearly right ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { meantSize, readSize, readWhole } from "../../src/base/size.ts";
+import { meantSize, readSize, readWhole, sizeText } from "../../src/base/size.ts";
 
 suite("sizes as text", () => {
+  test("one byte is singular", () => {
+    assert.deepEqual([1, 2, 1_536].map(sizeText), ["1 byte", "2 bytes", "1.5 KiB"]);
+  });
+
   test("bytes, with commas between groups of three or without, and units of 1,024 and of 1,000", () => {
     for (const [text, bytes] of [
       ["0", 0],

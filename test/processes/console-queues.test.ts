@@ -174,6 +174,8 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
       await once(finished.signal, "abort");
       return { url: "/sales.pdf" };
     });
+    // After a failure too, or the worker would wait for its handler for ever.
+    using _release = { [Symbol.dispose]: () => finished.abort() };
     const { task } = await reports.push(new Uint8Array([0, 255]));
     await ui.visit("queues/reports?state=leased");
     await ui.sees('Progress: {"percent":40}');

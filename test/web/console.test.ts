@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
+import { fromBase64 } from "../../src/client/base64.ts";
 import type { FoundQueues, NodeStatus } from "../../src/protocol/node-status.ts";
 import { addressOf, href } from "../../web/address.ts";
 import { findingsOf } from "../../web/attention.ts";
 import { relativeText, spanText } from "../../web/text.ts";
-import { base64Of, bytesOf, indented, textOf } from "../../web/values.ts";
+import { base64Of, indented, textOf } from "../../web/values.ts";
 
 const seeded = { seed: 28, numRuns: 300 };
 
@@ -31,7 +32,7 @@ suite("the console's addresses and texts", () => {
   });
 
   test("text keeps its byte order mark, and other bytes are not text", () => {
-    assert.equal(textOf(bytesOf(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
+    assert.equal(textOf(fromBase64(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
     assert.equal(textOf(Uint8Array.of(0xff)), undefined);
     assert.equal(textOf(Uint8Array.of(0x61, 0)), undefined);
   });

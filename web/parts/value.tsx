@@ -1,9 +1,10 @@
 /** Users' data and times, in a table's cell or in full. Data is always rendered as text. */
 import { useMemo, useState } from "preact/hooks";
 import { sizeText } from "../../src/base/size.ts";
+import { fromBase64 } from "../../src/client/base64.ts";
 import { useNowMs } from "../node-context.ts";
 import { relativeText, timeText } from "../text.ts";
-import { bytesOf, hexOf, indented, textOf } from "../values.ts";
+import { hexOf, indented, textOf } from "../values.ts";
 import { CopyButton } from "./copy-button.tsx";
 import { Badge, type Tone } from "./layout.tsx";
 
@@ -14,7 +15,7 @@ const blockMaxLength = 4_000;
 /** The beginning of a value, on one line. */
 export function BytesLine({ base64 }: { base64: string }) {
   const [text, size] = useMemo(() => {
-    const bytes = bytesOf(base64);
+    const bytes = fromBase64(base64);
     return [textOf(bytes), bytes.length] as const;
   }, [base64]);
   if (text) return <code class="line">{text.slice(0, lineMaxLength)}</code>;
@@ -23,7 +24,7 @@ export function BytesLine({ base64 }: { base64: string }) {
 
 export function BytesBlock({ label, base64 }: { label: string; base64: string }) {
   const shown = useMemo(() => {
-    const bytes = bytesOf(base64);
+    const bytes = fromBase64(base64);
     const text = textOf(bytes);
     const note = `${sizeText(bytes.length)}${text === undefined ? ", binary" : ""}`;
     return { text: text ?? hexOf(bytes), note };

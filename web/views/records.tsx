@@ -1,4 +1,5 @@
 /** The keys of records, and one record. An edit succeeds only on the version that was shown. */
+import { fromBase64 } from "../../src/client/base64.ts";
 import { type Address, href, queryText, wholeOf } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { useClock, useStatus } from "../node-context.ts";
@@ -10,7 +11,7 @@ import { Pager, pageCount } from "../parts/table.tsx";
 import { BytesBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { counted } from "../text.ts";
-import { base64Of, bytesOf, textOf } from "../values.ts";
+import { base64Of, textOf } from "../values.ts";
 import { type Answer, call } from "../verbs.ts";
 
 /** A search reads every key, so it is repeated less often than other lists. */
@@ -198,7 +199,7 @@ function RecordActions({ name: key, record }: { name: string; record: Answer<"re
 
 /** A text area would change binary values and carriage returns, so those are edited as base64. */
 function valueField(base64: string): Field<string> {
-  const text = textOf(bytesOf(base64));
+  const text = textOf(fromBase64(base64));
   return text === undefined || text.includes("\r")
     ? { label: "Value in base64", multiline: true, initial: base64, read: (typed) => typed.trim() }
     : { label: "Value", multiline: true, initial: text, read: base64Of };

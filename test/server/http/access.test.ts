@@ -183,7 +183,7 @@ suite("HTTP: pages of other origins", () => {
       const { headers } = await world().ask(get(path));
       assert.match(
         String(headers["content-security-policy"]),
-        /default-src 'self'.*frame-ancestors 'none'/,
+        /default-src 'self'.*frame-ancestors 'none'.*require-trusted-types-for 'script'/,
         path,
       );
       assert.doesNotMatch(String(headers["content-security-policy"]), /unsafe/);

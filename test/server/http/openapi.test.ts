@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { errorCodes, errorTable } from "../../../src/base/errors.ts";
 import type { OpenApiDocument } from "../../../src/server/http/openapi.ts";
@@ -115,6 +116,14 @@ suite("HTTP: /openapi.json and /api", () => {
     assert.doesNotMatch(page, /<script| on\w+="| style="/);
     const links = [...page.matchAll(/href="#([^"]+)"/g)].map(([, id]) => id);
     for (const id of links) assert.ok(page.includes(`id="${id}"`), `#${id}`);
+  });
+
+  test("the console's script is compressed for a client that accepts gzip", async () => {
+    const plain = await world.good(get("/page.js", { "accept-encoding": "gzip;q=0, br" }));
+    const packed = await world.good(get("/page.js", { "accept-encoding": "br, gzip;q=0.5" }));
+    assert.equal(packed.headers["content-encoding"], "gzip");
+    assert.ok(gunzipSync(packed.bytes).equals(plain.bytes));
+    assert.notEqual(packed.headers["etag"], plain.headers["etag"]);
   });
 
   test("is answered from memory, and 304 to who has it", async () => {
