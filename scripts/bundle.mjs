@@ -322,11 +322,7 @@ export async function bundle(root) {
     const packages = new Set(
       whole.match(/^\/\/ node_modules\/(.*\/node_modules\/)?(@[^/]+\/)?[^/]+/gm),
     );
-    const { code } = await transform(file === "dist/index.js" ? withConstants(whole) : whole, {
-      minifyWhitespace: true,
-      lineLimit: 120,
-      logOverride: { "assign-to-constant": "error" },
-    });
+    const { code } = await transform(whole, { minifyWhitespace: true, lineLimit: 120 });
     fs.writeFileSync(output, [code, ...packages, ""].join("\n"));
   }
   const files = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
@@ -338,14 +334,6 @@ export async function bundle(root) {
   // Only its types are in the package.
   folders.add("node_modules/@standard-schema/spec");
   fs.writeFileSync(path.join(root, "dist", "licences.md"), licences(root, [...folders].sort()));
-}
-
-/**
- * esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
- * @param {string} code
- */
-function withConstants(code) {
-  return code.replace(/^var (?=[\w$]+ = )/gm, "const ");
 }
 
 /**

@@ -267,7 +267,12 @@ export class SimulatedConnection implements Connection {
       const chunk = this.#inbox.shift();
       if (chunk === undefined) break;
       this.#giveCredit(chunk.length);
-      this.#events?.data(chunk);
+      const events = this.#events;
+      if (events?.borrowsData === true) {
+        const lent = new Uint8Array(chunk);
+        events.data(lent);
+        lent.fill(0xdd);
+      } else events?.data(chunk);
     }
     if (!this.#isOpen() || this.#inbox.length > 0 || this.#paused) return;
     if (!this.#finReceived || this.#endedTold) return;

@@ -80,10 +80,9 @@ class AcceptedConnection extends NodeConnection {
 
   /** Returns whether to read on. */
   #read(input: Buffer, bytes: number): boolean {
-    const chunk = Buffer.allocUnsafe(bytes);
-    input.copy(chunk, 0, 0, bytes);
-    if (this.#isPaused) this.#held = chunk;
-    else this.#events?.data(chunk);
+    const chunk = input.subarray(0, bytes);
+    if (this.#isPaused) this.#held = Buffer.from(chunk);
+    else this.#events?.data(this.#events.borrowsData === true ? chunk : Buffer.from(chunk));
     return this.#held === undefined;
   }
 

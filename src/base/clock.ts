@@ -20,8 +20,6 @@ export interface Clock {
   afterOrLater?(delayMs: number, task: () => void, latestMs: number): Timer;
   /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
   soon(task: () => void): void;
-  /** Runs `task` when all promise callbacks have run, and theirs too; before any input is read. */
-  afterPromises?(task: () => void): void;
 }
 
 /** The result of `Clock.after`. */

@@ -13,7 +13,7 @@ import type { FileHandle } from "./file-system.ts";
 
 const pageBytes = 4_096;
 /** A longer write is made in pieces. */
-const pieceMaxBytes = 1_048_576;
+const pieceMaxBytes = 4_194_304;
 
 export class DirectAppender implements FileHandle {
   readonly #cached: FileHandle;

@@ -391,7 +391,7 @@ export const limits = {
   overloadedRetryAfterMs: 50,
   /** An apply turn yields after this; with a slice of background work it takes 5 ms. */
   applyTurnMaxMs: 3,
-  /** How long a lone node gathers while writes keep coming, or serves only local callers. */
+  /** How long a node gathers for one sync while writes keep coming. */
   turnPatienceMs: 1,
   /** Rows one `due` operation handles. */
   dueMaxRows: 1_024,
@@ -431,6 +431,10 @@ export const limits = {
   walSegmentMinBytes: 16_777_216,
   /** Live segments of the log, the open one included, that start a round of checkpoints. */
   checkpointSegmentsCount: 3,
+  /** A round that would mostly write overwritten rows waits, at most for so many segments. */
+  checkpointSegmentsMaxCount: 8,
+  /** A log that has begun no segment for so long keeps only two spare ones. */
+  walIdleAfterMs: 300_000,
   /** Largest log segment that the option may ask for. */
   walSegmentMaxBytes: 1_073_741_824,
   /** Bytes of one sync; a turn with more takes several. */
@@ -447,6 +451,8 @@ export const limits = {
   walSyncSlowMs: 2,
   /** A pooled fdatasync faster than this on average comes back. */
   walSyncFastMs: 0.7,
+  /** After so long in the thread pool, one such fdatasync is enough. */
+  walSyncRetryMs: 250,
   /** A write and fdatasync that took so long was a stall. */
   walSyncStallMs: 100,
   /** How long after a stall syncs stay in the thread pool. */
@@ -460,13 +466,15 @@ export const limits = {
   /** Rows, with their headers, in one block of a run. */
   runBlockBytes: 65_536,
   /** One write of a run file. */
-  runWriteBytes: 262_144,
+  runWriteBytes: 1_048_576,
   /** One read of a run file; a run that is read takes two such buffers. */
   runReadBytes: 524_288,
   /** A run is synced whenever so much was written, so that no sync of it is long. */
-  runSyncEveryBytes: 8_388_608,
+  runSyncEveryBytes: 2_097_152,
   /** Deltas of a partition before small ones are merged among themselves. */
   deltasMaxCount: 16,
+  /** A larger merge of deltas waits until there are twice as many. */
+  mergeSmallBytes: 67_108_864,
   /** Runs that one merge reads at once. */
   mergeRunsMaxCount: 64,
   /** Longest manifest of a partition's runs. */

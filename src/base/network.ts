@@ -19,8 +19,10 @@ export interface Listener {
 
 /** A connection's callbacks. Bind them as soon as it is accepted or made. */
 export interface ConnectionEvents {
-  /** Bytes arrived. The chunk belongs to the receiver. */
+  /** Bytes arrived. The chunk belongs to the receiver, unless it {@link borrowsData}. */
   data(chunk: Uint8Array): void;
+  /** The receiver keeps no part of a chunk after `data` returns, so its memory may be reused. */
+  readonly borrowsData?: boolean;
   /** The write buffers have emptied after exceeding their high-water mark. */
   drained(): void;
   /**

@@ -31,13 +31,4 @@ export class SystemClock implements Clock, TimerHost {
   soon(task: () => void): void {
     setImmediate(task);
   }
-
-  afterPromises(task: () => void): void {
-    // Ticks that a promise callback queues run once no such callback is left.
-    void Promise.resolve(task).then(inNextTick);
-  }
-}
-
-function inNextTick(task: () => void): void {
-  process.nextTick(task);
 }

@@ -93,6 +93,7 @@ export interface ClusterNode {
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly backups: { serve(link: Link): void };
   readonly condition: string;
+  readonly checkpoints: { readonly segmentsCount: number };
   readonly wal: {
     readonly busy: boolean;
     readonly flushes: number;

@@ -194,9 +194,9 @@ export class Cluster implements PeerSender, NodeWatch {
 
   /** Whether the log has room to keep entries for members that lag, behind its checkpoints. */
   get keepsLog(): boolean {
-    const { wal, condition } = this.#node;
-    const { checkpointSegmentsCount, transferSegmentsMaxCount } = limits;
-    const max = this.checkpoints.isSending ? transferSegmentsMaxCount : checkpointSegmentsCount;
+    const { wal, condition, checkpoints } = this.#node;
+    const { isSending } = this.checkpoints;
+    const max = isSending ? limits.transferSegmentsMaxCount : checkpoints.segmentsCount;
     return !this.#seats.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
   }
 

@@ -173,7 +173,6 @@ export async function open(
         kinds: options.sessions?.map(({ kind, settings }) => kindOfClient(kind, settings)),
         requestIdsBytes: options.requestIdsBytes,
         memory,
-        chainsTurns: true,
       },
     );
     warnOfUpgrade(node, logger);

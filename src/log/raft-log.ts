@@ -202,6 +202,10 @@ export class RaftLog implements SharedLog, GroupReplica {
     return raft.role === roles.leader && raft.termAt(reader.read) === raft.term ? raft.term : 0;
   }
 
+  get dropsGivenBatches(): boolean {
+    return this.#host?.raft.cachesEntries === false;
+  }
+
   get reachedTerm(): number {
     const raft = this.#host?.raft;
     if (raft === undefined || this.#stopped !== undefined || this.#installing !== undefined)

@@ -90,6 +90,8 @@ export interface SharedLog {
    * it changes, uncommitted batches may be lost.
    */
   readonly reachedTerm: number;
+  /** The log no longer reads a batch that {@link committed} has given, so its memory is free. */
+  readonly dropsGivenBatches?: boolean;
   /** The engine's own words for a {@link reachedTerm} of 0, if it has no majorities. */
   readonly outage?: string;
   /**

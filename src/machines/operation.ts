@@ -11,6 +11,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
+import { Arenas } from "./arenas.ts";
 
 /** Codes stand in logs and must keep their meaning for ever. New ones: see {@link levelOfCode}. */
 export const operationCodes = {
@@ -143,19 +144,20 @@ export interface OperationGroup {
 }
 
 const initialBytes = 16_384;
-const arenaBytes = 262_144;
 
 /**
- * Builds a sequence of operations in a growing buffer. Bytes returned by {@link take} are never
- * overwritten, so they may be kept; the rest of the arena serves the next sequence.
+ * Builds a sequence of operations in a growing buffer. Bytes returned by {@link take} may be kept
+ * until they are released in {@link arenas}; the rest of the arena serves the next sequence.
  */
 export class OperationWriter {
-  #buffer = Buffer.allocUnsafeSlow(initialBytes);
+  readonly arenas = new Arenas();
+  #buffer: Buffer = Buffer.allocUnsafeSlow(initialBytes);
   #view = viewOf(this.#buffer);
   #start = 0;
   #at = 0;
   #operationAt = -1;
   #groupAt = -1;
+  #takenBytes = 0;
 
   /** Bytes written since the last {@link take}. */
   get bytes(): number {
@@ -165,7 +167,8 @@ export class OperationWriter {
   /** Leaves room for a header of `bytes` at the start of a sequence. */
   reserve(bytes: number): void {
     assert(this.#at === this.#start, "a header comes first");
-    this.#room(bytes);
+    // Growing in the middle of a sequence would copy it, so expect one as long as the last.
+    this.#room(bytes + this.#takenBytes);
     this.#at += bytes;
   }
 
@@ -255,6 +258,7 @@ export class OperationWriter {
     assert(this.#groupAt < 0, "a group is open");
     const taken = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;
+    this.#takenBytes = taken.length;
     return taken;
   }
 
@@ -278,7 +282,7 @@ export class OperationWriter {
 
   #grow(bytes: number): void {
     const used = this.#at - this.#start;
-    const larger = Buffer.allocUnsafeSlow(Math.max(arenaBytes, (used + bytes) * 2));
+    const larger = this.arenas.next(used + bytes);
     this.#buffer.copy(larger, 0, this.#start, this.#at);
     this.#buffer = larger;
     this.#view = viewOf(larger);
@@ -287,7 +291,10 @@ export class OperationWriter {
   }
 }
 
-/** Reads operations in place; one reader serves them all. */
+/**
+ * Reads operations in place; one reader serves them all. The buffer is reused after the batch is
+ * applied, so outcomes and notices must copy what they take from it.
+ */
 export class OperationReader {
   buffer: Buffer = Buffer.alloc(0);
   code = 0;

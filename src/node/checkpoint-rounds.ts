@@ -2,6 +2,9 @@
  * Schedules checkpoints. When the log has enough segments, each partition writes one in turn, so
  * that old segments can be recycled. A full disk starts a round sooner, because deleted data frees
  * its space only with the next checkpoint.
+ *
+ * New rows must be written once in any case, so waiting gains nothing for them. Overwritten rows
+ * are written by every round, so a round waits until the log has twice their bytes.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
@@ -29,6 +32,8 @@ export class CheckpointRounds {
   readonly #guest: () => CheckpointedGuest | undefined;
   #running: Promise<boolean> | undefined;
   #notBeforeMs = 0;
+  /** The flush of the log that makes the last round's trims durable. */
+  #trimFlush = 0;
   #stopped = false;
 
   constructor(parts: {
@@ -58,16 +63,33 @@ export class CheckpointRounds {
   completedMs: number;
   /** Whether the last round ended with every partition durable. */
   durable = true;
+  /** The live segments at which the last round was due. */
+  segmentsCount: number = limits.checkpointSegmentsCount;
 
-  /**
-   * Starts a round, unless one runs: at `checkpointSegmentsCount`, or on changes to a full disk.
-   */
+  /** Starts a round, unless one runs: when the log is long enough, or on changes to a full disk. */
   maybeRun(): void {
-    const isDue = this.#wal.liveSegments >= limits.checkpointSegmentsCount;
-    if (!isDue && !this.isDiskFull) return;
-    if (this.#running !== undefined || this.#stopped) return;
+    const { liveSegments } = this.#wal;
+    const isLong = liveSegments >= limits.checkpointSegmentsCount;
+    if (!isLong && !this.isDiskFull) return;
+    if (this.#running !== undefined || this.#stopped || this.#isTrimming) return;
+    if (!this.isDiskFull && liveSegments < this.#dueSegmentsCount) return;
     if (this.#clock.monotonicMs() < this.#notBeforeMs) return;
-    if (isDue ? !this.#isLogKept : this.#hasNews) void this.run();
+    if (isLong ? !this.#isLogKept : this.#hasNews) void this.run();
+  }
+
+  /** The segments that the last round has freed still count as live. */
+  get #isTrimming(): boolean {
+    const { busy, flushes, stagedRecords } = this.#wal;
+    return busy ? flushes <= this.#trimFlush : stagedRecords > 0 && flushes < this.#trimFlush;
+  }
+
+  /** The open segment counts too. */
+  get #dueSegmentsCount(): number {
+    let bytes = 0;
+    for (const { state } of this.#replicas.partitions) bytes += state.rewrittenBytes;
+    const count = 1 + Math.ceil((2 * bytes) / this.#wal.segmentBytes);
+    const { checkpointSegmentsCount, checkpointSegmentsMaxCount } = limits;
+    return Math.min(Math.max(count, checkpointSegmentsCount), checkpointSegmentsMaxCount);
   }
 
   /**
@@ -105,6 +127,7 @@ export class CheckpointRounds {
 
   async #round(): Promise<boolean> {
     const started = this.#clock.monotonicMs();
+    this.segmentsCount = this.#dueSegmentsCount;
     let durable = true;
     // By number: another object may take the place of one meanwhile.
     for (let id = 0; id < this.#replicas.partitions.length; id++) {
@@ -118,6 +141,7 @@ export class CheckpointRounds {
     if (this.#stopped) return false;
     if ((await this.#guest()?.checkpoint()) === false) durable = false;
     this.durable = durable;
+    this.#trimFlush = this.#wal.flushes + 1;
     if (durable) {
       this.completed++;
       this.completedMs = this.#clock.wallMs();

@@ -49,8 +49,6 @@ export interface NodeOptions extends BootstrapOptions {
   readonly requestIdsBytes?: number | undefined;
   /** Absent: no limit. */
   readonly memory?: MemoryOptions | undefined;
-  /** Its callers are in this process: their next writes need no round of the event loop. */
-  readonly chainsTurns?: boolean | undefined;
   /** Absent: other nodes cannot join, and the directory of a member is refused. */
   readonly cluster?: ClusterOptions | undefined;
   /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */

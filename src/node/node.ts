@@ -166,7 +166,6 @@ export class Node {
       replicas: this.#replicas,
       load: this.load,
       node: Node.#seenByTurns(this),
-      chains: options.chainsTurns === true,
       guest,
     });
     const replicas = this.#replicas;
@@ -254,11 +253,6 @@ export class Node {
   /** The documents, which are not partitioned: this node writes them by itself. */
   get documents(): Documents {
     return must(this.#documents, "the node has not been opened");
-  }
-
-  /** A surface has taken a connection's input: a turn may run within this call. */
-  inputTaken(): void {
-    this.#turns.schedule.inputTaken();
   }
 
   /** Told after each turn has settled its outcomes: the time to send answers. Returns a remover. */
@@ -368,7 +362,10 @@ export class Node {
   }
 
   /** The results of its checkpoint rounds. */
-  get checkpoints(): Pick<CheckpointRounds, "completed" | "completedMs" | "durable"> {
+  get checkpoints(): Pick<
+    CheckpointRounds,
+    "completed" | "completedMs" | "durable" | "segmentsCount"
+  > {
     return this.#rounds;
   }
 

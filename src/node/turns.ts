@@ -83,8 +83,6 @@ export class Turns {
     replicas: Replicas;
     load: PipelineLoad;
     node: TurningNode;
-    /** See `TurnSchedule`. */
-    chains: boolean;
     /** `undefined` until it has been opened. */
     guest: () => Guest | undefined;
   }) {
@@ -98,9 +96,8 @@ export class Turns {
     this.#guest = parts.guest;
     this.schedule = new TurnSchedule({
       clock: parts.clock,
-      chains: parts.chains,
       turn: () => this.#turn(),
-      gathered: () => (this.#hasOthers || this.#logs.busy ? 0 : this.#load.operations),
+      gathered: () => (this.#sealsNow ? this.#load.operations : 0),
     });
   }
 
@@ -137,6 +134,11 @@ export class Turns {
    */
   get #holdsBatches(): boolean {
     return this.#mayHold && this.#replicas.partitions.some(({ isCommitting }) => isCommitting);
+  }
+
+  /** Whether a turn would hand the gathered operations to the node's own log. */
+  get #sealsNow(): boolean {
+    return this.#store === undefined && !this.#logs.busy && !this.#holdsBatches;
   }
 
   #turn(): void {

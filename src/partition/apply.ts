@@ -9,7 +9,6 @@ import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
 import { nameText, readName } from "../machines/queues/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
-import { prefetchMaxKeys } from "../state/prefetch.ts";
 import type { State } from "../state/state.ts";
 import type { BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from "./batch.ts";
@@ -94,8 +93,6 @@ export class Apply {
     try {
       for (; index < header.count; index++) {
         const start = at;
-        if (index % prefetchMaxKeys === 0 && header.count - index > 2)
-          this.#stack.records.prefetch(reader, batch, start);
         at = reader.open(batch, start);
         const outcome = this.#operation(reader, header);
         if (waiting !== undefined) waiting.settle(index, outcome);

@@ -163,7 +163,11 @@ export class Checkpointer {
       return true;
     }
     const started = clock.monotonicMs();
-    const whole = this.#isDamaged;
+    // A delta of most rows would soon need a merge, which reads and writes them all again. But an
+    // export must freeze its rows at once.
+    const isMostlyRewritten = queued === undefined && 2 * state.rewrittenBytes > state.liveBytes;
+    const repairs = this.#isDamaged;
+    const whole = repairs || isMostlyRewritten;
     if (whole) await state.touchAll(clock);
     const manifest = this.manifestState();
     const frozen = state.freeze();
@@ -182,7 +186,7 @@ export class Checkpointer {
     }
     await state.thaw(frozen, durable, clock);
     if (!durable) return false;
-    if (whole) this.#isDamaged = false;
+    if (repairs) this.#isDamaged = false;
     this.#position = manifest.position;
     this.#hasToken = true;
     log.trim(manifest.position);

@@ -64,6 +64,10 @@ export class Outbox {
     return this.#batches.length;
   }
 
+  get oldestBatch(): Buffer | undefined {
+    return this.#batches.first?.batch;
+  }
+
   /** The next batch would go to the log at once. */
   get isOpen(): boolean {
     return this.#writer > 0 && this.#term > 0 && this.#sent === this.#batches.length;

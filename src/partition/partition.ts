@@ -478,6 +478,7 @@ export class Partition implements Proposing {
   /** Called every second: resends lost batches, and refuses operations that find no leader. */
   look(): void {
     if (this.#stopped || this.#replaced) return;
+    this.#gather.writer.arenas.clear();
     this.#outbox.look(this.#leadership !== undefined, this.#stamps);
     this.#leaderlessLooks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessLooks + 1;
     // A database that is away comes back within a failover, so there the writes wait for it.
@@ -572,6 +573,9 @@ export class Partition implements Proposing {
     const { pending } = this.#stack.notices;
     if (pending.length > 0)
       for (const { owner, notice } of pending.splice(0)) onNotice?.(this.id, owner, notice);
+    const { arenas } = this.#gather.writer;
+    if (this.log.dropsGivenBatches === true) arenas.releaseBefore(this.#outbox.oldestBatch);
+    else arenas.clear();
     idRoom.note(this.id, this.#stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)

@@ -118,8 +118,8 @@ export class RespDecoder {
   }
 
   /**
-   * The decoder owns `chunk` until `next` returns `none`. Pushing before then costs a copy of the
-   * unread bytes and the new chunk.
+   * The decoder owns `chunk` until `next` returns `none`, or until {@link copyUnread}. Pushing
+   * before `none` costs a copy of the unread bytes and the new chunk.
    */
   push(chunk: Uint8Array): void {
     if (this.errorText !== "") return;
@@ -131,6 +131,14 @@ export class RespDecoder {
     } else {
       this.#chunk = asBuffer(chunk);
     }
+    this.#position = 0;
+  }
+
+  /** Gives the last chunk back to its sender. The current command is no longer valid. */
+  copyUnread(): void {
+    if (this.#chunk === nothing) return;
+    this.#workBytes += this.#chunk.length - this.#position;
+    this.#chunk = Buffer.from(this.#chunk.subarray(this.#position));
     this.#position = 0;
   }
 

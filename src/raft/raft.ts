@@ -287,6 +287,11 @@ export class Raft {
     return this.#replica.soleVoter === this.id;
   }
 
+  /** Whether applied entries stay in memory, for other members. */
+  get cachesEntries(): boolean {
+    return this.#replica.log.cacheBytes > 0;
+  }
+
   /** Another replica is the only voter. */
   get followsSoleVoter(): boolean {
     return this.#replica.soleVoter !== nobody && !this.isAlone;

@@ -136,6 +136,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.unreadBytes > limits.connectionOutputPauseBytes || !this.admitsAnswer();
   }
 
+  /** The caller reuses the chunk's memory, so each protocol copies what it keeps. */
   data(chunk: Uint8Array): void {
     // Behind QUIT or an error of the protocol nothing is taken, and nothing is kept.
     if (this.#ending) return;

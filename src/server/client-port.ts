@@ -159,11 +159,11 @@ export class ClientPort {
 
   #bind(socket: AcceptedSocket): void {
     socket.connection.bind({
+      borrowsData: true,
       data: (chunk) => {
-        if (socket.peer !== undefined) return socket.peer.data(chunk);
+        if (socket.peer !== undefined) return socket.peer.data(Buffer.from(chunk));
         this.#context.counters.bytesReceived += chunk.length;
         if (!this.#refused.has(socket.connection)) this.#take(socket, chunk);
-        this.#context.node.inputTaken();
       },
       ended: () => {
         if (socket.peer !== undefined) socket.peer.ended();

@@ -125,7 +125,6 @@ export interface LogCommand extends CommandFacts {
   render(outcome: Outcome, reply: RespWriter, client: RespClient): void;
 }
 
-/** Holds nothing of the call. */
 export interface PreparedRequest {
   readonly scope: ReadScope;
   /** It may wait for others; so it begins when everything before it is answered. */
@@ -152,7 +151,7 @@ export interface ReadCommand extends CommandFacts {
 
 /**
  * Changes how later commands are handled: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs
- * at once, but is answered in order.
+ * at once, but is answered in order. It may keep the call.
  */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";

@@ -54,6 +54,10 @@ export class LineConnection extends ClientConnection {
   protected readonly decoder = new LineDecoder();
   readonly #request = new LineRequest();
 
+  override data(chunk: Uint8Array): void {
+    super.data(Buffer.from(chunk));
+  }
+
   writeError({ text, retryAfterMs }: ErrorOutcome): void {
     this.context.counters.errorsAnswered++;
     const retry = retryAfterMs === undefined ? "" : `; retry after ${retryAfterMs} ms`;

@@ -93,12 +93,6 @@ export class RowIndex {
     }
   }
 
-  /** The address in the home slot of this hash, whichever row's it is. */
-  peek(hash: number): number {
-    const part = this.#parts[this.#indexOf(hash)] as Part;
-    return part.slots[part.home(hash) * 2 + 1] as number;
-  }
-
   /** The next one behind `slot`, which holds this hash too. */
   next(hash: number, slot: number): number {
     const { slots } = this.#parts[slot >>> slotsMaxBits] as Part;

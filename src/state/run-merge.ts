@@ -3,7 +3,8 @@
  *
  * - Space: the runs exceed twice the live bytes. All become one base, without deletions.
  * - Count: too many deltas. The newest runs that together outweigh an older one are merged with it.
- *   So a row is rewritten about once per doubling, and small deltas leave a large base alone.
+ *   So a row is rewritten about once per doubling, and small deltas leave a large base alone. Such
+ *   a merge may free nothing, so a large one waits for twice as many deltas.
  */
 import { limits } from "../base/limits.ts";
 import type { RunInfo } from "./run-format.ts";
@@ -26,12 +27,13 @@ export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePla
   const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
   if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, runs.length);
   if (runs.length - 1 <= limits.deltasMaxCount) return undefined;
+  const maxBytes = runs.length - 1 > 2 * limits.deltasMaxCount ? Infinity : limits.mergeSmallBytes;
   let newer = total;
   for (const [place, run] of runs.entries()) {
     newer -= run.bytes;
-    if (run.bytes < newer) return bounded(place, runs.length);
+    if (run.bytes < newer && run.bytes + newer <= maxBytes) return bounded(place, runs.length);
   }
-  // Each run outweighs all newer ones together: so there are few, whatever the limit says.
+  // A large merge waits, or each run outweighs all newer ones together: then there are few.
   return undefined;
 }
 

@@ -2,9 +2,9 @@
  * Row memory outside the JavaScript heap. A million rows cost the garbage collector nothing, and a
  * row costs its bytes rather than an object, a string and a map entry.
  *
- * Blocks of up to 8 KiB are carved from 64 KiB chunks, one size class per chunk; a larger block is
- * its own chunk. Empty chunks are released. Addresses count 8-byte words and fit in 32 bits (32 GiB
- * per slab); 0 is none.
+ * A chunk holds as many blocks of one size class as fit into 64 KiB; a larger block is its own
+ * chunk. Freed blocks are reused, and empty chunks are released. Addresses count 8-byte words and
+ * fit in 32 bits (32 GiB per slab); 0 is none.
  *
  *     address = chunk number × 8192 + offset in the chunk / 8
  */
@@ -16,7 +16,10 @@ const wordsPerChunk = chunkBytes / 8;
 const smallMaxBytes = 8_192;
 const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
 
-/** Size classes: steps of 8 bytes up to 256, then 16 per doubling: rounding loses at most 6 %. */
+/**
+ * Size classes: steps of 8 bytes up to 256, then 16 per doubling, and 32 from 8 KiB on. So rounding
+ * loses at most 6 %, and then 3 %.
+ */
 const classBytes: readonly number[] = makeClasses();
 const classOfWords = makeClassTable();
 const largeClass = 255;
@@ -25,20 +28,27 @@ const draining = -2;
 function makeClasses(): number[] {
   const sizes: number[] = [];
   for (let size = 24; size <= 256; size += 8) sizes.push(size);
-  for (let base = 256; base < smallMaxBytes; base *= 2) {
-    for (let step = 1; step <= 16; step++) sizes.push(base + (base / 16) * step);
+  for (let base = 256; base < chunkBytes; base *= 2) {
+    const steps = base < smallMaxBytes ? 16 : 32;
+    for (let step = 1; step <= steps; step++) sizes.push(base + (base / steps) * step);
   }
   return sizes;
 }
 
 function makeClassTable(): Uint8Array {
-  const table = new Uint8Array(smallMaxBytes / 8 + 1);
+  const table = new Uint8Array(wordsPerChunk + 1);
   let next = 0;
   for (let words = 0; words < table.length; words++) {
     while (must(classBytes[next]) < words * 8) next++;
     table[words] = next;
   }
   return table;
+}
+
+/** Chunks of small blocks are equal, so that the allocator can reuse one for any other. */
+function chunkBytesOf(sizeClass: number): number {
+  const size = must(classBytes[sizeClass]);
+  return size <= smallMaxBytes ? chunkBytes : chunkBytes - (chunkBytes % size);
 }
 
 /** Blocks of bytes by address. Not cleared when allocated. */
@@ -73,16 +83,16 @@ export class Slab {
    * that large values fit into.
    */
   beginDraining(): number {
-    let count = 0;
+    let bytes = 0;
     for (const [sizeClass, roomy] of this.#roomy.entries()) {
       const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
       const live = roomy.reduce((sum, chunk) => sum + must(this.#live[chunk]), 0);
       const sparse = roomy.sort((a, b) => a - b).splice(Math.max(1, Math.ceil(live / capacity)));
       for (const [place, chunk] of roomy.entries()) this.#place[chunk] = place;
       for (const chunk of sparse) this.#place[chunk] = draining;
-      count += sparse.length;
+      bytes += sparse.length * chunkBytesOf(sizeClass);
     }
-    return count * chunkBytes;
+    return bytes;
   }
 
   isDraining(address: number): boolean {
@@ -119,7 +129,7 @@ export class Slab {
 
   /** A block of at least `bytes` bytes, on a multiple of 8. */
   allocate(bytes: number): number {
-    if (bytes > smallMaxBytes) return this.#allocateLarge(bytes);
+    if (bytes > chunkBytes) return this.#allocateLarge(bytes);
     const sizeClass = must(classOfWords[(bytes + 7) >>> 3]);
     const roomy = must(this.#roomy[sizeClass]);
     const chunk = roomy.length > 0 ? must(roomy[roomy.length - 1]) : this.#addChunk(sizeClass);
@@ -183,7 +193,7 @@ export class Slab {
   }
 
   #addChunk(sizeClass: number): number {
-    const chunk = this.#takeNumber(sizeClass, chunkBytes);
+    const chunk = this.#takeNumber(sizeClass, chunkBytesOf(sizeClass));
     const roomy = must(this.#roomy[sizeClass]);
     this.#place[chunk] = roomy.length;
     roomy.push(chunk);

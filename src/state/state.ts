@@ -88,6 +88,13 @@ export class State {
     return rows;
   }
 
+  /** About the bytes that a checkpoint would write now for keys that an earlier one holds. */
+  get rewrittenBytes(): number {
+    let bytes = 0;
+    for (const table of this.#tables.values()) bytes += table.rewrittenBytes;
+    return bytes;
+  }
+
   /** Loads a checkpoint row, oldest run first. Throws TrubaError DATAVERSION for unknown tables. */
   readonly load: RowSink = (table, source, keyStart, keyBytes, bodyStart, bodyBytes, deleted) => {
     const target = this.#tables.get(table);

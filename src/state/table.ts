@@ -9,7 +9,6 @@
 import { assert } from "../base/assert.ts";
 import { ChangedRows } from "./changed-rows.ts";
 import type { DigestSum } from "./digest-sum.ts";
-import { Prefetch } from "./prefetch.ts";
 import { RowIndex } from "./row-index.ts";
 import {
   allocateRow,
@@ -33,8 +32,9 @@ export class Table {
   readonly id: number;
   /** Keys and bodies of the live rows. */
   liveBytes = 0;
+  /** About the bytes of the changed rows that replace rows of a checkpoint. */
+  rewrittenBytes = 0;
   readonly slab: Slab;
-  readonly prefetch: Prefetch;
   onChange: ChangeHook | undefined;
   /** Told a moved row's new address. Unset, rows stay in place: the owner may keep addresses. */
   onMove: ((address: number) => void) | undefined;
@@ -60,7 +60,6 @@ export class Table {
     this.#hashWords = options.hashWords;
     this.#undo = options.undo;
     this.#sum = options.sum;
-    this.prefetch = new Prefetch({ ...options, index: this.#index, changed: this.#changed });
   }
 
   /** Live rows. */
@@ -256,6 +255,7 @@ export class Table {
   /** Hands the changed rows to a checkpoint and starts a new list. {@link thaw} must follow. */
   freeze(): readonly number[] {
     assert(this.#frozen === undefined, "a table is frozen twice");
+    this.rewrittenBytes = 0;
     this.#frozen = this.#changed.take();
     return this.#frozen;
   }
@@ -338,6 +338,7 @@ export class Table {
         this.#changed.replaceAt(place, address);
       } else {
         place = this.#changed.add(address);
+        this.rewrittenBytes += this.bodyEnd(address) - this.keyStart(address);
       }
     }
     this.slab.words(address)[(offset >> 2) + 1] = place;

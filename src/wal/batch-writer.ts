@@ -1,9 +1,6 @@
 /**
  * Writes batches in order, each with one write and one sync, and rotates full segments.
  *
- * On a fast disk the calls are synchronous, saving the hop to the thread pool. On a slow disk they
- * use the pool, to keep the event loop responsive. An exponential average of their times decides.
- *
  * A batch is written only after the previous one is synced. A new segment's header and name are
  * durable before the link batch that names it. Its first batch restates all metadata.
  *
@@ -16,7 +13,6 @@ import type { Clock } from "../base/clock.ts";
 import { errorText } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/file-system.ts";
 import { Histogram } from "../base/histogram.ts";
-import { limits } from "../base/limits.ts";
 import { BatchBuffer } from "./batch-buffer.ts";
 import type { BatchPlace } from "./batch-buffer.ts";
 import {
@@ -29,6 +25,7 @@ import {
 import { type DiskStep, type DiskWrite, mayPass } from "./log-step.ts";
 import { pathOf, segmentFile } from "./segment.ts";
 import type { SegmentPool } from "./segment-pool.ts";
+import { SyncMode } from "./sync-mode.ts";
 
 export interface BatchWriterOptions {
   readonly files: FileSystem;
@@ -61,9 +58,6 @@ const syncBounds = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
 ];
 
-/** Part of the newest measurement in the average. */
-const averageWeight = 1 / 8;
-
 export class BatchWriter {
   readonly #options: BatchWriterOptions;
   readonly #salt: number;
@@ -81,18 +75,16 @@ export class BatchWriter {
   #sequence = 0;
   #busy = false;
   #stopped = false;
-  #mode: "sync" | "pool" = "sync";
+  readonly #mode: SyncMode;
   #batches = 0;
   #bytes = 0;
-  #averageMs = 0;
-  /** Until then (monotonic) the disk is not trusted to be fast. */
-  #slowUntilMs = 0;
   #maxMs = 0;
   /** Duration of each write and its sync, in seconds. */
   readonly #syncDurations = new Histogram(syncBounds);
 
   constructor(options: BatchWriterOptions) {
     this.#options = options;
+    this.#mode = new SyncMode(options.clock);
     this.#salt = saltOf(options.nodeId);
   }
 
@@ -118,10 +110,10 @@ export class BatchWriter {
 
   get statistics(): WriterStatistics {
     return {
-      mode: this.#mode,
+      mode: this.#mode.current,
       batches: this.#batches,
       bytes: this.#bytes,
-      syncAverageMs: this.#averageMs,
+      syncAverageMs: this.#mode.averageMs,
       syncMaxMs: this.#maxMs,
       syncDurations: this.#syncDurations,
     };
@@ -167,7 +159,7 @@ export class BatchWriter {
     this.#busy = true;
     let written = 0;
     try {
-      while (this.#mode === "sync" && written < batches.length) {
+      while (this.#mode.current === "sync" && written < batches.length) {
         const batch = must(batches[written]);
         if (!this.#fits(batch)) {
           if (this.#options.pool.spares === 0) break;
@@ -377,13 +369,8 @@ export class BatchWriter {
 
   #measured(ms: number): void {
     this.#syncDurations.observe(ms / 1_000);
-    this.#averageMs += (ms - this.#averageMs) * averageWeight;
     this.#maxMs = Math.max(this.#maxMs, ms);
-    if (this.#mode === "sync" && this.#averageMs > limits.walSyncSlowMs) this.#mode = "pool";
-    if (this.#mode === "sync" && ms < limits.walSyncStallMs) return;
-    const nowMs = this.#options.clock.monotonicMs();
-    if (ms >= limits.walSyncStallMs) this.#slowUntilMs = nowMs + limits.walSyncWaryMs;
-    if (this.#averageMs < limits.walSyncFastMs && nowMs >= this.#slowUntilMs) this.#mode = "sync";
+    this.#mode.measured(ms);
   }
 
   /** Stops for good: the last write may or may not be durable, and no retry could tell. */

@@ -37,13 +37,14 @@ interface Returned {
   spare?: string;
 }
 
+/** An idle log keeps so many. A busy one keeps more, since a new segment is written twice. */
 const sparesMax = 2;
 /** While the disk is full the space of the others is given back to it. */
 const sparesMaxWhenFull = 1;
 /** The share of a segment reserved for staged records when there can be no next segment. */
 const lastRoomShare = 1 / 8;
-/** Linux caches a file in pieces as large as its writes; each later sync walks a whole piece. */
-const zeroBytes = 262_144;
+/** Each write waits for a turn of the event loop, so small ones fall behind a busy log. */
+const zeroBytes = 1_048_576;
 
 export class SegmentPool {
   readonly #options: SegmentPoolOptions;
@@ -52,6 +53,8 @@ export class SegmentPool {
   /** Segments to take back, oldest first. */
   readonly #returned: Returned[] = [];
   #nextNumber = 1;
+  /** Until then (monotonic) the log is busy. */
+  #busyUntilMs = -Infinity;
   #level: DiskSpace["level"] = "enough";
   #spareBytes = 0;
   /** The disk refused to hold a new segment, and no check has been made since. */
@@ -107,6 +110,7 @@ export class SegmentPool {
   take(): string | undefined {
     const name = this.#spares.shift();
     if (name === undefined) return undefined;
+    this.#busyUntilMs = this.#options.clock.monotonicMs() + limits.walIdleAfterMs;
     this.#wake();
     return pathOf(this.#options.directory, name);
   }
@@ -232,7 +236,9 @@ export class SegmentPool {
 
   /** Spares that are kept at most. */
   get #sparesMax(): number {
-    return this.#level === "enough" ? sparesMax : sparesMaxWhenFull;
+    if (this.#level !== "enough") return sparesMaxWhenFull;
+    const isBusy = this.#options.clock.monotonicMs() < this.#busyUntilMs;
+    return isBusy ? limits.checkpointSegmentsMaxCount : sparesMax;
   }
 
   #wake(): void {

@@ -251,6 +251,11 @@ export class Wal {
     return this.#segments.bytes + this.#pool.diskBytes;
   }
 
+  /** The size of new segments. */
+  get segmentBytes(): number {
+    return this.#options.segmentBytes;
+  }
+
   get liveSegments(): number {
     return this.#segments.count;
   }

@@ -44,6 +44,8 @@ export class BaseReplica {
       at = this.#reader.open(bytes, at);
       outcomes.push(this.stack.apply(this.#reader, this.moment, this.isReleased));
     }
+    // As a node does when it reuses the batch's memory.
+    bytes.fill(0xdd);
     return outcomes;
   }
 

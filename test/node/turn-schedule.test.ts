@@ -7,7 +7,7 @@ import { SystemClock } from "../../src/base/system-clock.ts";
 import { TurnSchedule } from "../../src/node/turn-schedule.ts";
 
 /** Each write takes `writeMs`. `batches` has the operations of each turn that had any. */
-function world({ chains = false, writeMs = 0 }) {
+function world({ writeMs = 0 }) {
   const clock = new SystemClock();
   let nowMs = 0;
   clock.monotonicMs = () => nowMs;
@@ -17,7 +17,7 @@ function world({ chains = false, writeMs = 0 }) {
     if (waiting.length > 0) batches.push(waiting.length);
     for (const answer of waiting.splice(0)) answer();
   };
-  const schedule = new TurnSchedule({ clock, chains, turn, gathered: () => waiting.length });
+  const schedule = new TurnSchedule({ clock, turn, gathered: () => waiting.length });
   schedule.asked = false;
   const write = (): Promise<void> =>
     new Promise((resolve) => {
@@ -25,20 +25,14 @@ function world({ chains = false, writeMs = 0 }) {
       waiting.push(resolve);
       schedule.wake();
     });
-  /** So many connections send one write each. */
-  const read = (connections: number): void => {
-    for (let i = 0; i < connections; i++) {
-      void write();
-      schedule.inputTaken();
-    }
-  };
+  /** In each round, so many connections send one write each. */
   const rounds = async (...counts: number[]): Promise<void> => {
     for (const count of counts) {
-      read(count);
+      for (let i = 0; i < count; i++) void write();
       await round();
     }
   };
-  return { batches, write, read, rounds };
+  return { batches, write, rounds };
 }
 
 suite("TurnSchedule", () => {
@@ -54,25 +48,14 @@ suite("TurnSchedule", () => {
     assert.deepEqual(batches, [6, 6]);
   });
 
-  test("a single writer gets its turn at once, and loses that when others come", async () => {
-    const { batches, read, rounds } = world({});
-    await rounds(1, 1);
-    read(1);
+  test("a single write does not wait for another round", async () => {
+    const { batches, rounds } = world({});
+    await rounds(1, 1, 1);
     assert.deepEqual(batches, [1, 1, 1]);
-    await rounds(9, 0, 10, 0);
-    assert.deepEqual(batches, [1, 1, 1, 9, 10]);
-  });
-
-  test("a loop of local writes needs no round for each, and starves no input", async () => {
-    const { batches, write } = world({ chains: true, writeMs: limits.turnPatienceMs / 4 });
-    await write();
-    const seen = round().then(() => batches.length);
-    for (let i = 0; i < 20; i++) await write();
-    assert.equal(await seen, 4);
   });
 
   test("local callers share a turn, however many promises lie between their writes", async () => {
-    const { batches, write } = world({ chains: true });
+    const { batches, write } = world({});
     const lane = async (depth: number): Promise<void> => {
       await write();
       for (let i = 0; i < depth; i++) await Promise.resolve();

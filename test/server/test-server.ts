@@ -44,8 +44,11 @@ export class Wire implements Connection {
 
   /** Bytes of the client, as characters. */
   send(text: string): void {
-    if (this.state === "open" || this.state === "ended")
-      must(this.#events).data(Buffer.from(text, "latin1"));
+    if (this.state !== "open" && this.state !== "ended") return;
+    const chunk = Buffer.from(text, "latin1");
+    must(this.#events).data(chunk);
+    // As the next read of a real socket does.
+    chunk.fill(0xdd);
   }
 
   /** Sends, and lets the node work without time passing. */

@@ -94,7 +94,15 @@ suite("planning a merge", () => {
     for (let round = 1; round <= rounds; round++) sizes.add(100 * KB, GB + round * 100 * KB);
     const amplification = sizes.written / (rounds * 100 * KB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
+    assert.ok(sizes.mostRuns <= 2 * limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
+  });
+
+  test("a backlog of large deltas is not merged until there are twice as many", () => {
+    const sizes = new Sizes(128 * MB, sum);
+    for (let round = 1; round <= 2 * limits.deltasMaxCount; round++) sizes.add(128 * MB, 10 * GB);
+    assert.equal(sizes.written, 2 * limits.deltasMaxCount * 128 * MB);
+    sizes.add(128 * MB, 10 * GB);
+    assert.equal(sizes.runs.length, 1);
   });
 
   test("few hot rows beside a base of 1 GB: each byte is written about twice, the base never", () => {

@@ -80,6 +80,20 @@ suite("slab", () => {
     }
   });
 
+  test("blocks from 8 to 64 KiB lose at most 3.2 %, and a freed one is reused", () => {
+    for (let bytes = 8_193; bytes <= chunkBytes; bytes += 257) {
+      const slab = new Slab();
+      const first = slab.allocate(bytes);
+      const { memoryBytes } = slab;
+      const memory = slab.buffer(first);
+      let count = 0;
+      for (; slab.memoryBytes === memoryBytes; count++) mark(slab, slab.allocate(bytes), bytes);
+      assert.ok(memoryBytes <= count * bytes * 1.032, `${count} × ${bytes} in ${memoryBytes}`);
+      slab.free(first);
+      assert.equal(slab.buffer(slab.allocate(bytes)), memory);
+    }
+  });
+
   test("a large block is a chunk of its own and is given back at once", () => {
     const slab = new Slab();
     const address = slab.allocate(1_048_577);
@@ -115,7 +129,7 @@ suite("slab", () => {
 
   test("freeing the last block of a chunk twice is a bug that is found", () => {
     const slab = new Slab();
-    const large = slab.allocate(10_000);
+    const large = slab.allocate(100_000);
     const small = slab.allocate(24);
     slab.free(large);
     slab.free(small);
@@ -157,7 +171,9 @@ suite("slab", () => {
       }
       while (live.length > 0) dropOne();
       assert.ok(slab.memoryBytes <= retainedMaxBytes, `${slab.memoryBytes} bytes are left`);
-      assert.equal(slab.memoryBytes % chunkBytes, 0, "only whole chunks of small blocks are left");
+      const left = slab.memoryBytes;
+      slab.free(slab.allocate(chunkBytes + 1));
+      assert.equal(slab.memoryBytes, left, "no large block is kept");
     });
   });
 });

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
@@ -136,6 +137,7 @@ suite("the log", () => {
     await run.commit();
     assert.equal(wal.liveSegments, 1);
     assert.equal(wal.pinning(), undefined);
+    await run.disk.clock.advanceSettled(limits.walIdleAfterMs + limits.diskCheckEveryMs);
     assert.ok(wal.statistics.spareSegments <= 2);
     assert.equal(wal.diskBytes, run.disk.files.paths().length * 8_192);
     const { operations } = run.disk.files;

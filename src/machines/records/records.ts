@@ -86,17 +86,6 @@ export class RecordMachine implements TimedMachine {
     return this.#valueAt(this.find(operation.buffer, keyStart, keyBytes));
   }
 
-  /** Prefetches the rows of the SETs that follow each other from `start` on. Uses up `reader`. */
-  prefetch(reader: OperationReader, batch: Buffer, start: number): void {
-    const { prefetch } = this.#table;
-    for (let at = start; at < batch.length;) {
-      at = reader.open(batch, at);
-      if (reader.code !== operationCodes.recordSet) break;
-      if (!prefetch.add(batch, reader.at + 2, batch[reader.at + 1] as number)) break;
-    }
-    prefetch.load();
-  }
-
   loaded(): void {
     this.#table.each((address) => this.#trackExpiry(address, true));
   }

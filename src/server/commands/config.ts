@@ -6,7 +6,7 @@ import { limits } from "../../base/limits.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
 import { readPlacement } from "../../node/placement-choice.ts";
 import { readReplicationFactor } from "../../node/replication-factor.ts";
-import { CopiedCall, isWord, textOf } from "../call.ts";
+import { isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
 import { warnOfFactor } from "../members.ts";
@@ -117,8 +117,7 @@ export const configCommand: ControlCommand = {
   ...immediate,
   kind: "control",
   flags: [...immediate.flags, "no_multi"],
-  control(given, client) {
-    const call = new CopiedCall(given);
+  control(call, client) {
     const isChange = call.count === 4 && isWord(call, 1, "SET");
     const set = isChange ? setters.get(textOf(call, 2).toLowerCase()) : undefined;
     if (set === undefined) client.answer(() => runCommand(immediate, call, client));

@@ -2,6 +2,9 @@
  * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In a
  * cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
  * A read of a partition that has no replica here goes by query.
+ *
+ * A call's bytes are in the socket's read buffer, which the next read overwrites. So a command that
+ * may finish later gets a copy.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -116,12 +119,12 @@ export class RequestRunner {
     const { queued, flags } = command;
     if (this.#transactions.isOpen && (queued !== undefined || flags.includes("no_multi")))
       this.#transactions.queue(queued ?? command, call);
-    else command.control(call, this.#client);
+    else command.control(new CopiedCall(call), this.#client);
   }
 
   #logRequest(command: LogCommand, call: Call): void {
     const requestId = command.takesRequestId ? requestIdOf(command, call) : undefined;
-    const prepared = command.prepare(without(requestId, call), this.#client);
+    const prepared = command.prepare(new CopiedCall(without(requestId, call)), this.#client);
     this.log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
   }
 

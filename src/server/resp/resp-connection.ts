@@ -60,6 +60,11 @@ export class RespConnection extends ClientConnection implements RespClient {
     return this.decoder.heldBytes + this.transactions.heldBytes;
   }
 
+  override data(chunk: Uint8Array): void {
+    super.data(chunk);
+    this.decoder.copyUnread();
+  }
+
   override inputEnded(): void {
     this.subscriptions.closeAll();
     super.inputEnded();

@@ -9,7 +9,7 @@ import { checkRequestId } from "../../machines/once/request-id.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { RecordOperation } from "../../machines/records/record-request.ts";
 import { tagOfRecordKey } from "../../placement/tags.ts";
-import { type Call, CopiedCall, bytesOf } from "../call.ts";
+import { type Call, bytesOf } from "../call.ts";
 import type { Command, ManyCommand } from "../command.ts";
 import { queryRecords } from "../record-query.ts";
 import type { RespClient, TransactionControl } from "./resp-client.ts";
@@ -44,10 +44,9 @@ export class Transactions implements TransactionControl {
 
   watch(call: Call): void {
     if (this.isOpen) return this.#misplaced("WATCH inside MULTI is not allowed");
-    const copy = new CopiedCall(call);
     this.#client.answerAlone(async () => {
       try {
-        await this.#noteVersions(copy);
+        await this.#noteVersions(call);
       } catch (error) {
         this.#watchFailure ??= outcomeOf(error);
         throw error;
