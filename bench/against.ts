@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- --against CHECKOUT`: this build beside that of another checkout, each with its
  * own client, turn about, over records, tasks and sessions. Ends with code 1 when the median of a
- * ratio is below {@link LEAST}.
+ * ratio is below {@link LEAST}. `--cells PATTERN` runs only the cells whose names match.
  */
 
 import { existsSync } from "node:fs";
@@ -82,6 +82,7 @@ export async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       against: { type: "string" },
+      cells: { type: "string", default: "" },
       rounds: { type: "string", default: String(ROUNDS) },
       quick: { type: "boolean", default: false },
       dir: { type: "string" },
@@ -92,21 +93,26 @@ export async function main(): Promise<void> {
     throw new Error(`--rounds must be 1 or more, not "${values.rounds}"`);
   const earlier = resolve(values.against ?? ".", "dist/cli/main.js");
   if (!existsSync(earlier)) throw new Error(`${earlier} is missing: build that checkout first`);
-  const arena = new Arena(values.dir, { earlier });
-  const records = allCells();
-  const tasks: QueueCell[] = queueCells().map((cell) => ({ ...cell, brokers: BUILDS }));
+  const pattern = new RegExp(values.cells);
+  const records = allCells(pattern);
+  const tasks: QueueCell[] = queueCells()
+    .filter(({ name }) => pattern.test(name))
+    .map((cell) => ({ ...cell, brokers: BUILDS }));
   const cells = [...records.flat(), ...tasks];
+  if (cells.length === 0) throw new Error(`--cells "${values.cells}" matches no cell`);
+  const arena = new Arena(values.dir, { earlier });
   try {
     process.stdout.write(`${machineReport(describeMachine(arena.directory))}\n\n`);
     const cellSeconds = values.quick ? QUICK_CELL_SECONDS : CELL_SECONDS;
     const repeats = values.quick ? 0 : 1;
     for (let round = 0; round < rounds; round++) {
       process.stderr.write(`round ${round + 1} of ${rounds}\n`);
-      await runRound(round, { servers: BUILDS, cellSeconds, repeats }, records, arena);
+      if (records.length > 0)
+        await runRound(round, { servers: BUILDS, cellSeconds, repeats }, records, arena);
       // One round at a time, so that a change in the machine's load affects all cells.
       await runCells(
         arena,
-        { ...(values.quick ? QUICK : FULL), repeats, rounds: 1 },
+        { ...(values.quick ? QUICK : FULL), repeats, rounds: tasks.length > 0 ? 1 : 0 },
         BUILDS,
         tasks,
       );

@@ -114,7 +114,7 @@ function tell(): void {
     console.log(`\n${bytesReport(chosen, names, runs)}`);
   }
   if (rates !== undefined) console.log(`\n${ratesReport(rates, ratesNoise)}`);
-  const verdicts = verdictsReport(runs, rates, ratesNoise);
+  const verdicts = verdictsReport(runs);
   if (verdicts !== "") console.log(`\n${verdicts}`);
   if (values.json !== undefined) {
     const plain = [...runs].map(([name, of]) => [name, Object.fromEntries(of)]);

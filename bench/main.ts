@@ -1,8 +1,8 @@
 /**
- * `npm run bench`: this build beside a bare server and Redis, or with `--against CHECKOUT` beside
- * an earlier build.
+ * `npm run bench`: real payloads beside their peers, or with `--against CHECKOUT` the small cells
+ * beside an earlier build.
  */
 const { main } = process.argv.some((word) => word.startsWith("--against"))
   ? await import("./against.ts")
-  : await import("./records.ts");
+  : await import("./payloads.ts");
 await main();

@@ -6,7 +6,7 @@
 
 import { execFileSync } from "node:child_process";
 import { closeSync, fdatasyncSync, lstatSync, openSync, readFileSync, readdirSync } from "node:fs";
-import { readSync, rmSync, statfsSync, writeSync } from "node:fs";
+import { rmSync, statfsSync, writeSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
 import { join } from "node:path";
 
@@ -137,23 +137,6 @@ export class CpuWatch {
   }
 }
 
-/** Processor time of the main thread in milliseconds, from any moment on. */
-export class MainThreadTime {
-  readonly #file = openSync("/proc/thread-self/schedstat", "r");
-  readonly #text = Buffer.alloc(64);
-
-  read(): number {
-    // Asking for the process's usage makes the kernel update the thread's count.
-    process.cpuUsage();
-    const bytes = readSync(this.#file, this.#text, 0, this.#text.length, 0);
-    return Number.parseInt(this.#text.toString("latin1", 0, bytes), 10) / 1e6;
-  }
-
-  close(): void {
-    closeSync(this.#file);
-  }
-}
-
 /** Resident memory of a process in bytes: now (`VmRSS`) and the most it ever had (`VmHWM`). */
 export function residentBytes(pid: number): { readonly now: number; readonly peak: number } {
   const status = readFileSync(`/proc/${pid}/status`, "latin1");
@@ -163,6 +146,13 @@ export function residentBytes(pid: number): { readonly now: number; readonly pea
     return Number(match[1]) * 1024;
   };
   return { now: field("VmRSS"), peak: field("VmHWM") };
+}
+
+/** Bytes that a process and its ended children have written to disks. */
+export function writtenBytes(pid: number): number {
+  const match = /^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, "latin1"));
+  if (match === null) throw new Error(`/proc/${pid}/io has no write_bytes`);
+  return Number(match[1]);
 }
 
 /** Bytes that a folder and all below it occupy on the disk (allocated blocks, not file lengths). */

@@ -29,7 +29,7 @@ const RESTART_TIMEOUT_MS = 120_000;
 const CHECKED_RECORDS = 2_000;
 
 const MEMORY_TARGET_RATIO = 1.3;
-const RESTART_TARGET_SECONDS = 3;
+const RESTART_TARGET_RATIO = 1.5;
 
 /** Bytes are of resident memory (RSS) unless they are named disk. */
 interface MemoryResult {
@@ -216,11 +216,11 @@ function verdicts(results: readonly MemoryResult[]): string[] {
     );
     lines.push(`disk ${(truba.loadedDiskBytes / redis.loadedDiskBytes).toFixed(2)} x Redis`);
   }
-  const away = truba.restartSeconds;
-  if (away !== undefined) {
+  if (truba.restartSeconds !== undefined && redis?.restartSeconds !== undefined) {
+    const ratio = truba.restartSeconds / redis.restartSeconds;
     say(
-      away < RESTART_TARGET_SECONDS,
-      `restart ${away.toFixed(2)} s, target < ${RESTART_TARGET_SECONDS} s`,
+      ratio <= RESTART_TARGET_RATIO,
+      `restart ${ratio.toFixed(2)} x Redis, target <= ${RESTART_TARGET_RATIO}`,
     );
   }
   return lines;

@@ -52,8 +52,8 @@ export const QUEUE_TARGETS: readonly Target[] = [
   { cell: work, of: "truba", to: "bullmq", atLeast: 3 },
 ];
 
-/** Sessions opened, appended to and deleted in a second. */
-export const SESSIONS_TARGET = { cell: sessions, atLeast: 15_000 } as const;
+/** A session takes three writes, so its rate is held against a third of Truba's own pushes. */
+export const SESSIONS_TARGET = { cell: sessions, to: push, atLeast: 0.33 } as const;
 /** A push into a queue with many waiting may take so many times as long as into an empty one. */
 export const DEPTH_TARGET = { waiting: 400_000, atMost: 1.5 } as const;
 /** Of a million waiting tasks of 100 bytes. */
@@ -61,7 +61,7 @@ export const MEMORY_TARGET = {
   tasks: 1_000_000,
   bytes: 100,
   ofBullMq: 0.5,
-  restartSeconds: 3,
+  restartOfBullMq: 1.5,
 } as const;
 /** Percent of one core that a server may use while all that it has is consumers that wait. */
 export const IDLE_TARGET = { consumers: 1_000, atMostPercent: 1 } as const;

@@ -4,7 +4,7 @@ import { DEPTH_TARGET, IDLE_TARGET, MEMORY_TARGET, SESSIONS_TARGET } from "./que
 import type { QueueCell } from "./queue-cells.ts";
 import type { DepthResult } from "./queue-depth.ts";
 import type { IdleResult } from "./queue-idle.ts";
-import type { QueueMemoryResult } from "./queue-memory.ts";
+import { MEMORY_BROKERS, type QueueMemoryResult } from "./queue-memory.ts";
 import {
   figureOf,
   grouped,
@@ -15,12 +15,6 @@ import {
   type Target,
   type Verdict,
 } from "./table.ts";
-
-/**
- * RSS of Redis with a million waiting jobs of BullMQ, measured on another day: for a run that
- * leaves BullMQ out.
- */
-const BULLMQ_BYTES = 692 * 2 ** 20;
 
 /** Unmeasured parts are missing or empty. */
 export interface QueueResults {
@@ -57,14 +51,17 @@ export function findings(results: QueueResults, targets: readonly Target[]): Fin
 }
 
 function sessionsFinding(cells: readonly QueueCell[]): Finding {
-  const { cell: name, atLeast } = SESSIONS_TARGET;
-  const figure = figureOf(cells.find((cell) => cell.name === name)?.samples.truba);
-  const rate = figure?.perSecond.median;
+  const { cell, to, atLeast } = SESSIONS_TARGET;
+  const [own, pushes] = [cell, to].map((name) =>
+    figureOf(cells.find((each) => each.name === name)?.samples.truba),
+  );
+  const ratio = own && pushes && own.perSecond.median / pushes.perSecond.median;
+  const noisy = own?.noisy === true || pushes?.noisy === true;
   return {
-    what: name,
-    target: `>= ${grouped(atLeast)}/s`,
-    measured: rate === undefined ? "-" : `${figure?.noisy === true ? "~" : ""}${grouped(rate)}/s`,
-    verdict: verdictOf(rate === undefined ? undefined : rate >= atLeast, figure?.noisy),
+    what: cell,
+    target: `>= ${atLeast} x pushes`,
+    measured: ratio === undefined ? "-" : `${noisy ? "~" : ""}${ratio.toFixed(2)} x`,
+    verdict: verdictOf(ratio === undefined ? undefined : ratio >= atLeast, noisy),
   };
 }
 
@@ -84,33 +81,39 @@ function depthFinding(depth: DepthResult | undefined): Finding {
   };
 }
 
+/** Truba's figure to BullMQ's. Fewer tasks than the target names prove nothing. */
+function memoryRatio(
+  memory: readonly QueueMemoryResult[],
+  figure: "loadedBytes" | "restartSeconds",
+): number | undefined {
+  const [truba, bullmq] = MEMORY_BROKERS.map((name) =>
+    memory.find(({ broker }) => broker === name),
+  );
+  if (truba === undefined || bullmq === undefined) return undefined;
+  return truba.tasks < MEMORY_TARGET.tasks ? undefined : truba[figure] / bullmq[figure];
+}
+
 function memoryFinding(memory: readonly QueueMemoryResult[]): Finding {
   const { tasks, bytes, ofBullMq } = MEMORY_TARGET;
-  const truba = memory.find(({ broker }) => broker === "truba");
-  const bullmq = memory.find(({ broker }) => broker === "bullmq");
-  const peer = bullmq?.loadedBytes ?? BULLMQ_BYTES;
-  const ratio = truba === undefined ? undefined : truba.loadedBytes / peer;
-  const proves = truba !== undefined && truba.tasks >= tasks;
-  const earlier = bullmq === undefined ? ", BullMQ as measured earlier" : "";
+  const ratio = memoryRatio(memory, "loadedBytes");
   return {
-    what: `RSS, ${grouped(truba?.tasks ?? tasks)} waiting tasks of ${bytes} B`,
+    what: `RSS, ${grouped(tasks)} waiting tasks of ${bytes} B`,
     target: `<= ${ofBullMq} x bullmq`,
-    measured: ratio === undefined ? "-" : `${ratio.toFixed(2)} x${earlier}`,
-    verdict: verdictOf(proves && ratio !== undefined ? ratio <= ofBullMq : undefined, false),
+    measured: ratio === undefined ? "-" : `${ratio.toFixed(2)} x`,
+    verdict: verdictOf(ratio === undefined ? undefined : ratio <= ofBullMq, false),
   };
 }
 
 function restartFinding(memory: readonly QueueMemoryResult[]): Finding {
-  const { tasks, restartSeconds } = MEMORY_TARGET;
-  const truba = memory.find(({ broker }) => broker === "truba");
-  const proves = truba !== undefined && truba.tasks >= tasks;
+  const { restartOfBullMq } = MEMORY_TARGET;
+  const ratio = memoryRatio(memory, "restartSeconds");
   return {
     what: "kill -9, then until the first pop",
-    target: `< ${restartSeconds} s`,
-    measured: truba === undefined ? "-" : restartText(truba),
+    target: `<= ${restartOfBullMq} x bullmq`,
+    measured: ratio === undefined ? "-" : `${ratio.toFixed(2)} x`,
     verdict: verdictOf(
-      proves ? truba.restartSeconds < restartSeconds : undefined,
-      truba?.restartNoisy,
+      ratio === undefined ? undefined : ratio <= restartOfBullMq,
+      memory.some(({ restartNoisy }) => restartNoisy),
     ),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: SET and GET by redis-benchmark against the bare server, Redis and Truba, turn
+ * SET and GET of small values by redis-benchmark against the bare server, Redis and Truba, turn
  * about, so that a slow spell of the machine falls on all three. See README.md for method and
  * results.
  *
@@ -79,9 +79,11 @@ export function cellsOf(size: (typeof VALUE_SIZES)[number]): RecordCell[] {
   );
 }
 
-/** All cells of the benchmark. */
-export function allCells(): RecordCell[][] {
-  return VALUE_SIZES.map(cellsOf);
+/** The cells whose names match, by size of value. */
+export function allCells(pattern = /./): RecordCell[][] {
+  return VALUE_SIZES.map((size) => cellsOf(size).filter(({ name }) => pattern.test(name))).filter(
+    (cells) => cells.length > 0,
+  );
 }
 
 /** Every server runs each cell once, on folders of this round. */
@@ -194,12 +196,10 @@ function readOptions(): Options {
   };
 }
 
-export async function main(): Promise<void> {
+async function main(): Promise<void> {
   const options = readOptions();
   const arena = new Arena(options.directory);
-  const groups = allCells()
-    .map((cells) => cells.filter(({ name }) => options.cells.test(name)))
-    .filter((cells) => cells.length > 0);
+  const groups = allCells(options.cells);
   const cells = groups.flat();
   try {
     const machine = describeMachine(arena.directory);

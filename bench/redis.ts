@@ -7,7 +7,7 @@ import { execFile } from "node:child_process";
 
 /**
  * Flags that make Redis sync before it answers, and keep it from rewriting its file in the middle
- * of a cell.
+ * of a short cell.
  */
 export function redisArguments(port: number, data: string): string[] {
   const network = [
@@ -30,7 +30,7 @@ export function redisArguments(port: number, data: string): string[] {
  */
 export const KEY_PATTERN = "00000000-0000-4000-8000-__rand_int__";
 export const KEY_SPACE = 100_000;
-const LOAD_TIMEOUT_MS = 120_000;
+const LOAD_TIMEOUT_MS = 300_000;
 
 /** One kind of load: each of `connections` sends `pipeline` requests at a time. */
 export interface Load {

@@ -9,16 +9,13 @@
  */
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
-import { LatencyHistogram } from "../src/cli/latency-histogram.ts";
 import { tableText } from "../src/cli/output.ts";
-import { recordKey, recordValue } from "./load.ts";
-import { CpuWatch, describeMachine, processorSeconds, spread } from "./measure.ts";
+import { describeMachine, spread } from "./measure.ts";
+import { measureStore, type Run, type StoreLoad, warmUp } from "./replicated-load.ts";
 import { startBare, startEtcd, startRedis, startTruba, type Store } from "./replicated-stores.ts";
 import { Arena, chooseServers } from "./servers.ts";
 
-interface Cell {
-  readonly verb: "set" | "get";
-  readonly clients: number;
+interface Cell extends StoreLoad {
   /** The least ratio of Truba to each other store. */
   readonly targets: Readonly<Partial<Record<string, number>>>;
 }
@@ -32,50 +29,6 @@ const cells: readonly Cell[] = [
 const readLocally = new Set(["redis", "bare"]);
 /** Other programs may use so much, in percent of one core. */
 const quietPercent = 30;
-
-interface Run {
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  /** Processor time of all its servers for one request. */
-  readonly serversUs: number;
-  readonly otherPercent: number;
-}
-
-const records = { seed: 13, count: 10_000, valueBytes: 128 };
-const keys = Array.from({ length: records.count }, (_, at) => recordKey(records, at));
-const value = recordValue(records, 0, 0);
-
-/** Runs for so long, and for at least `minCount` requests. */
-async function measure(store: Store, cell: Cell, seconds: number, minCount = 0): Promise<Run> {
-  const clients = await store.connect(cell.clients);
-  const used = (): number => store.servers.reduce((sum, { pid }) => sum + processorSeconds(pid), 0);
-  const latencies = new LatencyHistogram();
-  const watch = new CpuWatch(undefined);
-  const usedBefore = used();
-  const startMs = performance.now();
-  let count = 0;
-  await Promise.all(
-    clients.map(async (client) => {
-      for (let nowMs = startMs; nowMs < startMs + seconds * 1_000 || count < minCount;) {
-        const sentMs = nowMs;
-        await client[cell.verb](must(keys[count++ % keys.length]), value);
-        nowMs = performance.now();
-        latencies.record(nowMs - sentMs);
-      }
-    }),
-  );
-  const took = (performance.now() - startMs) / 1_000;
-  const servers = used() - usedBefore;
-  for (const client of clients) client.close();
-  return {
-    perSecond: count / took,
-    p50Ms: latencies.percentileMs(0.5),
-    p99Ms: latencies.percentileMs(0.99),
-    serversUs: (servers / count) * 1e6,
-    otherPercent: watch.read().other - (servers / took) * 100,
-  };
-}
 
 function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {
   const ours = runs.get("truba") ?? [];
@@ -142,14 +95,13 @@ try {
     stores.push([name, await starts[name](arena, [])]);
   for (const flags of values.truba)
     stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
-  // Warms each store up, and sets every key.
-  for (const [, store] of stores) await measure(store, must(cells[0]), 10, keys.length);
+  for (const [, store] of stores) await warmUp(store, 10);
   for (const cell of cells) {
     const turns = stores.filter(([name]) => cell.verb === "set" || !readLocally.has(name));
     const runs = new Map(turns.map(([name]): [string, Run[]] => [name, []]));
     for (let round = 0; round < rounds; round++) {
       for (const [name, store] of turns)
-        must(runs.get(name)).push(await measure(store, cell, seconds));
+        must(runs.get(name)).push(await measureStore(store, cell, seconds));
       turns.push(...turns.splice(0, 1));
     }
     console.log(report(cell, runs));

@@ -22,8 +22,19 @@ export interface Tasks {
   readonly seed?: number;
 }
 
+export interface JobData {
+  readonly payload: string;
+}
+
+/** A queue of JSON jobs with a running worker. The worker's errors end the process. */
+export interface Jobs {
+  push(data: JobData): Promise<unknown>;
+  /** Resolves when the handled jobs are acknowledged. */
+  stop(): Promise<void>;
+}
+
 /**
- * All but `make`, `close` and `popOne` resolve to the milliseconds that the load took, connections
+ * All but `make`, `close`, `jobs` and `popOne` resolve to the milliseconds that the load took, connections
  * and preparations not counted.
  */
 export interface Broker {
@@ -37,6 +48,8 @@ export interface Broker {
   consume(queue: string, count: number): Promise<number>;
   /** The same by the client's worker, with {@link HANDLERS} handlers that do nothing. */
   work?(queue: string, count: number): Promise<number>;
+  /** Starts a worker with {@link HANDLERS} handlers, on a connection of its own. */
+  jobs?(queue: string, handle: (data: JobData) => void): Promise<Jobs>;
   /** Opens, appends to and deletes `count` sessions, {@link IN_FLIGHT} at a time. */
   sessions?(count: number, bytes: number): Promise<number>;
   /** Takes one task and acknowledges it; rejects if there is none. */
@@ -70,6 +83,12 @@ export function bulksInFlight(
   return inFlight(Math.ceil(count / BULK), BULKS_IN_FLIGHT, (index) =>
     bulk(index * BULK, Math.min(BULK, count - index * BULK)),
   );
+}
+
+/** Ends the client's process, and so fails the benchmark. */
+export function crash(error: unknown): void {
+  console.error(error);
+  process.exit(1);
 }
 
 /** Letters and digits without a pattern. */

@@ -10,8 +10,11 @@ import {
   type Broker,
   HANDLERS,
   IN_FLIGHT,
+  type JobData,
+  type Jobs,
   type Tasks,
   bulksInFlight,
+  crash,
   inFlight,
   payloadText,
 } from "./broker.ts";
@@ -81,6 +84,22 @@ export class BullMqBroker implements Broker {
     await worker.close();
     connection.disconnect();
     return ms;
+  }
+
+  async jobs(queue: string, handle: (data: JobData) => void): Promise<Jobs> {
+    const connection = this.#open();
+    const options = { connection, concurrency: HANDLERS, ...keepNothing };
+    const worker = new Worker<JobData>(queue, async ({ data }) => handle(data), options);
+    worker.on("failed", (_job, error) => crash(error)).on("error", crash);
+    await worker.waitUntilReady();
+    const jobs = this.#queue(queue);
+    return {
+      push: (data) => jobs.add("task", data),
+      async stop() {
+        await worker.close();
+        connection.disconnect();
+      },
+    };
   }
 
   async popOne(queue: string): Promise<void> {

@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { unreachable } from "../../src/base/assert.ts";
 import type { BrokerName, RunningServer } from "../servers.ts";
 import type { Broker, Tasks } from "./broker.ts";
+import { type Flow, type FlowResult, runFlow } from "./flow.ts";
 
 /** A client's job, as {@link Broker} describes. */
 export type Job =
@@ -21,7 +22,8 @@ export type Job =
   | { readonly kind: "pop"; readonly queue: string }
   | { readonly kind: "close" };
 
-type Answer = { readonly ms: number } | { readonly error: string };
+type Message = Job | ({ readonly kind: "flow" } & Flow);
+type Answer = { readonly result: number | FlowResult } | { readonly error: string };
 
 /** Runs jobs for one server, in a process of their own. */
 export class BrokerProcess {
@@ -55,6 +57,14 @@ export class BrokerProcess {
 
   /** Does one job and resolves to its milliseconds. Rejects with the job's error. */
   async ask(job: Job): Promise<number> {
+    return (await this.#send(job)) as number;
+  }
+
+  async flow(flow: Flow): Promise<FlowResult> {
+    return (await this.#send({ kind: "flow", ...flow })) as FlowResult;
+  }
+
+  async #send(job: Message): Promise<number | FlowResult> {
     const answered = new Promise<Answer>((resolve, reject) => {
       const ended = (): void => reject(new Error("the client's process ended"));
       this.#child.once("exit", ended);
@@ -66,7 +76,7 @@ export class BrokerProcess {
     this.#child.send(job);
     const answer = await answered;
     if ("error" in answer) throw new Error(`${job.kind}: ${answer.error}`);
-    return answer.ms;
+    return answer.result;
   }
 
   /** Ends the process. Its server may be gone already. */
@@ -104,17 +114,16 @@ class Runner {
     this.#name = name;
   }
 
-  async run(job: Job): Promise<number> {
+  async run(job: Message): Promise<number | FlowResult> {
     const start = performance.now();
     if (job.kind === "connect") {
       this.#broker = await connectTo(this.#name, job.server);
       return performance.now() - start;
     }
-    const ms = await this.#ask(job);
-    return ms ?? performance.now() - start;
+    return (await this.#ask(job)) ?? performance.now() - start;
   }
 
-  async #ask(job: Exclude<Job, { kind: "connect" }>): Promise<number | undefined> {
+  async #ask(job: Exclude<Message, { kind: "connect" }>): Promise<number | FlowResult | undefined> {
     const broker = this.#broker;
     if (broker === undefined) throw new Error(`${job.kind} before connect`);
     switch (job.kind) {
@@ -131,6 +140,8 @@ class Runner {
         return this.#able(broker.work?.(job.queue, job.count), job);
       case "sessions":
         return this.#able(broker.sessions?.(job.count, job.bytes), job);
+      case "flow":
+        return runFlow(broker, job);
       case "pop":
         await this.#able(broker.popOne?.(job.queue), job);
         return undefined;
@@ -155,11 +166,11 @@ function tell(message: Answer): void {
 function serveJobs(name: BrokerName): void {
   const runner = new Runner(name);
   process.on("message", (message) => {
-    const job = message as Job;
+    const job = message as Message;
     runner
       .run(job)
       .then(
-        (ms) => tell({ ms }),
+        (result) => tell({ result }),
         (error: unknown) =>
           tell({
             error: error instanceof Error ? (error.stack ?? error.message) : String(error),
@@ -172,7 +183,7 @@ function serveJobs(name: BrokerName): void {
   });
   // A client that is left alone has nothing to do.
   process.on("disconnect", () => process.exit());
-  tell({ ms: 0 });
+  tell({ result: 0 });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) serveJobs(process.argv[2] as BrokerName);

@@ -12,9 +12,12 @@ import {
   type Broker,
   HANDLERS,
   IN_FLIGHT,
+  type JobData,
+  type Jobs,
   PREFETCH,
   type Tasks,
   bulksInFlight,
+  crash,
   inFlight,
   payloadText,
 } from "./broker.ts";
@@ -23,10 +26,12 @@ type Library = typeof library;
 
 export class TrubaBroker implements Broker {
   readonly #library: Library;
+  readonly #address: string;
   readonly #db: library.Truba;
 
-  private constructor(library: Library, db: library.Truba) {
+  private constructor(library: Library, address: string, db: library.Truba) {
     this.#library = library;
+    this.#address = address;
     this.#db = db;
   }
 
@@ -34,7 +39,8 @@ export class TrubaBroker implements Broker {
   static async connect(port: number, program: string): Promise<TrubaBroker> {
     const door = pathToFileURL(join(dirname(program), "../index.js"));
     const shipped = (await import(door.href)) as Library;
-    return new TrubaBroker(shipped, await shipped.connect(`127.0.0.1:${port}`));
+    const address = `127.0.0.1:${port}`;
+    return new TrubaBroker(shipped, address, await shipped.connect(address));
   }
 
   async make(queue: string, priorities: boolean): Promise<void> {
@@ -88,6 +94,22 @@ export class TrubaBroker implements Broker {
     // Resolves when the last acknowledgement is answered.
     await worker.stop();
     return performance.now() - start;
+  }
+
+  async jobs(name: string, handle: (data: JobData) => void): Promise<Jobs> {
+    const definition = this.#library.queue(name, { schema: this.#library.json<JobData>() });
+    const db = await this.#library.connect(this.#address);
+    const worker = db
+      .queue(definition)
+      .work({ concurrency: HANDLERS, onError: crash }, async ({ value }) => handle(value));
+    const queue = this.#db.queue(definition);
+    return {
+      push: (data) => queue.push(data),
+      async stop() {
+        await worker.stop();
+        await db.close();
+      },
+    };
   }
 
   async sessions(count: number, bytes: number): Promise<number> {

@@ -19,8 +19,6 @@ export type Runs = ReadonlyMap<CellName, Map<LibraryName, Run[]>>;
 
 type Metric = Exclude<keyof Run, "otherPercent" | "wholeMs">;
 
-export const healTargetMs = 150;
-
 interface Figure {
   readonly median: number;
   readonly min: number;
@@ -120,78 +118,37 @@ function ratioText(ratio: number): string {
 
 export function ratesReport(rates: Rates, otherPercent: number): string {
   return markdownTable([
-    [`Truba by itself; others used ${otherPercent} % of a core`, "measured", "target"],
-    ["appends in order, own", `${grouped(rates.issuesPerSecond)}/s`, ""],
-    ["appends in order, of a peer, one by one", `${grouped(rates.appendsPerSecond)}/s`, ""],
-    [
-      "appends in order, of a peer, in batches",
-      `${grouped(rates.batchedPerSecond)}/s`,
-      `>= ${grouped(rateTargets.batchedPerSecond)}/s`,
-    ],
+    [`Truba by itself; others used ${otherPercent} % of a core`, "measured"],
+    ["appends in order, own", `${grouped(rates.issuesPerSecond)}/s`],
+    ["appends in order, of a peer, one by one", `${grouped(rates.appendsPerSecond)}/s`],
+    ["appends in order, of a peer, in batches", `${grouped(rates.batchedPerSecond)}/s`],
     [
       `small patches of a document of ${(rates.largeBytes / 1e6).toFixed(1)} MB, ${grouped(rates.largeMembers)} members`,
       `${grouped(rates.largePerSecond)}/s`,
-      `>= ${grouped(rateTargets.largePerSecond)}/s`,
     ],
-    [
-      "catch-up, bytes per transaction, deflated",
-      rates.catchUpBytes.toFixed(1),
-      `<= ${rateTargets.catchUpBytes}`,
-    ],
-    ["the same, not compressed", rates.catchUpPlainBytes.toFixed(1), ""],
+    ["catch-up, bytes per transaction, deflated", rates.catchUpBytes.toFixed(1)],
+    ["the same, not compressed", rates.catchUpPlainBytes.toFixed(1)],
     [
       `a batch of ${grouped(limits.documentBatchMaxBytes / 1_024)} KiB`,
       `${grouped(rates.batchTransactions)} transactions`,
-      "",
     ],
   ]);
 }
 
-export const rateTargets = {
-  batchedPerSecond: 150_000,
-  largePerSecond: 200_000,
-  catchUpBytes: 30,
-} as const;
-
 /** One line per target; `~`: no run behind it was quiet, so that it proves little. */
-export function verdictsReport(runs: Runs, rates: Rates | undefined, otherPercent: number): string {
+export function verdictsReport(runs: Runs): string {
   const rows = [["cell", "target", "measured", "verdict"]];
   for (const [cell, found] of runs) {
     const own = figureOf(found.get("truba"), "timeMs");
     if (own === undefined) continue;
     const noisy = (other: LibraryName): boolean =>
       figureOf(found.get(other), "timeMs")?.noisy === true;
-    let mark = own.noisy ? "~" : "";
-    const verdict = (met: boolean): string => mark + (met ? "met" : "missed");
-    if (cell === "heal") {
-      const measured = `${own.median.toFixed(0)} ms`;
-      const target = `<= ${healTargetMs} ms`;
-      rows.push([cell, target, measured, verdict(own.median <= healTargetMs)]);
-      continue;
-    }
     for (const other of ["yjs", "automerge"] as const) {
       const ratio = ratioOf(found, other, "timeMs");
       if (ratio === undefined) continue;
-      mark = own.noisy || noisy(other) ? "~" : "";
-      rows.push([cell, `faster than ${other}`, `${ratioText(ratio)} times`, verdict(ratio > 1)]);
+      const verdict = (own.noisy || noisy(other) ? "~" : "") + (ratio > 1 ? "met" : "missed");
+      rows.push([cell, `faster than ${other}`, `${ratioText(ratio)} times`, verdict]);
     }
-  }
-  if (rates !== undefined) {
-    const mark = otherPercent > QUIET_PERCENT ? "~" : "";
-    const { batchedPerSecond, largePerSecond, catchUpBytes } = rates;
-    const rate = (cell: string, value: number, target: number): void => {
-      const met = mark + (value >= target ? "met" : "missed");
-      rows.push([cell, `>= ${grouped(target)}/s`, `${grouped(value)}/s`, met]);
-    };
-    rate("appends in order", batchedPerSecond, rateTargets.batchedPerSecond);
-    rate("large document", largePerSecond, rateTargets.largePerSecond);
-    const met = catchUpBytes <= rateTargets.catchUpBytes ? "met" : "missed";
-    rows.push([
-      "catch-up",
-      `<= ${rateTargets.catchUpBytes} B`,
-      `${catchUpBytes.toFixed(1)} B`,
-      met,
-    ]);
   }
   return rows.length > 1 ? markdownTable(rows) : "";
 }

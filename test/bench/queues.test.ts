@@ -56,9 +56,9 @@ function idleVerdict(percent: number, consumers: number): string {
 }
 
 function sessionsVerdict(...runs: Run[]): string {
-  const cells = queueCells().filter(({ name }) => name === SESSIONS_TARGET.cell);
-  const [cell] = cells;
-  if (cell !== undefined) cell.samples.truba = runs;
+  const cells = queueCells();
+  for (const { name, samples } of cells)
+    samples.truba = name === SESSIONS_TARGET.cell ? runs : [run(100)];
   return found({ cells }, SESSIONS_TARGET.cell).verdict;
 }
 
@@ -163,9 +163,9 @@ suite("verdicts on queues", () => {
       assert.equal(verdict, "not measured");
   });
 
-  test("sessions are held against an absolute rate, quiet rounds only", () => {
-    assert.equal(sessionsVerdict(run(15_000), run(1, 31)), "met");
-    assert.equal(sessionsVerdict(run(14_999)), "missed");
+  test("sessions are held against a third of the pushes, quiet rounds only", () => {
+    assert.equal(sessionsVerdict(run(33), run(1, 31)), "met");
+    assert.equal(sessionsVerdict(run(32.9)), "missed");
     assert.equal(sessionsVerdict(run(99_000, 31)), "disturbed");
   });
 
@@ -177,18 +177,20 @@ suite("verdicts on queues", () => {
     assert.equal(depthVerdict(1, waiting - 1), "not measured");
   });
 
-  test("memory is held against BullMQ of the same run, or of an earlier one", () => {
+  test("memory is held against BullMQ of the same run", () => {
     const { tasks } = MEMORY_TARGET;
     assert.equal(found({ memory: bothMemories(300) }, "RSS").verdict, "met");
     assert.equal(found({ memory: bothMemories(301) }, "RSS").verdict, "missed");
     const alone = found({ memory: [memoryOf("truba", 346, tasks)] }, "RSS");
-    assert.equal(alone.verdict, "met");
-    assert.match(alone.measured, /measured earlier/);
-    const few = found({ memory: [memoryOf("truba", 1, tasks - 1)] }, "RSS");
+    assert.equal(alone.verdict, "not measured");
+    const bullmq = memoryOf("bullmq", 600, tasks);
+    const few = found({ memory: [memoryOf("truba", 1, tasks - 1), bullmq] }, "RSS");
     assert.equal(few.verdict, "not measured");
     assert.equal(found({ memory: bothMemories(1) }, "kill -9").verdict, "met");
+    const slow = { ...memoryOf("truba", 1, tasks), restartSeconds: 3.1 };
+    assert.equal(found({ memory: [slow, bullmq] }, "kill -9").verdict, "missed");
     const disturbed = { ...memoryOf("truba", 1, tasks), restartNoisy: true };
-    assert.equal(found({ memory: [disturbed] }, "kill -9").verdict, "disturbed");
+    assert.equal(found({ memory: [disturbed, bullmq] }, "kill -9").verdict, "disturbed");
   });
 
   test("waiting consumers may use a hundredth of a core", () => {

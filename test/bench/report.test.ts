@@ -2,8 +2,6 @@ import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 
 import { againstReport, judgeAgainst } from "../../bench/against.ts";
-import { delaysOf, ownFields, verdicts } from "../../bench/event-loop.ts";
-import type { Phase } from "../../bench/event-loop.ts";
 import { recordKey, recordValue } from "../../bench/load.ts";
 import { percentile, spread } from "../../bench/measure.ts";
 import { allCells } from "../../bench/records.ts";
@@ -30,14 +28,6 @@ function cell(name: string, samples: RecordCell["samples"]): RecordCell {
   return { name, load: { command: "SET", valueBytes: 128, connections: 64, pipeline: 1 }, samples };
 }
 
-function verdictOn(max: number, checkpoints: number | undefined): string | undefined {
-  const ping = { count: 1, p50: 1, p99: 1, p999: 1, max };
-  const cpu = { server: 0, client: 0, other: 0 };
-  const rest = { ping, proberMax: 0, writesPerSecond: 1, cpu, own: {}, checkpoints };
-  const phase: Phase = { server: "truba", load: "overwriting", ...rest };
-  return verdicts([phase])[0]?.split(":")[0];
-}
-
 suite("statistics of the benchmarks", () => {
   test("the median of an even number of runs lies between the middle two", () => {
     assert.deepEqual(spread([5, 1, 2, 4]), { median: 3, min: 1, max: 5, runs: 4 });
@@ -51,7 +41,6 @@ suite("statistics of the benchmarks", () => {
     assert.equal(percentile(hundred, 0.99), 99);
     assert.equal(percentile(hundred, 0.999), 100);
     assert.equal(percentile([7], 0.01), 7);
-    assert.deepEqual(delaysOf([3, 1, 2]), { count: 3, p50: 2, p99: 3, p999: 3, max: 3 });
   });
 
   test("disturbed runs do not count beside a quiet one, and mark the figure if there is no other", () => {
@@ -83,14 +72,6 @@ suite("verdicts of the benchmarks", () => {
       judge([cell(name, { bare: [sample(100)] })], [target])[0]?.verdict,
       "not measured",
     );
-  });
-
-  test("a short wait meets the target of the event loop only when a checkpoint ran meanwhile", () => {
-    assert.equal(verdictOn(19, 2), "met");
-    assert.equal(verdictOn(20.1, 2), "missed");
-    assert.equal(verdictOn(20.1, undefined), "missed");
-    assert.equal(verdictOn(1, 0), "unproven");
-    assert.equal(verdictOn(1, undefined), "unproven");
   });
 });
 
@@ -142,13 +123,6 @@ suite("texts of the benchmarks", () => {
       maxMs: 0.063,
     });
     assert.throws(() => parseReport("Error from server: -ERR\n"), /no rps/);
-  });
-
-  test("fields of INFO are found among others, and only there", () => {
-    const info =
-      "# Server\r\nuptime:5\r\nevent_loop_delay_max_us:812.5\r\ncheckpoints_completed:3\r\n";
-    assert.deepEqual(ownFields(info), { event_loop_delay_max_us: 812.5, checkpoints_completed: 3 });
-    assert.deepEqual(ownFields(new ReplyError("ERR unknown command")), {});
   });
 });
 

@@ -1,0 +1,70 @@
+/** 64 clients of `redis-benchmark` overwrite keys for 200 MB, 900 MB in each turn. */
+import { benchmarkKey, benchmarkValue, type Load, runLoad } from "../redis.ts";
+import { command, RespClient } from "../resp-client.ts";
+import type { RunningServer } from "../servers.ts";
+import type { Part, Turn } from "./part.ts";
+import { startStore, untilIdle } from "./stores.ts";
+import { Timeline } from "./timeline.ts";
+
+const keysBytes = 200e6;
+const turnBytes = 900e6;
+
+export function setsPart(kilobytes: number): Part {
+  const valueBytes = kilobytes * 1_024;
+  const load: Load = { command: "SET", valueBytes, connections: 64, pipeline: 1 };
+  const name = `SET of ${kilobytes} KB`;
+  return {
+    name,
+    peer: "redis",
+    rows: [
+      { name, figure: "perSecond", unit: "/s", target: { atLeast: 0.8 } },
+      { name: "its p99", figure: "p99Ms", unit: " ms", target: { atMost: 1.5 } },
+      { name: "its longest wait", figure: "maxMs", unit: " ms" },
+    ],
+    async open(arena, side, scale) {
+      const keys = Math.ceil((keysBytes * scale) / valueBytes);
+      const requests = Math.ceil((turnBytes * scale) / valueBytes);
+      const server = await startStore(arena, side);
+      // Makes nearly all keys, and lets both logs reach their usual length.
+      await runLoad(server.port, { ...load, pipeline: kilobytes > 1 ? 1 : 8 }, requests, keys);
+      await untilIdle(server);
+      return {
+        turn: () => turn(server, load, { requests, keys }),
+        close: () => arena.remove(server),
+      };
+    },
+  };
+}
+
+/**
+ * `redis-benchmark` reports only totals. So a 65th client samples latencies over time, and its rate
+ * is scaled to the total.
+ */
+async function turn(
+  server: RunningServer,
+  load: Load,
+  { requests, keys }: { requests: number; keys: number },
+): Promise<Turn> {
+  const request = command("SET", benchmarkKey(0), benchmarkValue(load.valueBytes));
+  const probe = await RespClient.connect(server.port);
+  const timeline = new Timeline({ startMs: performance.now(), windowMs: 500 });
+  const probed = { count: 0, isOver: false };
+  const sample = async (): Promise<void> => {
+    while (!probed.isOver) {
+      const sentMs = performance.now();
+      const [reply] = await probe.pipeline(request, 1);
+      if (reply !== "OK") throw new Error(`SET was answered ${String(reply)}`);
+      probed.count++;
+      timeline.answered({ sentMs, nowMs: performance.now() }, probed.count);
+    }
+  };
+  const loading = runLoad(server.port, load, requests, keys).finally(() => (probed.isOver = true));
+  const [{ perSecond, p99Ms, maxMs }] = await Promise.all([loading, sample()]);
+  probe.close();
+  await untilIdle(server);
+  const points = timeline.points.map((point) => ({
+    ...point,
+    perSecond: (point.perSecond * requests) / probed.count,
+  }));
+  return { figures: { perSecond, p99Ms, maxMs }, timeline: points };
+}
