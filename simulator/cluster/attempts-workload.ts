@@ -92,7 +92,10 @@ export class AttemptsWorkload {
       for (const { text, reason } of node === undefined ? [] : deadOn(node)) {
         const job = this.#handler.jobOf(text);
         if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
-        if (!/poison|answered 50[03]|took longer/.test(reason ?? ""))
+        // A job that is suspect for its own 503 may meet an outage before the breaker opens.
+        const metOutage =
+          job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
+        if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
           throw violation("A2", job, `is dead with the reason ${reason}`);
         this.#open.delete(job);
       }
