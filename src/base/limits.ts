@@ -473,8 +473,8 @@ export const limits = {
   runSyncEveryBytes: 2_097_152,
   /** Deltas of a partition before small ones are merged among themselves. */
   deltasMaxCount: 16,
-  /** A larger merge of deltas waits until there are twice as many. */
-  mergeSmallBytes: 67_108_864,
+  /** After a delta of this size, twice as many deltas are allowed. */
+  deltaLargeBytes: 8_388_608,
   /** Runs that one merge reads at once. */
   mergeRunsMaxCount: 64,
   /** Longest manifest of a partition's runs. */

@@ -4,8 +4,9 @@
  * - Space: the runs exceed twice the live bytes. All become one base, without deletions.
  * - Count: too many deltas. The newest runs that together outweigh an older one are merged with it.
  *   So a row is rewritten about once per doubling, and small deltas leave a large base alone. Such
- *   a merge may free nothing, so a large one waits for twice as many deltas.
+ *   a merge may free nothing, so while the deltas are large it waits for twice as many.
  */
+import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import type { RunInfo } from "./run-format.ts";
 import type { RunReader } from "./run-reader.ts";
@@ -26,14 +27,14 @@ export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePla
   if (runs.length < 2) return undefined;
   const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
   if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, runs.length);
-  if (runs.length - 1 <= limits.deltasMaxCount) return undefined;
-  const maxBytes = runs.length - 1 > 2 * limits.deltasMaxCount ? Infinity : limits.mergeSmallBytes;
+  const isLarge = must(runs.at(-1)).bytes >= limits.deltaLargeBytes;
+  if (runs.length - 1 <= limits.deltasMaxCount * (isLarge ? 2 : 1)) return undefined;
   let newer = total;
   for (const [place, run] of runs.entries()) {
     newer -= run.bytes;
-    if (run.bytes < newer && run.bytes + newer <= maxBytes) return bounded(place, runs.length);
+    if (run.bytes < newer) return bounded(place, runs.length);
   }
-  // A large merge waits, or each run outweighs all newer ones together: then there are few.
+  // Each run outweighs all newer ones together: so there are few, whatever the limit says.
   return undefined;
 }
 

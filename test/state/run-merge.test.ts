@@ -94,7 +94,7 @@ suite("planning a merge", () => {
     for (let round = 1; round <= rounds; round++) sizes.add(100 * KB, GB + round * 100 * KB);
     const amplification = sizes.written / (rounds * 100 * KB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostRuns <= 2 * limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
+    assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
   });
 
   test("a backlog of large deltas is not merged until there are twice as many", () => {
