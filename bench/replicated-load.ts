@@ -1,6 +1,6 @@
 /** The load on a replicated store: clients ask its leader, one request at a time each. */
 import { must } from "../src/base/assert.ts";
-import { LatencyHistogram } from "../src/cli/latency-histogram.ts";
+import { LatencyHistogram } from "../src/cli/commands/latency-histogram.ts";
 import { recordKey, recordValue } from "./load.ts";
 import { CpuWatch, processorSeconds } from "./measure.ts";
 import type { Store } from "./replicated-stores.ts";

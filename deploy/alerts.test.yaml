@@ -14,7 +14,7 @@ tests:
           - exp_labels: { job: truba, instance: a, severity: warning }
             exp_annotations:
               summary: a does not answer
-              runbook: docs/runbook.md#a-node-is-down
+              runbook: docs/operations/runbook.md#a-node-is-down
   - interval: 1m
     input_series:
       - series: truba_member_up{job="truba",instance="a",member="b"}
@@ -27,7 +27,7 @@ tests:
           - exp_labels: { job: truba, member: b, severity: warning }
             exp_annotations:
               summary: A node does not hear the member b
-              runbook: docs/runbook.md#a-node-is-down
+              runbook: docs/operations/runbook.md#a-node-is-down
   - interval: 1m
     input_series:
       - series: up{job="truba",instance="a"}
@@ -44,7 +44,7 @@ tests:
           - exp_labels: { job: truba, severity: critical }
             exp_annotations:
               summary: No node of truba accepts writes
-              runbook: docs/runbook.md#the-majority-is-lost
+              runbook: docs/operations/runbook.md#the-majority-is-lost
   - interval: 1m
     input_series:
       - series: truba_ready{job="truba",instance="a"}
@@ -57,7 +57,7 @@ tests:
           - exp_labels: { job: truba, instance: a, severity: warning }
             exp_annotations:
               summary: a is not ready
-              runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+              runbook: docs/operations/runbook.md#a-node-is-not-ready-or-lags
   - interval: 1m
     input_series:
       - series: truba_member_lag_entries{job="truba",instance="a",member="b"}
@@ -72,7 +72,7 @@ tests:
           - exp_labels: { job: truba, member: b, severity: warning }
             exp_annotations:
               summary: The member b does not catch up
-              runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+              runbook: docs/operations/runbook.md#a-node-is-not-ready-or-lags
   - interval: 1m
     input_series:
       - series: truba_member_leaving{job="truba",instance="a",member="b"}
@@ -85,7 +85,7 @@ tests:
           - exp_labels: { job: truba, member: b, severity: warning }
             exp_annotations:
               summary: The removal of b does not end
-              runbook: docs/runbook.md#removing-a-member
+              runbook: docs/operations/runbook.md#removing-a-member
   - interval: 1m
     input_series:
       - series: truba_disk_free_bytes{job="truba",instance="a"}
@@ -98,7 +98,7 @@ tests:
           - exp_labels: { job: truba, instance: a, severity: warning }
             exp_annotations:
               summary: a has less than 2 GiB of free disk space
-              runbook: docs/runbook.md#the-disk-is-full
+              runbook: docs/operations/runbook.md#the-disk-is-full
   - interval: 1m
     input_series:
       - series: truba_checkpoint_failed{job="truba",instance="a"}
@@ -111,7 +111,7 @@ tests:
           - exp_labels: { job: truba, instance: a, severity: warning }
             exp_annotations:
               summary: a cannot write checkpoints, so its log grows
-              runbook: docs/runbook.md#the-disk-is-full
+              runbook: docs/operations/runbook.md#the-disk-is-full
   - interval: 1m
     input_series:
       - series: truba_memory_fill_ratio{job="truba",instance="a"}
@@ -124,7 +124,7 @@ tests:
           - exp_labels: { job: truba, instance: a, severity: warning }
             exp_annotations:
               summary: The data of a is above 80 % of its memory limit
-              runbook: docs/runbook.md#memory-is-full
+              runbook: docs/operations/runbook.md#memory-is-full
   - interval: 1m
     input_series:
       - series: truba_memory_full{job="truba",instance="a"}
@@ -137,7 +137,7 @@ tests:
           - exp_labels: { job: truba, severity: critical }
             exp_annotations:
               summary: truba refuses new data with MEMORYFULL
-              runbook: docs/runbook.md#memory-is-full
+              runbook: docs/operations/runbook.md#memory-is-full
   - interval: 1m
     input_series:
       - series: truba_feature_level_max{job="truba",instance="a"}
@@ -152,7 +152,7 @@ tests:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
               summary: The upgrade of truba is not finished
-              runbook: docs/runbook.md#an-upgrade-is-stuck
+              runbook: docs/operations/runbook.md#an-upgrade-is-stuck
   - interval: 1m
     input_series:
       # A backup at minute 1, and a restart after ten minutes.
@@ -166,7 +166,7 @@ tests:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
               summary: truba has had no backup for 36 hours
-              runbook: docs/runbook.md#the-last-backup-is-old
+              runbook: docs/operations/runbook.md#the-last-backup-is-old
   - interval: 1m
     input_series:
       - series: truba_handler_up{job="truba",instance="a",name="emails"}
@@ -179,7 +179,7 @@ tests:
           - exp_labels: { job: truba, instance: a, name: emails, severity: warning }
             exp_annotations:
               summary: a cannot deliver to the handler of emails
-              runbook: docs/runbook.md#a-handler-is-down
+              runbook: docs/operations/runbook.md#a-handler-is-down
   - interval: 1m
     input_series:
       - series: truba_sessions_overdue_seconds{job="truba",instance="a",kind="checkout"}
@@ -192,7 +192,7 @@ tests:
           - exp_labels: { job: truba, kind: checkout, severity: warning }
             exp_annotations:
               summary: Nobody takes the due sessions of checkout
-              runbook: docs/runbook.md#a-handler-is-down
+              runbook: docs/operations/runbook.md#a-handler-is-down
   - interval: 1m
     input_series:
       - series: truba_tasks{job="truba",instance="a",state="dead"}
@@ -207,7 +207,7 @@ tests:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
               summary: truba has dead tasks
-              runbook: docs/runbook.md#tasks-or-sessions-are-dead
+              runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
   - interval: 1m
     input_series:
       - series: truba_sessions{job="truba",instance="a",state="dead"}
@@ -220,7 +220,7 @@ tests:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
               summary: truba has dead sessions
-              runbook: docs/runbook.md#tasks-or-sessions-are-dead
+              runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
   - interval: 1m
     input_series:
       - series: truba_workflow_runs{job="truba",instance="a",workflow="order",state="failed"}
@@ -233,7 +233,7 @@ tests:
           - exp_labels: { job: truba, workflow: order, severity: warning }
             exp_annotations:
               summary: Workflow order has failed runs
-              runbook: docs/runbook.md#runs-do-not-finish
+              runbook: docs/operations/runbook.md#runs-do-not-finish
   - interval: 1m
     input_series:
       - series: truba_workflow_runs{job="truba",instance="a",workflow="order",state="blocked"}
@@ -246,7 +246,7 @@ tests:
           - exp_labels: { job: truba, workflow: order, severity: warning }
             exp_annotations:
               summary: Workflow order has blocked runs
-              runbook: docs/runbook.md#runs-do-not-finish
+              runbook: docs/operations/runbook.md#runs-do-not-finish
   - interval: 1m
     input_series:
       - series: truba_workflow_runs_overdue_seconds{job="truba",instance="a",workflow="order"}
@@ -259,7 +259,7 @@ tests:
           - exp_labels: { job: truba, workflow: order, severity: warning }
             exp_annotations:
               summary: Workflow order has due runs that no worker takes
-              runbook: docs/runbook.md#runs-do-not-finish
+              runbook: docs/operations/runbook.md#runs-do-not-finish
   - interval: 1m
     input_series:
       - series: truba_partitions_unavailable{job="truba",instance="a"}
@@ -274,7 +274,7 @@ tests:
           - exp_labels: { job: truba, severity: critical }
             exp_annotations:
               summary: Partitions of truba accept no writes
-              runbook: docs/runbook.md#a-partition-is-unavailable
+              runbook: docs/operations/runbook.md#a-partition-is-unavailable
   - interval: 1m
     input_series:
       - series: truba_partitions_under_replicated{job="truba",instance="a"}
@@ -287,7 +287,7 @@ tests:
           - exp_labels: { job: truba, severity: warning }
             exp_annotations:
               summary: Partitions of truba have too few replicas
-              runbook: docs/runbook.md#a-partition-is-under-replicated
+              runbook: docs/operations/runbook.md#a-partition-is-under-replicated
   - interval: 1m
     input_series:
       - series: truba_partition_moving{job="truba",instance="a",partition="3"}
@@ -300,4 +300,4 @@ tests:
           - exp_labels: { job: truba, partition: "3", severity: warning }
             exp_annotations:
               summary: The move of partition 3 does not end
-              runbook: docs/runbook.md#a-move-is-stuck
+              runbook: docs/operations/runbook.md#a-move-is-stuck

@@ -8,35 +8,35 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          runbook: docs/runbook.md#a-node-is-down
+          runbook: docs/operations/runbook.md#a-node-is-down
       - alert: TrubaMemberUnreachable
         expr: min by (job, member) (truba_member_up) == 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: A node does not hear the member {{ $labels.member }}
-          runbook: docs/runbook.md#a-node-is-down
+          runbook: docs/operations/runbook.md#a-node-is-down
       - alert: TrubaNoNodeReady
         expr: max by (job) (truba_ready or 0 * up{job=~"truba.*"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: No node of {{ $labels.job }} accepts writes
-          runbook: docs/runbook.md#the-majority-is-lost
+          runbook: docs/operations/runbook.md#the-majority-is-lost
       - alert: TrubaNodeNotReady
         expr: truba_ready == 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not ready"
-          runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+          runbook: docs/operations/runbook.md#a-node-is-not-ready-or-lags
       - alert: TrubaMemberLagging
         expr: max by (job, member) (truba_member_lag_entries and truba_member_up == 1) > 10000
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: The member {{ $labels.member }} does not catch up
-          runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+          runbook: docs/operations/runbook.md#a-node-is-not-ready-or-lags
       # A node that is cut off sees no partition at all, so the best view counts.
       - alert: TrubaPartitionUnavailable
         expr: min by (job) (truba_partitions_unavailable) > 0
@@ -44,7 +44,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Partitions of {{ $labels.job }} accept no writes
-          runbook: docs/runbook.md#a-partition-is-unavailable
+          runbook: docs/operations/runbook.md#a-partition-is-unavailable
       # Longer than rebuild-after, which is 5 minutes.
       - alert: TrubaPartitionUnderReplicated
         expr: min by (job) (truba_partitions_under_replicated) > 0
@@ -52,56 +52,56 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Partitions of {{ $labels.job }} have too few replicas
-          runbook: docs/runbook.md#a-partition-is-under-replicated
+          runbook: docs/operations/runbook.md#a-partition-is-under-replicated
       - alert: TrubaMoveStuck
         expr: max by (job, partition) (truba_partition_moving) == 1
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: The move of partition {{ $labels.partition }} does not end
-          runbook: docs/runbook.md#a-move-is-stuck
+          runbook: docs/operations/runbook.md#a-move-is-stuck
       - alert: TrubaRemovalStuck
         expr: max by (job, member) (truba_member_leaving) == 1
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: The removal of {{ $labels.member }} does not end
-          runbook: docs/runbook.md#removing-a-member
+          runbook: docs/operations/runbook.md#removing-a-member
       - alert: TrubaDiskLow
         expr: truba_disk_free_bytes < 2 * 1024 ^ 3
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has less than 2 GiB of free disk space"
-          runbook: docs/runbook.md#the-disk-is-full
+          runbook: docs/operations/runbook.md#the-disk-is-full
       - alert: TrubaCheckpointFailing
         expr: truba_checkpoint_failed == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot write checkpoints, so its log grows"
-          runbook: docs/runbook.md#the-disk-is-full
+          runbook: docs/operations/runbook.md#the-disk-is-full
       - alert: TrubaMemoryHigh
         expr: truba_memory_fill_ratio > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: The data of {{ $labels.instance }} is above 80 % of its memory limit
-          runbook: docs/runbook.md#memory-is-full
+          runbook: docs/operations/runbook.md#memory-is-full
       - alert: TrubaMemoryFull
         expr: max by (job) (truba_memory_full) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} refuses new data with MEMORYFULL"
-          runbook: docs/runbook.md#memory-is-full
+          runbook: docs/operations/runbook.md#memory-is-full
       - alert: TrubaUpgradeUnfinished
         expr: max by (job) (truba_feature_level_max - truba_feature_level) > 0
         for: 1d
         labels: { severity: warning }
         annotations:
           summary: The upgrade of {{ $labels.job }} is not finished
-          runbook: docs/runbook.md#an-upgrade-is-stuck
+          runbook: docs/operations/runbook.md#an-upgrade-is-stuck
       # The metric begins at 0 with each start, so the rule looks back over restarts.
       - alert: TrubaBackupOld
         expr: time() - max by (job) (max_over_time(truba_backup_completed_timestamp_seconds[2d])) > 36 * 3600
@@ -109,53 +109,53 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has had no backup for 36 hours"
-          runbook: docs/runbook.md#the-last-backup-is-old
+          runbook: docs/operations/runbook.md#the-last-backup-is-old
       - alert: TrubaHandlerDown
         expr: truba_handler_up == 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot deliver to the handler of {{ $labels.name }}"
-          runbook: docs/runbook.md#a-handler-is-down
+          runbook: docs/operations/runbook.md#a-handler-is-down
       - alert: TrubaSessionsOverdue
         expr: max by (job, kind) (truba_sessions_overdue_seconds) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: Nobody takes the due sessions of {{ $labels.kind }}
-          runbook: docs/runbook.md#a-handler-is-down
+          runbook: docs/operations/runbook.md#a-handler-is-down
       - alert: TrubaDeadTasks
         expr: max by (job) (truba_tasks{state="dead"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has dead tasks"
-          runbook: docs/runbook.md#tasks-or-sessions-are-dead
+          runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
       - alert: TrubaDeadSessions
         expr: max by (job) (truba_sessions{state="dead"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has dead sessions"
-          runbook: docs/runbook.md#tasks-or-sessions-are-dead
+          runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
       - alert: TrubaFailedRuns
         expr: max by (job, workflow) (truba_workflow_runs{state="failed"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: Workflow {{ $labels.workflow }} has failed runs
-          runbook: docs/runbook.md#runs-do-not-finish
+          runbook: docs/operations/runbook.md#runs-do-not-finish
       - alert: TrubaBlockedRuns
         expr: max by (job, workflow) (truba_workflow_runs{state="blocked"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: Workflow {{ $labels.workflow }} has blocked runs
-          runbook: docs/runbook.md#runs-do-not-finish
+          runbook: docs/operations/runbook.md#runs-do-not-finish
       - alert: TrubaRunsOverdue
         expr: max by (job, workflow) (truba_workflow_runs_overdue_seconds) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: Workflow {{ $labels.workflow }} has due runs that no worker takes
-          runbook: docs/runbook.md#runs-do-not-finish
+          runbook: docs/operations/runbook.md#runs-do-not-finish

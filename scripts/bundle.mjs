@@ -132,15 +132,15 @@ const commandLine = { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedd
 /** Commands that start without reading the library, and so have their own copy of what they use. */
 const lightCommands = [
   "main",
-  "bench",
-  "config-check",
-  "dev",
-  "node-commands",
+  "commands/bench",
+  "commands/config-check",
+  "commands/dev",
+  "commands/node-commands",
   "repl/run",
   "shell/run",
   "shell/verb-commands",
-  "status",
-  "token",
+  "commands/status",
+  "commands/token",
 ].map((name) => `src/cli/${name}.ts`);
 
 /**

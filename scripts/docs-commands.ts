@@ -1,4 +1,4 @@
-/** The table of docs/commands.md, made from the command table itself. */
+/** The table of docs/reference/commands.md, made from the command table itself. */
 import { commandTable } from "../src/server/command-table.ts";
 import type { Command, CommandGroup } from "../src/server/command.ts";
 

@@ -1,7 +1,8 @@
 /**
- * The tables of the reference pages; here those of docs/errors.md and docs/limits.md, made from
- * src/base/error-table.ts and src/base/limits.ts: values from the code itself, explanations from
- * the comments that stand before them. `npm run docs` writes them, a test compares them.
+ * The tables of the reference pages; here those of docs/reference/errors.md and
+ * docs/reference/limits.md, made from src/base/error-table.ts and src/base/limits.ts: values from
+ * the code itself, explanations from the comments that stand before them. `npm run docs` writes
+ * them, a test compares them.
  */
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment } from "oxc-parser";
@@ -13,11 +14,15 @@ import { commandsTable } from "./docs-commands.ts";
 
 /** The documents that hold a generated table, and the source it comes from. */
 export const documents = [
-  { path: "docs/errors.md", source: "src/base/error-table.ts", table: errorsTable },
-  { path: "docs/limits.md", source: "src/base/limits.ts", table: limitsTable },
-  { path: "docs/commands.md", source: "src/server/command-table.ts", table: commandsTable },
+  { path: "docs/reference/errors.md", source: "src/base/error-table.ts", table: errorsTable },
+  { path: "docs/reference/limits.md", source: "src/base/limits.ts", table: limitsTable },
   {
-    path: "docs/coming-from-redis.md",
+    path: "docs/reference/commands.md",
+    source: "src/server/command-table.ts",
+    table: commandsTable,
+  },
+  {
+    path: "docs/guides/from-redis.md",
     source: "src/server/resp/unknown-command.ts",
     table: substitutesTable,
   },

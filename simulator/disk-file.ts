@@ -2,7 +2,7 @@
  * One file of the simulated disk: its durable bytes, its page cache, and the unsynced writes in
  * order. A power loss chooses among their sectors.
  */
-import { isZero, PagedBytes } from "../src/base/paged-bytes.ts";
+import { isZero, PagedBytes } from "../src/base/files/paged-bytes.ts";
 
 export const sectorBytes = 512;
 

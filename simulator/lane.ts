@@ -2,7 +2,7 @@
  * One direction between two ends: data arrives in order, after a latency. While the way is blocked
  * the data waits, as with TCP's retransmissions.
  */
-import type { Clock } from "../src/base/clock.ts";
+import type { Clock } from "../src/base/time/clock.ts";
 
 export interface LaneWorld {
   readonly clock: Clock;

@@ -18,7 +18,7 @@
  * `--brief` leaves out those events, which cost a second run of the seed.
  */
 import { parseArgs } from "node:util";
-import { SystemClock } from "../src/base/system-clock.ts";
+import { SystemClock } from "../src/base/time/system-clock.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";

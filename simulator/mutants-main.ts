@@ -29,7 +29,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
-import { SystemClock } from "../src/base/system-clock.ts";
+import { SystemClock } from "../src/base/time/system-clock.ts";
 import { type Mutant, applyMutant, parseMutant } from "./mutation.ts";
 
 interface Verdict {

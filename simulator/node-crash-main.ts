@@ -5,7 +5,7 @@
  *     npm run simulate:crash -- --seed 1 --seeds 2000  so many, from this one on
  */
 import { parseArgs } from "node:util";
-import { SystemClock } from "../src/base/system-clock.ts";
+import { SystemClock } from "../src/base/time/system-clock.ts";
 import { crashRun } from "./node-crash.ts";
 
 const { values } = parseArgs({

@@ -2,7 +2,7 @@
  * The clock of one simulated process. It shares the time line of a {@link SimulatedClock} with the
  * other processes and has a wall clock of its own. Its tasks and timers die with it.
  */
-import type { Clock, Timer } from "../src/base/clock.ts";
+import type { Clock, Timer } from "../src/base/time/clock.ts";
 import { DriftingWall } from "./drifting-wall.ts";
 
 export class ProcessClock implements Clock {

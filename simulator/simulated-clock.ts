@@ -9,7 +9,7 @@
  * things runs alike each time.
  */
 import { assert } from "../src/base/assert.ts";
-import type { Clock, Timer } from "../src/base/clock.ts";
+import type { Clock, Timer } from "../src/base/time/clock.ts";
 import { DriftingWall } from "./drifting-wall.ts";
 import { TimerQueue } from "./timer-queue.ts";
 

@@ -8,8 +8,8 @@
  * grows.
  */
 import { assert } from "../src/base/assert.ts";
-import type { Clock } from "../src/base/clock.ts";
-import type { Address, Connection, ConnectionEvents } from "../src/base/network.ts";
+import type { Clock } from "../src/base/time/clock.ts";
+import type { Address, Connection, ConnectionEvents } from "../src/base/network/network.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
 import type { Random } from "../src/base/random.ts";
 import type { Lane } from "./lane.ts";

@@ -4,7 +4,7 @@
  */
 import { assert } from "../src/base/assert.ts";
 import { isOutOfSpace } from "../src/base/errors.ts";
-import type { FileHandle } from "../src/base/file-system.ts";
+import type { FileHandle } from "../src/base/files/file-system.ts";
 import { DiskError } from "./disk-error.ts";
 import type { DiskFile } from "./disk-file.ts";
 import type { Operation } from "./disk-faults.ts";

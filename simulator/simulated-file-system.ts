@@ -13,10 +13,10 @@
  */
 import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
-import type { Clock } from "../src/base/clock.ts";
-import { DirectAppender } from "../src/base/direct-appender.ts";
+import type { Clock } from "../src/base/time/clock.ts";
+import { DirectAppender } from "../src/base/files/direct-appender.ts";
 import { TrubaError } from "../src/base/errors.ts";
-import type { FileHandle, FileSystem, OpenMode } from "../src/base/file-system.ts";
+import type { FileHandle, FileSystem, OpenMode } from "../src/base/files/file-system.ts";
 import type { Random } from "../src/base/random.ts";
 import { losePower, visitSectors } from "./crash-chooser.ts";
 import type { CrashChooser, SectorWrite } from "./crash-chooser.ts";

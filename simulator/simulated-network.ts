@@ -7,8 +7,8 @@
  * host address is ignored.
  */
 import { assert } from "../src/base/assert.ts";
-import type { Clock } from "../src/base/clock.ts";
-import type { Address, Connection, Listener, Network } from "../src/base/network.ts";
+import type { Clock } from "../src/base/time/clock.ts";
+import type { Address, Connection, Listener, Network } from "../src/base/network/network.ts";
 import type { Random } from "../src/base/random.ts";
 import { Lane } from "./lane.ts";
 import type { LaneWorld } from "./lane.ts";

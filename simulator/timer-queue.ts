@@ -3,7 +3,7 @@
  * half of the heap is cancelled: heartbeats cancel far more timers than run.
  */
 import { must } from "../src/base/assert.ts";
-import type { Timer } from "../src/base/clock.ts";
+import type { Timer } from "../src/base/time/clock.ts";
 
 export class TimerQueue {
   #heap: QueuedTimer[] = [];

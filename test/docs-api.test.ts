@@ -1,4 +1,7 @@
-/** docs/api.md lists exactly the public names, and its examples run. Each name has a docstring. */
+/**
+ * docs/reference/api.md lists exactly the public names, and its examples run. Each name has a
+ * docstring.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,13 +13,13 @@ import { exportsOf, undocumented } from "./docs-exports.ts";
 import { TemporaryDirectory } from "./resources.ts";
 
 const root = join(import.meta.dirname, "..");
-const page = readFileSync(join(root, "docs", "api.md"), "utf8");
+const page = readFileSync(join(root, "docs", "reference", "api.md"), "utf8");
 const [text = "", table = ""] = page.split("\n## All names\n");
 const doors = ["src/index.ts", "src/browser.ts"] as const;
 const names = doors.map((door) => exportsOf(root, door).map(({ name }) => name));
 const both = [...new Set(names.flat())].sort();
 
-suite("docs/api.md", () => {
+suite("docs/reference/api.md", () => {
   test("its table of names has those that the doors export, all of them and no others", () => {
     const listed = [...table.matchAll(/^\| `(\w+)` \|/gm)].map(([, name = ""]) => name);
     assert.deepEqual([...listed].sort(), both);

@@ -1,17 +1,19 @@
-/** docs/configuration.md shows every option once, in a file that is taken as it stands. */
+/**
+ * docs/reference/configuration.md shows every option once, in a file that is taken as it stands.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { keyOf, optionNames, options } from "../src/cli/options.ts";
+import { keyOf, optionNames, options } from "../src/cli/config/options.ts";
 import { kindDefaults } from "../src/machines/sessions/kinds.ts";
-import { load } from "./cli/configuration-fixture.ts";
+import { load } from "./cli/config/configuration-fixture.ts";
 
-const page = readFileSync(new URL("../docs/configuration.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../docs/reference/configuration.md", import.meta.url), "utf8");
 const file = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? "";
 /** What it names is not on this machine. */
 const withoutFiles = file.replaceAll(/^ *(tls-[\w-]+|peer-token-file): .*$/gm, "");
 
-suite("docs/configuration.md", () => {
+suite("docs/reference/configuration.md", () => {
   test("the whole truba.yaml is taken, and only its files are missing", () => {
     const missing = load({ file }).problems.map(({ text }) => text);
     assert.deepEqual(missing, [

@@ -1,4 +1,7 @@
-/** Plays both tables of docs/queues-and-sessions.md, and finds the tests of its guarantees. */
+/**
+ * Plays both tables of docs/reference/queues-and-sessions.md, and finds the tests of its
+ * guarantees.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +23,7 @@ import {
 } from "./machines/sessions/session-replica.ts";
 
 const root = join(import.meta.dirname, "..");
-const page = readFileSync(join(root, "docs", "queues-and-sessions.md"), "utf8");
+const page = readFileSync(join(root, "docs", "reference", "queues-and-sessions.md"), "utf8");
 
 /** The cells of the first table behind a heading, its head first. */
 function tableBehind(heading: string): readonly (readonly string[])[] {
@@ -218,7 +221,7 @@ function answerOf(
   return outcome.code;
 }
 
-suite("docs/queues-and-sessions.md", () => {
+suite("docs/reference/queues-and-sessions.md", () => {
   test("every cell of a task's life is as the page says", () => {
     const known = { states: taskStates, events: Object.keys(taskEvents) };
     play("### Life of a task", known, (event, state) => {

@@ -1,4 +1,7 @@
-/** The examples of docs/workflows.md, docs/from-temporal.md and docs/telemetry.md. */
+/**
+ * The examples of docs/guides/workflows.md, docs/guides/from-temporal.md and
+ * docs/operations/telemetry.md.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -6,8 +9,8 @@ import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { TemporaryDirectory } from "./processes/fixtures/program.ts";
 
 test("the examples about workflows and telemetry compile, run and print what they say", async () => {
-  const examples = ["workflows", "from-temporal", "telemetry"].flatMap((page) =>
-    examplesOf(readFileSync(new URL(`../docs/${page}.md`, import.meta.url), "utf8")),
+  const examples = ["guides/workflows", "guides/from-temporal", "operations/telemetry"].flatMap(
+    (page) => examplesOf(readFileSync(new URL(`../docs/${page}.md`, import.meta.url), "utf8")),
   );
   assert.equal(examples.length, 5);
   using folder = new TemporaryDirectory();

@@ -8,7 +8,7 @@ import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { TemporaryDirectory } from "./resources.ts";
 
-const pages = ["tasks.md", "from-bullmq.md", "from-sqs.md"];
+const pages = ["guides/tasks.md", "guides/from-bullmq.md", "guides/from-sqs.md"];
 
 test(`the examples of ${pages.join(", ")}`, async () => {
   const texts = pages.map((page) =>

@@ -21,8 +21,12 @@ function rows(path: string): string[][] {
 }
 
 suite("the reference pages", () => {
-  test("docs/errors.md lists exactly the codes of the table, with status and retry", () => {
-    const listed = rows("docs/errors.md").map(([code, status, retry]) => ({ code, status, retry }));
+  test("docs/reference/errors.md lists exactly the codes of the table, with status and retry", () => {
+    const listed = rows("docs/reference/errors.md").map(([code, status, retry]) => ({
+      code,
+      status,
+      retry,
+    }));
     const wanted = errorCodes.map((code) => ({
       code,
       status: String(errorTable[code].status),
@@ -31,8 +35,8 @@ suite("the reference pages", () => {
     assert.deepEqual(listed, wanted, "the page and src/base/errors.ts differ: npm run docs");
   });
 
-  test("docs/limits.md lists exactly the limits, with their values (P8)", () => {
-    const listed = rows("docs/limits.md").map(([name = "", value = ""]) => [
+  test("docs/reference/limits.md lists exactly the limits, with their values (P8)", () => {
+    const listed = rows("docs/reference/limits.md").map(([name = "", value = ""]) => [
       name,
       Number(value.replace(/ .*/, "").replaceAll(",", "")),
     ]);
@@ -55,14 +59,14 @@ suite("the reference pages", () => {
   }
 
   test("every limit and every error says what it means", () => {
-    const silent = [...rows("docs/errors.md"), ...rows("docs/limits.md")]
+    const silent = [...rows("docs/reference/errors.md"), ...rows("docs/reference/limits.md")]
       .filter((cells) => (cells.at(-1) ?? "").length < 8)
       .map(([name]) => name);
     assert.deepEqual(silent, [], "give each a doc comment in its source, then npm run docs");
   });
 
   test("a table replaces what stands between the markers and nothing else", () => {
-    const page = withTable(read("docs/errors.md"), "first");
+    const page = withTable(read("docs/reference/errors.md"), "first");
     assert.equal(withTable(page, "second"), page.replace("first", "second"));
     assert.throws(() => withTable("no markers", "x"), /has no/);
   });

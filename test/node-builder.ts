@@ -1,10 +1,10 @@
 /** Builds the nodes that tests run in this process. The fixture of a surface adds only its port. */
 import type { Environment } from "../src/base/environment.ts";
 import { silentLogger } from "../src/base/logger.ts";
-import { MemoryFileSystem } from "../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../src/base/node-network.ts";
+import { MemoryFileSystem } from "../src/base/files/memory-file-system.ts";
+import { NodeNetwork } from "../src/base/network/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
-import { SystemClock } from "../src/base/system-clock.ts";
+import { SystemClock } from "../src/base/time/system-clock.ts";
 import { Node, type NodeOptions } from "../src/node/node.ts";
 
 export type NodeSetup = Partial<Environment & NodeOptions>;

@@ -1,18 +1,18 @@
 /**
- * The node that the suites of the surfaces talk to: a lone node, or a gateway. A gateway is a member
- * without any replica, whose data is on a second node in this process, the host.
+ * The node that the suites of the surfaces talk to: a lone node, or a gateway. A gateway is a
+ * member without any replica, whose data is on a second node in this process, the host.
  * TRUBA_TEST_GATEWAY=1 makes every such node a gateway.
  */
 import assert from "node:assert/strict";
 import { SimulatedClock } from "../simulator/simulated-clock.ts";
 import { SimulatedNetwork } from "../simulator/simulated-network.ts";
 import { must } from "../src/base/assert.ts";
-import { type Clock, delay } from "../src/base/clock.ts";
-import { MemoryFileSystem } from "../src/base/memory-file-system.ts";
-import type { Address, Connection, Listener, Network } from "../src/base/network.ts";
-import { NodeNetwork } from "../src/base/node-network.ts";
+import { type Clock, delay } from "../src/base/time/clock.ts";
+import { MemoryFileSystem } from "../src/base/files/memory-file-system.ts";
+import type { Address, Connection, Listener, Network } from "../src/base/network/network.ts";
+import { NodeNetwork } from "../src/base/network/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
-import { SystemClock } from "../src/base/system-clock.ts";
+import { SystemClock } from "../src/base/time/system-clock.ts";
 import type { Node } from "../src/node/node.ts";
 import { unready } from "../src/node/readiness.ts";
 import { type NodeSetup, keepAlive, openNode, stopNode } from "./node-builder.ts";

@@ -52,7 +52,7 @@ suite("the style of the repository", () => {
   });
 
   test("each promise names its tests, and they are there", () => {
-    const page = readFileSync(join(root, "docs/guarantees.md"), "utf8");
+    const page = readFileSync(join(root, "docs/reference/guarantees.md"), "utf8");
     const promises = [...page.matchAll(/^## (P\d+) /gm)].map(([, name]) => name);
     const rows = [...page.matchAll(/^\| (P\d+) \| `(test\/.*?)` \| (.*) \|$/gm)];
     assert.deepEqual([...new Set(rows.map(([, name]) => name))], promises);
@@ -190,7 +190,7 @@ const planted = [
   },
   {
     title: "a seam reaches what it is for and nothing else",
-    path: "src/base/system-clock.ts",
+    path: "src/base/time/system-clock.ts",
     text: `/** A. */\nexport const a = Date.now();\nexport const b = Math.random();\n`,
     finds: ["3: seam"],
   },
@@ -325,7 +325,7 @@ suite("the checker of the style", () => {
     assert.ok(found !== undefined);
     assert.equal(
       findingText(found),
-      "src/wal/a.ts:3: seam: Date.now is for the seams; here, take a Clock (src/base/clock.ts)",
+      "src/wal/a.ts:3: seam: Date.now is for the seams; here, take a Clock (src/base/time/clock.ts)",
     );
   });
 });

@@ -1,5 +1,5 @@
 /** Payloads, results and records arrive as base64. They may be JSON, other text, or binary. */
-import { toBase64 } from "../src/client/base64.ts";
+import { toBase64 } from "../src/client/http/base64.ts";
 
 export function base64Of(text: string): string {
   return toBase64(new TextEncoder().encode(text));

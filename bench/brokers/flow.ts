@@ -1,5 +1,5 @@
 /** Producers and a worker at once, with a bounded backlog between them. */
-import { LatencyHistogram } from "../../src/cli/latency-histogram.ts";
+import { LatencyHistogram } from "../../src/cli/commands/latency-histogram.ts";
 import { type Point, Timeline } from "../payloads/timeline.ts";
 import { type Broker, IN_FLIGHT, payloadText } from "./broker.ts";
 

@@ -1,10 +1,10 @@
 /** Truba alone: the rate of in-order arrivals, also into a large document; catch-up bytes. */
 import { deflateRawSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";

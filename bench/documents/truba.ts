@@ -5,7 +5,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";

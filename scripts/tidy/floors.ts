@@ -47,7 +47,7 @@ const doors = ["src/index.ts", "src/browser.ts"];
 const behindDoors = "embedded";
 
 /** The demo is an application: it imports the library by its door. */
-const demo = /^src\/cli\/(demo\/|dev-demo\.ts$)/;
+const demo = /^src\/cli\/(demo\/|commands\/dev-demo\.ts$)/;
 
 /** Folders beside src/ that may import anything. */
 const free = ["test", "bench", "scripts"];

@@ -12,10 +12,10 @@ type Text = Pick<Source, "path" | "lines">;
 
 /** Where numbered things are defined: promises as headings, statements in bold. */
 const definitions = [
-  { letter: "P", page: "docs/guarantees.md", defined: /^## (P\d+) /gm },
-  { letter: "Q", page: "docs/queues-and-sessions.md", defined: /\*\*(Q\d+)\*\*/g },
-  { letter: "S", page: "docs/queues-and-sessions.md", defined: /\*\*(S\d+)\*\*/g },
-  { letter: "D", page: "docs/documents.md", defined: /\*\*(D\d+)\*\*/g },
+  { letter: "P", page: "docs/reference/guarantees.md", defined: /^## (P\d+) /gm },
+  { letter: "Q", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(Q\d+)\*\*/g },
+  { letter: "S", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(S\d+)\*\*/g },
+  { letter: "D", page: "docs/reference/documents.md", defined: /\*\*(D\d+)\*\*/g },
 ] as const;
 
 /** Checks the references of sources and pages in `root`. */
@@ -48,15 +48,18 @@ function problemsOf(
 ): readonly string[] {
   const found: string[] = [];
   if (/\bDESIGN\b/.test(line)) found.push("there is no page DESIGN; name one of docs/, or nothing");
+  // A string that begins with a slash is an HTTP route, not a page.
   const links = path.endsWith(".md")
     ? [...line.matchAll(/\]\(([^()\s:]*\.md)?(#[^()\s]+)?\)/g)].map(([, file, heading = ""]) => ({
         page: file === undefined ? path : posix.join(posix.dirname(path), file),
         heading,
       }))
-    : [...line.matchAll(/\b(docs\/[\w/-]+\.md)(#[\w-]+)?/g)].map(([, page = "", heading = ""]) => ({
-        page,
-        heading,
-      }));
+    : [...line.matchAll(/(?<!["`]\/)\b(docs\/[\w/-]+\.md)(#[\w-]+)?/g)].map(
+        ([, page = "", heading = ""]) => ({
+          page,
+          heading,
+        }),
+      );
   for (const { page, heading } of links) {
     if (page === path && heading === "") continue;
     if (!pages.has(page)) found.push(`there is no page ${page}`);

@@ -1,6 +1,6 @@
 /** A simulated cluster as its clients see it: the nodes, and their deaths. */
 import type { SimulationError } from "../node-state.ts";
-import type { LogTimes } from "./log-times.ts";
+import type { LogTimes } from "./checkers/log-times.ts";
 import type { Node } from "../../src/node/node.ts";
 
 export interface ClusterPort {

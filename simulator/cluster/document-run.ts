@@ -1,17 +1,17 @@
 /** The documents of a run: links, writers, the watch, and the final checks. */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { checkDocument } from "./document-checks.ts";
-import { DocumentEnd } from "./document-end.ts";
-import { DocumentNet } from "./document-net.ts";
+import { checkDocument } from "./checkers/document-checks.ts";
+import { DocumentEnd } from "./checkers/document-end.ts";
+import { DocumentNet } from "./network/document-net.ts";
 import { DocumentNodes } from "./document-nodes.ts";
-import type { DocumentShape } from "./document-shape.ts";
-import { DocumentWatch } from "./document-watch.ts";
-import { DocumentWorkload } from "./document-workload.ts";
+import type { DocumentShape } from "./workloads/document-shape.ts";
+import { DocumentWatch } from "./checkers/document-watch.ts";
+import { DocumentWorkload } from "./workloads/document-workload.ts";
 import type { Death, Host } from "./host.ts";
-import type { Paths } from "./paths.ts";
+import type { Paths } from "./network/paths.ts";
 import type { SimulationError } from "../node-state.ts";
 import type { Trace } from "./trace.ts";
 import { Violation } from "./violation.ts";

@@ -8,8 +8,8 @@ import { limits } from "../../src/base/limits.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Host } from "./host.ts";
-import { Liveness } from "./liveness.ts";
-import { submitProbe } from "./probe.ts";
+import { Liveness } from "./checkers/liveness.ts";
+import { submitProbe } from "./workloads/probe.ts";
 import { Violation } from "./violation.ts";
 
 const lookEveryMs = 20;

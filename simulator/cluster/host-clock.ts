@@ -3,7 +3,7 @@
  * blocks, as a synchronous fdatasync does, takes the time of this process alone. The task's later
  * timers and messages are delayed by the call's remaining time.
  */
-import type { Clock, Timer } from "../../src/base/clock.ts";
+import type { Clock, Timer } from "../../src/base/time/clock.ts";
 import { ProcessClock } from "../process-clock.ts";
 
 export class HostClock implements Clock {

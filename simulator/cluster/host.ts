@@ -3,7 +3,7 @@
  * Each death is reported to the cluster, which decides when the next process begins.
  */
 import { AssertionError, assert, must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import type { Environment } from "../../src/base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -21,11 +21,11 @@ import { type DiskClock, SimulatedFileSystem } from "../simulated-file-system.ts
 import { type SimulatedHost, SimulatedNetwork } from "../simulated-network.ts";
 import type { Directory } from "./directory.ts";
 import { HostClock } from "./host-clock.ts";
-import type { Paths } from "./paths.ts";
-import { type StreamNetwork, addressOf } from "./stream-network.ts";
+import type { Paths } from "./network/paths.ts";
+import { type StreamNetwork, addressOf } from "./network/stream-network.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import { UnreliableSender } from "./unreliable-sender.ts";
+import { UnreliableSender } from "./network/unreliable-sender.ts";
 
 export const dataDirectory = "/srv/data";
 export const diskBytes = 2 ** 40;

@@ -4,15 +4,15 @@
  * operator it changes the replication factor and transfers leadership for no reason.
  */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
-import type { Paths } from "./paths.ts";
-import { type StreamNetwork, addressOf } from "./stream-network.ts";
+import type { Paths } from "./network/paths.ts";
+import { type StreamNetwork, addressOf } from "./network/stream-network.ts";
 import { type Swarm, drawInterval, pick } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 import { Violation } from "./violation.ts";

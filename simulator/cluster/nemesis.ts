@@ -1,10 +1,10 @@
 /**
  * The faults of a run, each at its own random times. None of them may make a promise void: disks
- * are lost or damaged only where the other voters are whole (`JoinedNodes.mayLose`); everything else
- * a cluster must bear in any number.
+ * are lost or damaged only where the other voters are whole (`JoinedNodes.mayLose`); everything
+ * else a cluster must bear in any number.
  */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
@@ -13,8 +13,8 @@ import { readLog } from "../../src/wal/recovery.ts";
 import { segmentFile } from "../../src/wal/segment.ts";
 import { dataDirectory, diskBytes } from "./host.ts";
 import type { Host } from "./host.ts";
-import type { Paths } from "./paths.ts";
-import { submitProbe } from "./probe.ts";
+import type { Paths } from "./network/paths.ts";
+import { submitProbe } from "./workloads/probe.ts";
 import { drawInterval, faultNames, pick } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";

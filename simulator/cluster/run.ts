@@ -4,21 +4,21 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { Violation } from "./violation.ts";
 import { Backups } from "./backups.ts";
-import { ClientClock } from "./client-clock.ts";
+import { ClientClock } from "./workloads/client-clock.ts";
 import { Cluster } from "./cluster.ts";
-import { drawDocuments } from "./document-shape.ts";
-import type { DocumentShape } from "./document-shape.ts";
+import { drawDocuments } from "./workloads/document-shape.ts";
+import type { DocumentShape } from "./workloads/document-shape.ts";
 import { Drills } from "./drills.ts";
-import { AttemptsWorkload, attemptsSwarm } from "./attempts-workload.ts";
-import { HandlerWorkload, handlerSwarm } from "./handler-workload.ts";
-import { Liveness } from "./liveness.ts";
+import { AttemptsWorkload, attemptsSwarm } from "./workloads/attempts-workload.ts";
+import { HandlerWorkload, handlerSwarm } from "./workloads/handler-workload.ts";
+import { Liveness } from "./checkers/liveness.ts";
 import { withLimits } from "./small-limits.ts";
-import { Steadiness } from "./steadiness.ts";
+import { Steadiness } from "./checkers/steadiness.ts";
 import { drawSwarm, recordLimits } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import { Trace } from "./trace.ts";
 import type { TraceLine } from "./trace.ts";
-import { Workload } from "./workload.ts";
+import { Workload } from "./workloads/workload.ts";
 
 /** The report of a run. */
 export interface SeedReport {

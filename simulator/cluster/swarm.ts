@@ -5,10 +5,10 @@
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { Weather } from "./paths.ts";
+import type { Weather } from "./network/paths.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import type { RecordShape } from "./record-shape.ts";
-import { drawKinds } from "./session-shape.ts";
+import type { RecordShape } from "./workloads/record-shape.ts";
+import { drawKinds } from "./workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "./small-limits.ts";
 
 export const faultNames = [

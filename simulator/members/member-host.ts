@@ -1,16 +1,16 @@
 /** A machine that runs a node as `truba serve` does, under a service manager. */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import type { Environment } from "../../src/base/environment.ts";
 import { TrubaError, errorText } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import type { Address } from "../../src/base/network.ts";
+import type { Address } from "../../src/base/network/network.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import { unready } from "../../src/node/readiness.ts";
-import { addressOf as linkAddressOf } from "../cluster/link-network.ts";
+import { addressOf as linkAddressOf } from "../cluster/network/link-network.ts";
 import type { Trace } from "../cluster/trace.ts";
 import { ProcessClock } from "../process-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";

@@ -7,7 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { protocolVersion } from "../../src/documents/links/wire.ts";
 import { documentLinks } from "../../src/node/document-links.ts";
 import type { Node } from "../../src/node/node.ts";
-import { LinkNetwork } from "../cluster/link-network.ts";
+import { LinkNetwork } from "../cluster/network/link-network.ts";
 import { Trace, type TraceLine } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import { SimulatedClock } from "../simulated-clock.ts";

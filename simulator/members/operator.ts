@@ -1,6 +1,6 @@
 /**
- * Changes the members as docs/cluster.md says, and waits for no more than that page does. Each
- * step destroys a disk as soon as the cluster claims that it can do without.
+ * Changes the members as docs/operations/cluster.md says, and waits for no more than that page
+ * does. Each step destroys a disk as soon as the cluster claims that it can do without.
  */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";

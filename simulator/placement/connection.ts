@@ -1,5 +1,7 @@
-/** A client's connection to one process of a member. It loses nothing, and ends with the process. */
-import { delay } from "../../src/base/clock.ts";
+/**
+ * A client's connection to one process of a member. It loses nothing, and ends with the process.
+ */
+import { delay } from "../../src/base/time/clock.ts";
 import { type ErrorCode, TrubaError, errorText } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Owner } from "../../src/machines/owner.ts";

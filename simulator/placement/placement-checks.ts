@@ -8,7 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { type Roster, stayingMembers } from "../../src/cluster/roster.ts";
 import type { Node } from "../../src/node/node.ts";
 import { type Configuration, type ReplicaId, roles } from "../../src/raft/vocabulary.ts";
-import { textOfConfiguration } from "../cluster/checks.ts";
+import { textOfConfiguration } from "../cluster/checkers/checks.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";

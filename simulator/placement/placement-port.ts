@@ -1,7 +1,7 @@
 /** A spread cluster as the general workload (cluster/workload.ts) and its checkers see it. */
 import type { Node } from "../../src/node/node.ts";
 import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
-import { LogTimes } from "../cluster/log-times.ts";
+import { LogTimes } from "../cluster/checkers/log-times.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";

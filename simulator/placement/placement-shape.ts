@@ -1,7 +1,7 @@
 /** What a seed of the placement mode draws, and the parts that its operator and clients share. */
 import type { Random } from "../../src/base/random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import { drawKinds } from "../cluster/session-shape.ts";
+import { drawKinds } from "../cluster/workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import type { MemberWorld } from "../members/member-world.ts";

@@ -1,5 +1,5 @@
 /** A client that checks one promise of forwarding, in rounds, for as long as a run lasts. */
-import { delay } from "../../src/base/clock.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import { TrubaError, errorText } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";

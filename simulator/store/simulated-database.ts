@@ -3,7 +3,7 @@
  * atomic.
  */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import type {
   Exchange,
   LogAnswer,

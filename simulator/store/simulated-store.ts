@@ -2,7 +2,7 @@
  * One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogStore`
  * allows.
  */
-import { type Clock, delay } from "../../src/base/clock.ts";
+import { type Clock, delay } from "../../src/base/time/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { StoreInbox } from "../../src/log/inbox.ts";

@@ -5,7 +5,7 @@ import { markOfToken } from "../../src/log/store-token.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
-import { LogTimes } from "../cluster/log-times.ts";
+import { LogTimes } from "../cluster/checkers/log-times.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
 import type { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";

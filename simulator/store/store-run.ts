@@ -10,7 +10,7 @@ import { withLimits } from "../cluster/small-limits.ts";
 import { recordLimits } from "../cluster/swarm.ts";
 import { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
-import { Workload } from "../cluster/workload.ts";
+import { Workload } from "../cluster/workloads/workload.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { InboxWorkload } from "./inbox-workload.ts";
 import { StoreCluster } from "./store-cluster.ts";

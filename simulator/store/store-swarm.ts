@@ -1,7 +1,7 @@
 /** The shape of a run on a database, and its faults, as a seed draws them. */
 import { type Random, chance } from "../../src/base/random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import { drawKinds } from "../cluster/session-shape.ts";
+import { drawKinds } from "../cluster/workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import type { StoreWeather } from "./simulated-store.ts";

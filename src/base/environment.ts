@@ -1,7 +1,7 @@
-import type { Clock } from "./clock.ts";
-import type { FileSystem } from "./file-system.ts";
+import type { Clock } from "./time/clock.ts";
+import type { FileSystem } from "./files/file-system.ts";
 import type { Logger } from "./logger.ts";
-import type { Network } from "./network.ts";
+import type { Network } from "./network/network.ts";
 import type { Random } from "./random.ts";
 
 /** The four seams to the world, and the logger. Always passed in, never global. */

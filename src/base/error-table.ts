@@ -1,6 +1,6 @@
 /**
  * Every error that a caller can meet. Codes are stable: clients branch on them, texts may be
- * reworded. `docs/errors.md` is made from this table.
+ * reworded. `docs/reference/errors.md` is made from this table.
  */
 
 export interface ErrorKind {
@@ -8,7 +8,7 @@ export interface ErrorKind {
   readonly status: number;
   /** Whether the request had no effect, and may succeed later unchanged. */
   readonly retryable: boolean;
-  /** Cause and remedy: the text of docs/errors.md. */
+  /** Cause and remedy: the text of docs/reference/errors.md. */
   readonly meaning: string;
   /** Code of the same error in TaskFlux (`ErrorType`), or of a policy violation there. */
   readonly taskFlux?: { readonly error: number } | { readonly policy: number };

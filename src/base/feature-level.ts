@@ -1,6 +1,7 @@
 /**
  * Feature levels let nodes of different versions share a log. A node writes only what the cluster's
- * level allows, so every version that supports the level can read it. See docs/upgrading.md.
+ * level allows, so every version that supports the level can read it. See
+ * docs/operations/upgrading.md.
  */
 
 /** The level of version 0.4.0. Data and messages that name no level have this one. */

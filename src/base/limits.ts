@@ -1,5 +1,5 @@
 /**
- * Every limit of P8, units in the names. `docs/limits.md` is made from this file.
+ * Every limit of P8, units in the names. `docs/reference/limits.md` is made from this file.
  */
 export const limits = {
   // Requests

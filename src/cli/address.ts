@@ -1,6 +1,6 @@
 /** Addresses as people write them: `127.0.0.1:8765`, `node-1.example:8765`, `[::1]:8765`. */
 import { isIPv4, isIPv6 } from "node:net";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 import { addressVariable } from "./reach-flags.ts";

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import * as tls from "node:tls";
-import { readCertificates } from "../base/pem.ts";
+import { readCertificates } from "../base/network/pem.ts";
 
 /** In PEM. */
 export function knownAuthorities(): readonly string[] {

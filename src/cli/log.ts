@@ -2,7 +2,7 @@
 import { type DestinationStream, pino } from "pino";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import { LogOutput } from "./log-output.ts";
-import type { LogLevel } from "./options.ts";
+import type { LogLevel } from "./config/options.ts";
 
 /**
  * Logs lines of `level` and above, and never throws. An Error in the field `error` is written with

@@ -5,11 +5,11 @@ import { systemErrorCode } from "../base/errors.ts";
 import { escaped } from "../base/shown-value.ts";
 import { packageVersion } from "../server/package-root.ts";
 import { withClusterFlags, withNodeFlags } from "./address-flag.ts";
-import { addBackupCommands } from "./backup-commands.ts";
-import { addClusterCommands } from "./cluster-commands.ts";
+import { addBackupCommands } from "./commands/backup-commands.ts";
+import { addClusterCommands } from "./commands/cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
-import { configurationFlags } from "./configuration-flags.ts";
-import { addDocCommands } from "./doc.ts";
+import { configurationFlags } from "./config/configuration-flags.ts";
+import { addDocCommands } from "./commands/doc.ts";
 import { examplesText } from "./examples-text.ts";
 import { addNouns } from "./shell/nouns.ts";
 
@@ -48,7 +48,7 @@ const serve = program
   .allowUnknownOption()
   .allowExcessArguments()
   .action(async (flags, command) => {
-    const { runServe } = await import("./serve.ts");
+    const { runServe } = await import("./commands/serve.ts");
     await runServe({ flags, unplaced: command.args, version });
   });
 for (const flag of configurationFlags()) serve.addOption(flag);
@@ -64,7 +64,7 @@ program
   .option("--http-port <PORT>", "the first node's HTTP port; the others follow", "8080")
   .allowUnknownOption()
   .action(async (flags, options) => {
-    const { runDev } = await import("./dev.ts");
+    const { runDev } = await import("./commands/dev.ts");
     await runDev(options, flags);
   });
 
@@ -77,7 +77,7 @@ config
   .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
-    const { runConfigCheck } = await import("./config-check.ts");
+    const { runConfigCheck } = await import("./commands/config-check.ts");
     runConfigCheck(options);
   });
 
@@ -88,7 +88,7 @@ program
   .option("--role <ROLE>", "read, write, admin or peer", "write")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
-    const { runToken } = await import("./token.ts");
+    const { runToken } = await import("./commands/token.ts");
     runToken(options);
   });
 
@@ -122,7 +122,7 @@ const status = program
   .description("show the status of a running node")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(status).action(async (options) => {
-  const { runStatus } = await import("./status.ts");
+  const { runStatus } = await import("./commands/status.ts");
   await runStatus(options);
 });
 
@@ -132,7 +132,7 @@ const where = program
   .argument("<KEY>", "a record's key, or a queue's name")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(where).action(async (key, options) => {
-  const { runWhere } = await import("./node-commands.ts");
+  const { runWhere } = await import("./commands/node-commands.ts");
   await runWhere(key, options);
 });
 
@@ -142,7 +142,7 @@ const set = program
   .argument("<SETTING>", "replication-factor or placement")
   .argument("<VALUE>", "its new value");
 withNodeFlags(set).action(async (setting, value, options) => {
-  const { runSet } = await import("./node-commands.ts");
+  const { runSet } = await import("./commands/node-commands.ts");
   await runSet(setting, value, options);
 });
 
@@ -155,7 +155,7 @@ const finish = program
   .description("enable the new version's features once all nodes run it; this ends rollback")
   .option("--without <NAME...>", "skip a dead member that was not upgraded");
 withNodeFlags(finish).action(async (options) => {
-  const { runFinishUpgrade } = await import("./upgrade.ts");
+  const { runFinishUpgrade } = await import("./commands/upgrade.ts");
   await runFinishUpgrade(options);
 });
 
@@ -170,7 +170,7 @@ const bench = program
   .option("-t, --test <WORDS>", "set, get or mixed, separated by commas", "set,get")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(bench).action(async (options) => {
-  const { runBench } = await import("./bench.ts");
+  const { runBench } = await import("./commands/bench.ts");
   await runBench(options);
 });
 
@@ -190,7 +190,7 @@ log
   .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
   .option("--print", "print the SQL, with the rights of USER, and connect to nothing", false)
   .action(async (options) => {
-    const { runLogInit } = await import("./log-init.ts");
+    const { runLogInit } = await import("./commands/log-init.ts");
     await runLogInit(options);
   });
 log
@@ -199,7 +199,7 @@ log
   .option("-d, --data <DIR>", "the data directory", "./data")
   .option("--json", "print one JSON object per line", false)
   .action(async (options) => {
-    const { runLogDump } = await import("./log-commands.ts");
+    const { runLogDump } = await import("./commands/log-commands.ts");
     await runLogDump(options);
   });
 log
@@ -208,7 +208,7 @@ log
   .option("-d, --data <DIR>", "the data directory", "./data")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
-    const { runLogVerify } = await import("./log-commands.ts");
+    const { runLogVerify } = await import("./commands/log-commands.ts");
     await runLogVerify(options);
   });
 

@@ -1,11 +1,11 @@
 /** The tokens, secrets and certificates of a served node, in the objects that use them. */
-import type { Network } from "../base/network.ts";
-import { NodeNetwork } from "../base/node-network.ts";
-import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
-import { NodeTls, type TlsFiles } from "../base/node-tls.ts";
+import type { Network } from "../base/network/network.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
+import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
+import { NodeTls, type TlsFiles } from "../base/network/node-tls.ts";
 import { Access, type TokenSettings, hashOf } from "../server/access.ts";
 import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
-import type { LoadedConfiguration } from "./configuration.ts";
+import type { LoadedConfiguration } from "./config/configuration.ts";
 import type { DocumentDialers } from "../node/document-links.ts";
 import { knownAuthorities } from "./known-authorities.ts";
 

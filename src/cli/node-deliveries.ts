@@ -4,7 +4,7 @@ import type { Environment } from "../base/environment.ts";
 import { Deliveries } from "../delivery/deliveries.ts";
 import { LocalChannel, type LocalNode } from "../node/local-channel.ts";
 import { HttpEndpoint } from "../server/http-endpoint.ts";
-import type { ConfiguredHandler } from "./handler-settings.ts";
+import type { ConfiguredHandler } from "./config/handler-settings.ts";
 
 export class NodeDeliveries extends Deliveries {
   readonly #endpoints: readonly HttpEndpoint[];

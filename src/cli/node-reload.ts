@@ -2,10 +2,10 @@
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
-import { type ConfigurationFiles, regularFiles } from "./configuration-file.ts";
-import type { LoadedConfiguration } from "./configuration.ts";
+import { type ConfigurationFiles, regularFiles } from "./config/configuration-file.ts";
+import type { LoadedConfiguration } from "./config/configuration.ts";
 import type { NodeCredentials } from "./node-credentials.ts";
-import { planReload } from "./reload-plan.ts";
+import { planReload } from "./config/reload-plan.ts";
 
 export interface ReloadParts {
   readonly node: { readonly name: string; readonly membersCount: number };

@@ -1,11 +1,11 @@
 /** The client port of a node that is not open yet, on which it waits for its cluster. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
-import type { Connection, Encryption } from "../base/network.ts";
-import { NodeNetwork } from "../base/node-network.ts";
-import { NodeTls, type TlsFiles } from "../base/node-tls.ts";
+import type { Connection, Encryption } from "../base/network/network.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
+import { NodeTls, type TlsFiles } from "../base/network/node-tls.ts";
 import type { OwnPort } from "../cluster/cluster-parts.ts";
 import { isWildcard } from "../cluster/join.ts";
-import type { OptionValues } from "./options.ts";
+import type { OptionValues } from "./config/options.ts";
 
 /** `undefined` while the system has yet to choose the port, or no other node could dial it. */
 export function ownPort(values: OptionValues, tls: TlsFiles | undefined): OwnPort | undefined {

@@ -1,5 +1,5 @@
 /** Paths on the command lines of commands that read no configuration. */
-import { readPath } from "../base/given-path.ts";
+import { readPath } from "../base/files/given-path.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 

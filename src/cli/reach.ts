@@ -1,15 +1,15 @@
 /** How commands reach a running node: plainly or by TLS, and with which token. */
 import { readFileSync } from "node:fs";
 import { errorText } from "../base/errors.ts";
-import type { Network } from "../base/network.ts";
-import { NodeNetwork } from "../base/node-network.ts";
-import { NodeTlsNetwork } from "../base/node-tls-network.ts";
-import { chainOf, type PemReading, readCertificates, readKey } from "../base/pem.ts";
+import type { Network } from "../base/network/network.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
+import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
+import { chainOf, type PemReading, readCertificates, readKey } from "../base/network/pem.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 import { pathArgument } from "./path-argument.ts";
 import type { ReachFlags } from "./reach-flags.ts";
-import { readSecret } from "./secret.ts";
+import { readSecret } from "./config/secret.ts";
 
 /** The token for every command. Unlike a flag, it is hidden from other users of the machine. */
 export const tokenVariable = "TRUBA_TOKEN";

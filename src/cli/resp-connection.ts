@@ -1,7 +1,7 @@
 /** The command line's RESP connection to a running node: requests out, replies in, in order. */
 import { must } from "../base/assert.ts";
 import { errorText } from "../base/errors.ts";
-import type { Address, Connection, Network } from "../base/network.ts";
+import type { Address, Connection, Network } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import { RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";

@@ -1,6 +1,6 @@
 /** Addresses of nodes, as `connect` takes them. */
 import { TrubaError } from "../base/errors.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
 
 const defaultPort = 8_765;

@@ -1,6 +1,6 @@
 /** One run of a user's handler. Its signal aborts on a lost lease or epoch, close or timeout. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** The second argument of a handler. */

@@ -1,6 +1,6 @@
 /** Exponential back-off with a cap and jitter. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { Random } from "../base/random.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";

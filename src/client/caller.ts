@@ -4,13 +4,13 @@
  * if the last attempt failed with another error (P7).
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
-import type { ProcessHold } from "../base/process-hold.ts";
+import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type {
   DocumentRequestOf,
@@ -22,11 +22,11 @@ import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/reques
 import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
-import { findChange, markedPatch } from "./marked-change.ts";
+import { findChange, markedPatch } from "./documents/marked-change.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, RequestIds } from "./request-ids.ts";
-import { type InboxReceipt, type SqlTransaction, noInbox } from "./transaction.ts";
+import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
 import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
 /** How one call may be limited. */

@@ -19,7 +19,7 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
-import type { Insertion } from "./transaction.ts";
+import type { Insertion } from "./queues/transaction.ts";
 
 const waiting = ["queue.pop", "session.take", "queue.events", "workflow.result"] as const;
 

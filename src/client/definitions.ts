@@ -16,7 +16,7 @@ import {
 } from "../protocol/requests.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { policiesOf, policyOptionNames, type Rate } from "./queue-policies.ts";
+import { policiesOf, policyOptionNames, type Rate } from "./queues/queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
@@ -99,8 +99,8 @@ export interface QueueDefinition<In, Out, Result = unknown> {
  * Defines a queue. Nothing is made by it: `db.queue(definition).create()` does that.
  *
  * ```ts
- * const emails = queue("emails", { schema: z.object({ to: z.email() }), lease: "1m", deadLetter: true });
- * await db.queue(emails).push({ to: "ann@example.org" });
+ * const emails = queue("emails", { schema: z.object({ to: z.email() }), lease: "1m", deadLetter:
+ * true }); await db.queue(emails).push({ to: "ann@example.org" });
  * ```
  *
  * Throws TrubaError BADVALUE for an invalid duration, or if no dead-letter name can be derived.

@@ -1,5 +1,7 @@
-/** Durations of the library: text as `base/duration.ts` reads it, or a number of milliseconds. */
-import { durationExamples, meantDuration, readDuration } from "../base/duration.ts";
+/**
+ * Durations of the library: text as `base/time/duration.ts` reads it, or a number of milliseconds.
+ */
+import { durationExamples, meantDuration, readDuration } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import { timeMsOf } from "../protocol/moment.ts";

@@ -11,9 +11,9 @@ import type {
 } from "../protocol/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
-import { isSessionLoss, type SessionKeeper } from "./held-session.ts";
+import { isSessionLoss, type SessionKeeper } from "./sessions/held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
-import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
+import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queues/queue-options.ts";
 import {
   conditionNames,
   type DeleteOptions,
@@ -22,7 +22,7 @@ import {
   setRequest,
   versionNames,
 } from "./records.ts";
-import { Session } from "./session.ts";
+import { Session } from "./sessions/session.ts";
 import {
   placeNames,
   type SessionPlace,
@@ -30,7 +30,7 @@ import {
   startNames,
   type StartOptions,
   startRequest,
-} from "./sessions.ts";
+} from "./sessions/sessions.ts";
 
 /** The result of an operation in a group, available once `db.atomic` has resolved. */
 export class Later<T> {

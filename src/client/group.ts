@@ -27,10 +27,10 @@ import {
   Later,
   type RecordOne,
 } from "./group-operations.ts";
-import type { SessionKeeper } from "./held-session.ts";
+import type { SessionKeeper } from "./sessions/held-session.ts";
 import { functionGiven, optionsOf } from "./options.ts";
-import type { Session } from "./session.ts";
-import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./task.ts";
+import type { Session } from "./sessions/session.ts";
+import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./queues/task.ts";
 import {
   type WorkflowDefinition,
   workflowGiven,

@@ -1,6 +1,6 @@
 /** The life cycle that workers of a queue and handlers of sessions share. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";

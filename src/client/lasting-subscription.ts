@@ -1,6 +1,6 @@
 /** A subscription to tasks or sessions that keeps its credit and resubscribes with back-off. */
 import { assert } from "../base/assert.ts";
-import type { Timer } from "../base/clock.ts";
+import type { Timer } from "../base/time/clock.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
 import type { Subscription, SubscriptionSink } from "./channel.ts";
 

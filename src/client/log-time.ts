@@ -4,7 +4,7 @@
  * Monotonic time stops in sleep, and a wall clock may be set back. The larger elapsed time counts,
  * so in doubt a lease has ended. Each new stamp replaces the estimate, even with a lower value.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** A moment by the client's own clocks. */

@@ -4,7 +4,7 @@ export type { HandlerContext } from "./attempt.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "./channel.ts";
-export type { Consumer, ConsumeOptions } from "./consumer.ts";
+export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
   json,
   queue,
@@ -22,12 +22,12 @@ export type {
   DocumentState,
   PatchOperation,
   SharedDocument,
-} from "./document.ts";
+} from "./documents/document.ts";
 export type {
   DocumentSubscribeOptions,
   DocumentSubscription,
   DocumentUpdate,
-} from "./document-subscription.ts";
+} from "./documents/document-subscription.ts";
 export type { Duration } from "./duration.ts";
 export type { Group } from "./group.ts";
 export type {
@@ -37,8 +37,8 @@ export type {
   GroupSessions,
   Later,
 } from "./group-operations.ts";
-export type { HandleOptions, Handling, SessionHandler } from "./handling.ts";
-export type { NextOperation } from "./next-operation.ts";
+export type { HandleOptions, Handling, SessionHandler } from "./sessions/handling.ts";
+export type { NextOperation } from "./sessions/next-operation.ts";
 export type {
   CreateOptions,
   MoveOptions,
@@ -47,13 +47,13 @@ export type {
   Pushed,
   PushOptions,
   TaskOptions,
-} from "./queue-options.ts";
-export type { EventsOptions, SeenEvent } from "./queue-events.ts";
-export type { QueueChanges, Rate } from "./queue-policies.ts";
-export type { Queue } from "./queue.ts";
-export type { SeenTask, TaskStatus } from "./seen-task.ts";
+} from "./queues/queue-options.ts";
+export type { EventsOptions, SeenEvent } from "./queues/queue-events.ts";
+export type { QueueChanges, Rate } from "./queues/queue-policies.ts";
+export type { Queue } from "./queues/queue.ts";
+export type { SeenTask, TaskStatus } from "./queues/seen-task.ts";
 export type { DeleteOptions, Records, RecordValue, SetOptions, SetResult } from "./records.ts";
-export type { Session, SessionSignal } from "./session.ts";
+export type { Session, SessionSignal } from "./sessions/session.ts";
 export type {
   CreateKindOptions,
   NewSessionOptions,
@@ -62,14 +62,14 @@ export type {
   SessionPlace,
   Sessions,
   StartOptions,
-} from "./sessions.ts";
+} from "./sessions/sessions.ts";
 export type { OpenTelemetry } from "./traced-caller.ts";
-export type { ResultOptions } from "./task-ends.ts";
-export type { AckOptions, NackOptions, Task } from "./task.ts";
+export type { ResultOptions } from "./queues/task-ends.ts";
+export type { AckOptions, NackOptions, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export type { Truba, TrubaOptions } from "./truba.ts";
 export type { ReadableValue } from "./values.ts";
-export type { TaskHandler, Worker, WorkOptions } from "./worker.ts";
+export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
   Recorded,
   StepContext,
@@ -125,4 +125,9 @@ export type {
   TaskState,
 } from "../protocol/requests.ts";
 export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
-export type { InboxReceipt, InTransaction, ResultIn, SqlTransaction } from "./transaction.ts";
+export type {
+  InboxReceipt,
+  InTransaction,
+  ResultIn,
+  SqlTransaction,
+} from "./queues/transaction.ts";

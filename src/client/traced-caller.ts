@@ -9,7 +9,7 @@ import { reasonOf } from "../protocol/reason.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
-import type { InboxReceipt, SqlTransaction } from "./transaction.ts";
+import type { InboxReceipt, SqlTransaction } from "./queues/transaction.ts";
 
 interface SpanContext {
   readonly traceId: string;

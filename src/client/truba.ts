@@ -1,11 +1,11 @@
 /** The database as its users see it, over any channel: in process, TCP or HTTP. */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { nextTurn } from "../base/clock.ts";
+import { nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
-import { HeldSet } from "../base/process-hold.ts";
+import { HeldSet } from "../base/time/process-hold.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
@@ -30,17 +30,17 @@ import {
   session,
   type SessionDefinition,
 } from "./definitions.ts";
-import { SharedDocument } from "./document.ts";
-import { anyJson, type DocumentValues, schemaValues } from "./document-values.ts";
+import { SharedDocument } from "./documents/document.ts";
+import { anyJson, type DocumentValues, schemaValues } from "./documents/document-values.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { Group, type Synchronous } from "./group.ts";
-import { SessionKeeper } from "./held-session.ts";
-import { LeaseKeeper } from "./lease-keeper.ts";
+import { SessionKeeper } from "./sessions/held-session.ts";
+import { LeaseKeeper } from "./queues/lease-keeper.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { Queue } from "./queue.ts";
+import { Queue } from "./queues/queue.ts";
 import { Records } from "./records.ts";
-import { Sessions } from "./sessions.ts";
+import { Sessions } from "./sessions/sessions.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 import {
   type WorkflowDefinition,

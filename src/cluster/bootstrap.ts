@@ -9,7 +9,7 @@
  */
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
-import type { Listener } from "../base/network.ts";
+import type { Listener } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
 import { checkSecret } from "./hello-check.ts";

@@ -5,7 +5,7 @@
  *
  *     raft (the snapshot message)   manifest   { file (its name)   piece … } …   end
  */
-import { delay } from "../base/clock.ts";
+import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { decodeMessage } from "../raft/message-codec.ts";

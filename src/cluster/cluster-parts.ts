@@ -1,6 +1,6 @@
 /** The options of a node among others, and the node as its cluster sees it. */
 import type { Build } from "../base/feature-level.ts";
-import type { Address, Connection, Listener, Network } from "../base/network.ts";
+import type { Address, Connection, Listener, Network } from "../base/network/network.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";

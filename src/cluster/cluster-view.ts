@@ -1,6 +1,6 @@
 /** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
 import type { Build } from "../base/feature-level.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import type { InboxSummary } from "../log/inbox.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
 

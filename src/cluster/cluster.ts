@@ -1,18 +1,18 @@
 /**
- * A node among others (docs/cluster.md): it carries Raft's messages over the links, tells the
- * others its status, and looks regularly for the next thing to do.
+ * A node among others (docs/operations/cluster.md): it carries Raft's messages over the links,
+ * tells the others its status, and looks regularly for the next thing to do.
  *
  *     look   follow the roster → dial → plan and propose the next roster → the duties of a leader
  *
  * A node that is alone has no timer here, until another one calls.
  */
 import { must } from "../base/assert.ts";
-import { type Timer, delay } from "../base/clock.ts";
+import { type Timer, delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import { buildOf } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
+import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { NodeWatch } from "../partition/silence.ts";
 import { decodeMessage } from "../raft/message-codec.ts";

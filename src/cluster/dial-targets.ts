@@ -1,5 +1,5 @@
 /** The addresses at which a node looks for the other members. Pure. */
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { Status } from "./messages.ts";
 import type { Target } from "./peers.ts";

@@ -3,12 +3,12 @@
  * cluster. A new node learns the settings for its folder here; it becomes a member later, when it
  * listens and has a link.
  */
-import { delay } from "../base/clock.ts";
+import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { type Build, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import { Bootstrap } from "./bootstrap.ts";
 import type { ClusterMembership, ClusterOptions } from "./cluster-parts.ts";

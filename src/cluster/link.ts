@@ -3,10 +3,10 @@
  * when the peer is silent or sends anything malformed, and nothing else ends with it.
  */
 import { asBuffer } from "../base/bytes.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { Address, Connection, ConnectionEvents, Network } from "../base/network.ts";
+import type { Address, Connection, ConnectionEvents, Network } from "../base/network/network.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
 import {

@@ -5,7 +5,7 @@
  *
  * Once ready, it stays so until it leaves: another member's absence changes nothing here.
  */
-import { type Clock, delay } from "../base/clock.ts";
+import { type Clock, delay } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";

@@ -7,7 +7,7 @@ import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
+import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { addressText } from "../client/addresses.ts";
 import { type Credentials, checkHello, checkSecret, copied } from "./hello-check.ts";

@@ -2,7 +2,7 @@
 import { must } from "../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { buildOf, firstLevel } from "../base/feature-level.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import type {
   ClusterView,
   KnownNode,

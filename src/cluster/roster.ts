@@ -8,7 +8,7 @@
 import { must } from "../base/assert.ts";
 import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { Placement } from "./cluster-view.ts";

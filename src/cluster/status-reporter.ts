@@ -1,5 +1,5 @@
 /** Sends this node's status: twice a second, and at once when another node waits for it. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";

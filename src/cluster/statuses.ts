@@ -1,5 +1,5 @@
 /** The last word of each other node: its positions, its replicas and its clock. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { Status } from "./messages.ts";
 import { type ReplicaReport, unpackReport } from "./replica-report.ts";
 

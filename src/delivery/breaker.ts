@@ -9,7 +9,7 @@
  * meets the same trouble again, and a request that began no earlier than its first has succeeded.
  * Earlier requests prove nothing: a handler that stops in order still answers them.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Brings due sessions and tasks to the handlers of the configuration: see docs/handlers.md.
+ * Brings due sessions and tasks to the handlers of the configuration: see docs/guides/handlers.md.
  *
  * Delivery is an ordinary client of its own node, and every node runs it. The log hands out each
  * epoch or lease once, so nodes need no coordination. Call `run`, then `stop` before the node

@@ -5,7 +5,7 @@
  * While the breaker is open it sends probes. The work that opened the breaker is first in its
  * queue, and may be bad. So it is set aside in a short search for fresh work.
  */
-import type { Timer } from "../base/clock.ts";
+import type { Timer } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Caller, isTriedAgain } from "../client/caller.ts";

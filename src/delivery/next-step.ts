@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import { type Answer, answerOf, Unstored } from "../client/next-operation.ts";
+import { type Answer, answerOf, Unstored } from "../client/sessions/next-operation.ts";
 import type { Reply } from "./endpoint.ts";
 import { encodingProblem } from "./failed-reply.ts";
 import { base64Bytes } from "./webhook.ts";

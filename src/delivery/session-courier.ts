@@ -10,8 +10,8 @@ import {
   repeatsUsedUp,
   SessionKeeper,
   signsInSilence,
-} from "../client/held-session.ts";
-import { Unstored } from "../client/next-operation.ts";
+} from "../client/sessions/held-session.ts";
+import { Unstored } from "../client/sessions/next-operation.ts";
 import type { DeliveredSession, WaitingSignal } from "../protocol/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";
 import { readNextStep } from "./next-step.ts";

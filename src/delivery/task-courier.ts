@@ -1,8 +1,8 @@
 /** Brings tasks to their handler. A status of 2xx acknowledges a task; all else gives it back. */
 import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
-import type { HeldTask } from "../client/held-task.ts";
-import { LeaseKeeper } from "../client/lease-keeper.ts";
+import type { HeldTask } from "../client/queues/held-task.ts";
+import { LeaseKeeper } from "../client/queues/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";

@@ -1,7 +1,7 @@
 /** A client's change of a document, from its text to the answer after the commit. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { bareText } from "../base/given-text.ts";
+import { bareText } from "../base/files/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import type { Json } from "../base/json.ts";

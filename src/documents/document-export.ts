@@ -1,7 +1,7 @@
 /** The documents of a backup: each as of a new checkpoint, with the extents that this names. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Document } from "./document.ts";
 import type { Documents } from "./documents.ts";
 import { checkpointName, encodeCheckpoint } from "./storage/checkpoint-format.ts";

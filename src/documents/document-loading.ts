@@ -1,5 +1,5 @@
 /** Fills a replica from a document's history files. */
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { Replica } from "./order/replica.ts";
 import type { ReplicaBase } from "./order/replica-base.ts";

@@ -6,9 +6,9 @@
  * transactions that they have seen, so it takes a fresh source name and reuses no Id.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { TimeSlice } from "../state/time-slice.ts";

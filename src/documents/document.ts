@@ -9,7 +9,7 @@
  * A document with damaged files answers DOCUMENTDAMAGED until a restart, and leaves them unchanged.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";

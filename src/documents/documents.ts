@@ -6,9 +6,9 @@
  *     Document    one document, loaded or not; its files are in storage/
  *     Replica     the order and its fold, without I/O; in order/
  */
-import { checkAfter, type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";

@@ -3,7 +3,7 @@
  * Long work yields in slices, and holds one document and a few pieces of files at a time.
  */
 import { assert } from "../base/assert.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { sha256Hex } from "../base/sha256.ts";

@@ -2,7 +2,7 @@
  * Members' reports of their clocks and transactions, and whether all agree. Hashes are compared
  * whenever vector clocks are equal. A difference is a bug or bad memory, and raises an alarm (P6).
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
 import type { DocumentCounters } from "./document-counters.ts";

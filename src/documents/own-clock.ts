@@ -3,7 +3,7 @@
  * never passes a ceiling in the journal, and a restart begins at that ceiling. The ceiling rises
  * some seconds at a time, when a promise comes near it.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { HybridClock } from "./order/hybrid-clock.ts";
 import { compareStamps, earlierStamp, firstStamp, laterStamp } from "./order/stamp.ts";

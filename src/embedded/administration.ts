@@ -1,8 +1,8 @@
 /** The methods that an embedded database has beyond those of a client. */
 import { TrubaError } from "../base/errors.ts";
-import { readPath } from "../base/given-path.ts";
+import { readPath } from "../base/files/given-path.ts";
 import { shown } from "../base/shown-value.ts";
-import { writeWholeFile } from "../base/whole-file.ts";
+import { writeWholeFile } from "../base/files/whole-file.ts";
 import { optionsOf } from "../client/options.ts";
 import { BackupReader, checked } from "../node/backup/backup-reader.ts";
 import type { Node } from "../node/node.ts";

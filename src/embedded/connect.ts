@@ -1,11 +1,11 @@
 /** `connect` for Node: the client over TCP. */
-import { NodeNetwork } from "../base/node-network.ts";
-import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
-import { SystemClock } from "../base/system-clock.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
+import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { addressList, parseAddress } from "../client/addresses.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
-import { RespChannel } from "../client/resp-channel.ts";
+import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
 import { insertIntoInbox } from "../node/store/inbox-insert.ts";
 

@@ -1,6 +1,6 @@
 /** Reads the option `log` of `open`: an address, or the connection options of `pg`. */
 import { TrubaError } from "../base/errors.ts";
-import { bareText } from "../base/given-text.ts";
+import { bareText } from "../base/files/given-text.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import { type PostgresAddress, readPostgresAddress } from "../postgres/address.ts";

@@ -1,19 +1,19 @@
 /** The embedded database: a node on disk or in memory, a direct channel, and optional ports. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
-import { unitsMs } from "../base/duration.ts";
+import { unitsMs } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
-import { readPath } from "../base/given-path.ts";
+import { readPath } from "../base/files/given-path.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
 import { machineBytes } from "../base/machine-memory.ts";
-import { MemoryFileSystem } from "../base/memory-file-system.ts";
-import { NodeFileSystem } from "../base/node-file-system.ts";
-import { NodeNetwork } from "../base/node-network.ts";
-import { ProcessHold } from "../base/process-hold.ts";
+import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
+import { NodeFileSystem } from "../base/files/node-file-system.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
+import { ProcessHold } from "../base/time/process-hold.ts";
 import { shown } from "../base/shown-value.ts";
 import { meantSize, readSize, sizeExamples, sizeText } from "../base/size.ts";
-import { SystemClock } from "../base/system-clock.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import type { SessionSettings } from "../client/definitions.ts";
 import { type Duration, optionalMs } from "../client/duration.ts";

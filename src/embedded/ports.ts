@@ -1,7 +1,7 @@
 /** The ports of an embedded database. The server code is loaded on first use. */
 import { TrubaError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { Node } from "../node/node.ts";

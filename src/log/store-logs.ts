@@ -6,7 +6,7 @@
  * operations gather. A failed exchange is repeated, for the state applies a doubled batch once.
  */
 import { must } from "../base/assert.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";

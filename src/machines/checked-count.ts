@@ -1,5 +1,5 @@
 /** Range checks for request fields, in one place so that their messages are uniform. */
-import { durationText } from "../base/duration.ts";
+import { durationText } from "../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";

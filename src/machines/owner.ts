@@ -1,7 +1,8 @@
 /**
  * An owner holds leased tasks and active sessions. It is a connection of one run of one node
- * (docs/queues-and-sessions.md#holders). When the connection ends or the node restarts, its
- * work goes back at once. *Detached* work has no owner and goes back only when its time is over.
+ * (docs/reference/queues-and-sessions.md#holders). When the connection ends or the node restarts,
+ * its work goes back at once. *Detached* work has no owner and goes back only when its time is
+ * over.
  */
 import { must } from "../base/assert.ts";
 import type { Moment } from "./machine.ts";

@@ -7,7 +7,7 @@
  * are written by every round, so a round waits until the log has twice their bytes.
  */
 import { must } from "../base/assert.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Wal } from "../wal/wal.ts";

@@ -15,7 +15,7 @@
 import { assert, must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { decodeToken, encodeToken } from "../log/log-token.ts";
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import { type Configuration, type ReplicaId, nobody } from "../raft/vocabulary.ts";

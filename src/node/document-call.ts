@@ -1,6 +1,6 @@
 /** Does requests about documents, for the surfaces that have them as plain objects. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { ChangeOptions, DocumentService } from "../documents/vocabulary.ts";
 import type {
   AnyDocumentRequest,

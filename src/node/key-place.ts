@@ -4,7 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { isWildcard } from "../cluster/join.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
 

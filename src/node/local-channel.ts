@@ -1,8 +1,8 @@
 /** The channel to the node in this process: requests go straight to it, without a connection. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { ProcessHold } from "../base/process-hold.ts";
+import type { ProcessHold } from "../base/time/process-hold.ts";
 import {
   type CallOptions,
   type Channel,
@@ -13,7 +13,7 @@ import {
   type Watching,
   type WatchSink,
 } from "../client/channel.ts";
-import type { Insertion } from "../client/transaction.ts";
+import type { Insertion } from "../client/queues/transaction.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";

@@ -1,6 +1,6 @@
 /**
- * Keeps a node under its memory limit (docs/memory.md). Nothing is evicted: writes are refused
- * before the log, by the growth of their operations.
+ * Keeps a node under its memory limit (docs/operations/memory.md). Nothing is evicted: writes are
+ * refused before the log, by the growth of their operations.
  *
  *     80 %    a warning; sparse slabs are compacted
  *     100 %   new data is refused, until the data is below 95 % again
@@ -9,7 +9,7 @@
  * A partition is full when any of its live replicas is, so a node also applies the budgets of the
  * other members. Documents are on all nodes, and any full one stops them.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { sizeText } from "../base/size.ts";

@@ -1,9 +1,9 @@
 /** Opens a data directory: its lock, identity, checkpoints and log. No state is loaded yet. */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { Environment } from "../base/environment.ts";
-import { delay } from "../base/clock.ts";
+import { delay } from "../base/time/clock.ts";
 import { type Build, maxLevel } from "../base/feature-level.ts";
-import type { FileSystem, LockListener } from "../base/file-system.ts";
+import type { FileSystem, LockListener } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { seatOf } from "../cluster/roster.ts";

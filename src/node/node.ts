@@ -6,12 +6,12 @@
  * `stop` makes all durable and releases the directory.
  */
 import { assert, must } from "../base/assert.ts";
-import { delay, nextTurn } from "../base/clock.ts";
+import { delay, nextTurn } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import { MemoryFileSystem } from "../base/memory-file-system.ts";
+import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";

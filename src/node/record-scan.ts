@@ -11,7 +11,7 @@
  * missed. One change of replica in 2,048 goes unnoticed by a cursor.
  */
 import { must } from "../base/assert.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Node } from "./node.ts";
 import { type KeysPage, type KeysWanted, recordQueries } from "./routing/record-queries.ts";

@@ -6,7 +6,7 @@
  * object.
  */
 import { must } from "../base/assert.ts";
-import { delay } from "../base/clock.ts";
+import { delay } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { decodeToken } from "../log/log-token.ts";
 import type { RaftGroup } from "../log/raft-group.ts";

@@ -1,5 +1,5 @@
 /** Pops and takes, once or as subscriptions, on the partitions of a node. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";

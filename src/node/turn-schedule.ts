@@ -3,7 +3,7 @@
  * While each round brings more operations, the turn waits for the next round, so that they share
  * one sync. It waits for at most `turnPatienceMs`, and never for a single operation.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 interface TurnScheduleParts {

@@ -6,7 +6,7 @@
  * During a slow sync operations gather, while messages, reads and applying go on.
  */
 import { must } from "../base/assert.ts";
-import { checkAfter, type Clock, type Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";

@@ -1,4 +1,6 @@
-/** Finishes a rolling upgrade, and reports one that is waiting. See docs/upgrading.md. */
+/**
+ * Finishes a rolling upgrade, and reports one that is waiting. See docs/operations/upgrading.md.
+ */
 import type { Logger } from "../base/logger.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import type { Node } from "./node.ts";

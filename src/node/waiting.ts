@@ -5,7 +5,7 @@
  *
  * Items that arrive after their waiter has left are given back at once.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome, itemsCount } from "../machines/outcome.ts";

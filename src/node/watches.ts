@@ -1,5 +1,5 @@
 /** Reads that wait: for the end of a task or a run, or for events of a queue, on any partition. */
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";

@@ -1,6 +1,6 @@
 /** A partition's checkpoints, one at a time: load, write changes, trim the log, merge runs. */
 import { assert } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { decodeToken } from "../log/log-token.ts";

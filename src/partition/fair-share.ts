@@ -6,7 +6,7 @@
  * the others: with waiters at three nodes, the leader takes one task and passes twice. A backlog
  * ends the passing, as does a task that nobody takes within `popYieldMs`.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 interface Debt {

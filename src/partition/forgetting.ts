@@ -3,7 +3,7 @@
  * a clock jump shortens. Every few seconds the leader notes the last applied operation. When a note
  * is old enough, it has the ids up to there forgotten. A new leader starts the time anew.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { Once } from "../machines/once/once.ts";

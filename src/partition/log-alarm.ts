@@ -1,5 +1,5 @@
 /** Rings at one moment of log time. Log time may lag behind timers, so it is checked on waking. */
-import { checkAfter, type Clock, type Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 
 /** Log time, as stamped or as estimated here. */
 export interface TimeLine {

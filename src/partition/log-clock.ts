@@ -8,7 +8,7 @@
  *
  * All partitions of a node share one clock, so a client that knows one stamp knows the time of all.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** The longest interval between regular readings; a longer one means that the process stalled. */

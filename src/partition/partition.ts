@@ -11,7 +11,7 @@
  * state, a new object takes over, with all waiters.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { firstLevel, maxLevel } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";

@@ -5,7 +5,7 @@
  * An eighth is reserved for the ids of Truba's library, which are small and made all the time. So
  * workers go on acknowledging when other clients have filled the rest.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import { RequestIdReader } from "../machines/once/request-id.ts";

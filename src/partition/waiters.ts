@@ -12,7 +12,7 @@
  * replica does the same through its route, and knows of the work by hints.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";

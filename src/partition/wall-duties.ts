@@ -2,7 +2,7 @@
  * A leader's duties by the wall clock: steps of schedules, and tasks that wait for a moment. The
  * clock is read here and its reading goes into the log, so applying stays deterministic.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Operation, operationCodes } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";

@@ -1,6 +1,6 @@
 /** Makes a client of the package `pg` for one connection, with the password of this moment. */
 import type { Client, ClientConfig } from "pg";
-import { type Clock, afterSilence } from "../base/clock.ts";
+import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";

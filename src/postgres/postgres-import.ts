@@ -1,6 +1,6 @@
 /** Restores into PostgreSQL in one transaction, which also makes the schema if it is missing. */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { InboxPush } from "../log/inbox.ts";
 import type { StoreCluster, StoreImport } from "../log/log-store.ts";

@@ -3,7 +3,7 @@
  * and one for beats and checkpoints, which therefore never delay a write.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";

@@ -1,5 +1,5 @@
 /** Finds the primary among the hosts of an address, and checks its settings. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
 import { type DriverOptions, hostOf, newClient } from "./driver.ts";

@@ -3,7 +3,7 @@
  * Statements are unnamed, for poolers. Results come as text: the driver's binary mode damages
  * bytes.
  */
-import { type Clock, afterSilence } from "../base/clock.ts";
+import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { type DriverClient, hostOf } from "./driver.ts";
 import { UploadSpeed } from "./upload-speed.ts";

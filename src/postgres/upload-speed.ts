@@ -4,7 +4,7 @@
  * like a dead one. A connection therefore times a few smaller samples before its first large query.
  * On a fast line they add next to nothing to the deadline.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { SystemRandom } from "../base/system-random.ts";
 

@@ -7,7 +7,7 @@
 
 import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import type { Connection } from "../base/network.ts";
+import type { Connection } from "../base/network/network.ts";
 
 export class RespWriter {
   /** Whether the client asked for RESP3 (HELLO 3). */

@@ -1,6 +1,6 @@
 /**
  * The table of verbs. The types of requests and responses come from it, and so do RESP commands,
- * HTTP routes with their schemas, the client's encoding, the REPL and docs/commands.md.
+ * HTTP routes with their schemas, the client's encoding, the REPL and docs/reference/commands.md.
  */
 import { documentVerbs } from "./document-verbs.ts";
 import type { FieldType, Fields } from "./field.ts";

@@ -5,7 +5,7 @@
  * A replica counts from zero when it is loaded. So the first reading of a replica adds nothing:
  * that covers a restart, an installed checkpoint, and a change of the replica that answers.
  */
-import { type Timer, checkAfter } from "../base/clock.ts";
+import { type Timer, checkAfter } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { WorkReading } from "../node/routing/status-queries.ts";

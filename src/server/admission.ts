@@ -1,7 +1,7 @@
 /** One connection's authentication state, and its limits until then. Errors use Redis' wording. */
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import { type Access, type Grant, type NeededRole, allows } from "./access.ts";
 

@@ -8,7 +8,7 @@
  *     ending  ──► ended     everything is answered
  */
 import { limits } from "../base/limits.ts";
-import type { Address, Connection } from "../base/network.ts";
+import type { Address, Connection } from "../base/network/network.ts";
 import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import { Admission } from "./admission.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";

@@ -2,7 +2,7 @@
  * The client port: accepts connections, detects their protocol from the first bytes, and flushes
  * answers at the end of each turn.
  */
-import { type Clock, type Timer, delay, standstillMs } from "../base/clock.ts";
+import { type Clock, type Timer, delay, standstillMs } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import {
   type Address,
@@ -12,7 +12,7 @@ import {
   type Listener,
   type Network,
   isFromThisMachine,
-} from "../base/network.ts";
+} from "../base/network/network.ts";
 import { type ClientProtocol, authLineBytes, protocolOf } from "../protocol/first-bytes.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { CommandIndex } from "./command-index.ts";

@@ -5,10 +5,10 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Address } from "../base/network.ts";
-import { NodeNetwork } from "../base/node-network.ts";
+import type { Address } from "../base/network/network.ts";
+import { NodeNetwork } from "../base/network/node-network.ts";
 import { shown } from "../base/shown-value.ts";
-import { SystemClock } from "../base/system-clock.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
 import type { Node } from "../node/node.ts";
 import { Access, type TokenSettings, roles } from "./access.ts";
 import { ClientPort } from "./client-port.ts";

@@ -4,7 +4,7 @@ import * as https from "node:https";
 import { createSecureContext } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { limits } from "../base/limits.ts";
-import type { TlsTrust } from "../base/node-tls-network.ts";
+import type { TlsTrust } from "../base/network/node-tls-network.ts";
 import type { Endpoint, Post, Reply, Sending } from "../delivery/endpoint.ts";
 
 export interface EndpointSettings {

@@ -14,7 +14,7 @@
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { Connection } from "../base/network.ts";
+import type { Connection } from "../base/network/network.ts";
 import { checkRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
 import {

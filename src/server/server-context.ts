@@ -1,8 +1,8 @@
 /** The state shared by all connections of a client port. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Address } from "../base/network.ts";
+import type { Address } from "../base/network/network.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import { RecordKeyParser } from "../machines/records/record-key.ts";

@@ -3,7 +3,7 @@
  * for clients with unread answers. While others wait for room, long-stalled clients are closed,
  * largest backlog first. Clients that keep reading are still served.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 

@@ -1,5 +1,5 @@
 /** Parses arguments by the types of protocol/field.ts. Errors name the field, value and limit. */
-import { durationExamples, meantDuration, readDuration } from "../base/duration.ts";
+import { durationExamples, meantDuration, readDuration } from "../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";

@@ -3,7 +3,7 @@
  * leftovers of a crash, so a directory can be inspected before any repair.
  */
 import { TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";

@@ -9,8 +9,8 @@
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { Clock } from "../base/time/clock.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { CheckpointReceiver, ExportedCheckpoint } from "./checkpoint-transfer.ts";
 import type { ReceivedCheckpoint } from "./checkpoint-transfer.ts";

@@ -4,7 +4,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { checkWholeRun } from "./checkpoint-check.ts";
 import { decodeManifest } from "./manifest.ts";

@@ -2,7 +2,7 @@
  * A partition's current manifest, and its replacement. Every new state becomes durable here, in one
  * atomic step; leftovers of a crash or an error are removed later.
  */
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { type Manifest, commitManifest, prepareManifest } from "./manifest.ts";
 import { type RunInfo, runFileName } from "./run-format.ts";
 import type { StrayFiles } from "./stray-files.ts";

@@ -6,7 +6,7 @@
  * sorts of four thousand.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { rowDeleted, rowHeaderBytes } from "./row.ts";
 import { type RowSource, orderHash } from "./run-format.ts";
 import type { Slab } from "./slab.ts";

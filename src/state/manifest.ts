@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { damaged, runFooterBytes, runHeaderBytes } from "./run-format.ts";
 import type { RunInfo } from "./run-format.ts";

@@ -8,7 +8,7 @@
 import { assert } from "../base/assert.ts";
 import { checksum, checksumNext } from "../base/checksum.ts";
 import { systemErrorCode } from "../base/errors.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import {
   blockHeaderBytes,

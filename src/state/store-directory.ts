@@ -1,5 +1,5 @@
 /** A partition's directory at the start: the manifest, its runs, and the leftovers of a crash. */
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { damaged, incomingName, runFileName, runIdOf } from "./run-format.ts";

@@ -1,7 +1,7 @@
 /** Files of checkpoints that no manifest names any more: removed as soon as nobody reads them. */
 import { assert, must } from "../base/assert.ts";
 import { errorText, systemErrorCode } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 
 export class StrayFiles {

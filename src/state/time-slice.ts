@@ -1,5 +1,5 @@
-import { nextTurn } from "../base/clock.ts";
-import type { Clock } from "../base/clock.ts";
+import { nextTurn } from "../base/time/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /**

@@ -9,9 +9,9 @@
  * crash meanwhile leaves an ordinary torn batch at the end of the log.
  */
 import { assert, must } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { Histogram } from "../base/histogram.ts";
 import { BatchBuffer } from "./batch-buffer.ts";
 import type { BatchPlace } from "./batch-buffer.ts";

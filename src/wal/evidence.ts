@@ -1,5 +1,5 @@
 /** Evidence about a missing batch from the rest of the log, and the texts of a refusal. */
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { firstDamaged, survey } from "./batch-reader.ts";
 import type { SegmentSource, Survey, Walked } from "./batch-reader.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./format.ts";

@@ -1,6 +1,6 @@
 /** One step of the log's file work; the next step begins only when it is done. */
 import { isOutOfFiles, isOutOfSpace } from "../base/errors.ts";
-import type { FileHandle } from "../base/file-system.ts";
+import type { FileHandle } from "../base/files/file-system.ts";
 
 export interface DiskWrite {
   readonly handle: FileHandle;

@@ -4,7 +4,7 @@
  */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import { Replay } from "./replay.ts";
 import { scanWal } from "./scan.ts";

@@ -3,7 +3,7 @@
  * nothing. Recovery uses it, as do the commands that show and check a log at rest.
  */
 import { must } from "../base/assert.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { recoverBatch, survey, walkBatch } from "./batch-reader.ts";
 import type { ScannedRecord, SegmentSource, Walked } from "./batch-reader.ts";
 import { damageText, followsText, headerOf, lookBehind, readHeader } from "./evidence.ts";

@@ -1,6 +1,6 @@
 /** The segments in use, oldest first; the last one is written. */
 import { must } from "../base/assert.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Segment } from "./segment.ts";
 
 export class SegmentList {

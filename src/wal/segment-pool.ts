@@ -6,9 +6,9 @@
  * is changed or the next one is handled. So names disappear oldest first, even across a power cut.
  */
 import { must } from "../base/assert.ts";
-import { checkAfter, type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
 import { errorText, isOutOfFiles, isOutOfSpace, TrubaError } from "../base/errors.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { nextSpareNumber } from "./recovery.ts";

@@ -1,6 +1,6 @@
 /** Segments as files: their names, and reading one from front to back. */
 import { assert } from "../base/assert.ts";
-import type { FileHandle, FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 
 /** A segment of the log that is in use. */
 export interface Segment {

@@ -3,7 +3,7 @@
  * which saves the hop to the thread pool. On a slow disk, or for large batches, they use the pool,
  * so that the event loop goes on meanwhile.
  */
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** Part of the newest measurement in the average. */

@@ -1,6 +1,6 @@
 /** A log's options and statistics. */
-import type { Clock } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { Clock } from "../base/time/clock.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import type { Histogram } from "../base/histogram.ts";
 import type { Logger } from "../base/logger.ts";
 

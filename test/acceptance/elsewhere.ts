@@ -182,7 +182,7 @@ export const elsewhere: Readonly<Record<"mpy6a" | "TaskFlux" | "Warehouse", read
       {
         what: "17: documents that differ from the code",
         file: "docs.test.ts",
-        title: "docs/errors.md lists exactly the codes of the table",
+        title: "docs/reference/errors.md lists exactly the codes of the table",
       },
       {
         what: "17: the same of the library",

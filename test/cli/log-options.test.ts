@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { TemporaryDirectory } from "../resources.ts";
-import { load, problems } from "./configuration-fixture.ts";
+import { load, problems } from "./config/configuration-fixture.ts";
 
 suite("options of a log in PostgreSQL", () => {
   test("a password may be in the environment and the file, but not in the flag", () => {

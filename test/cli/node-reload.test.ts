@@ -6,14 +6,14 @@ import { after, suite, test } from "node:test";
 import { type TLSSocket, createServer } from "node:tls";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
-import { clusterOptions } from "../../src/cli/cluster-options.ts";
-import { type LoadedConfiguration, loadConfiguration } from "../../src/cli/configuration.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { clusterOptions } from "../../src/cli/config/cluster-options.ts";
+import { type LoadedConfiguration, loadConfiguration } from "../../src/cli/config/configuration.ts";
 import { NodeCredentials } from "../../src/cli/node-credentials.ts";
 import { reloadNode } from "../../src/cli/node-reload.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { tokenOf } from "../server/ports.ts";
-import { load } from "./configuration-fixture.ts";
+import { load } from "./config/configuration-fixture.ts";
 
 type Settings = Readonly<Record<string, unknown>>;
 type Files = Readonly<Record<string, string>>;

@@ -1,11 +1,14 @@
-/** docs/attempts.md for workers, consumers and the library's session handlers, by every way. */
+/**
+ * docs/reference/attempts.md for workers, consumers and the library's session handlers, by every
+ * way.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";

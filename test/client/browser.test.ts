@@ -84,7 +84,7 @@ suite("the browser's door", () => {
   test("leads to the whole client but its TCP channel", () => {
     const paths = [...browser.files].map((path) => relative(root, path));
     assert.ok(
-      paths.includes("src/client/truba.ts") && paths.includes("src/client/http-channel.ts"),
+      paths.includes("src/client/truba.ts") && paths.includes("src/client/http/http-channel.ts"),
     );
     const wrong = paths.filter(
       (path) => !/^src\/(browser\.ts|client\/|base\/|protocol\/|placement\/|patch\/)/.test(path),

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Caller } from "../../src/client/caller.ts";
 import type { Channel } from "../../src/client/channel.ts";
 

@@ -1,9 +1,9 @@
-/** A client stays with the cluster that it reached first (docs/cluster.md#clients). */
+/** A client stays with the cluster that it reached first (docs/operations/cluster.md#clients). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../src/base/limits.ts";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";

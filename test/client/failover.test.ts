@@ -1,10 +1,10 @@
-/** Which nodes a client goes to, and which never see it (docs/cluster.md#clients). */
+/** Which nodes a client goes to, and which never see it (docs/operations/cluster.md#clients). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { HttpFailover } from "../../src/client/http-failover.ts";
+import { HttpFailover } from "../../src/client/http/http-failover.ts";
 import { KnownNodes } from "../../src/client/known-nodes.ts";
 import { open } from "../../src/embedded/open.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";

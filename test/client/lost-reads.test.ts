@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { HttpChannel } from "../../src/client/http-channel.ts";
+import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
 import { threeNodes } from "../cluster/machines.ts";

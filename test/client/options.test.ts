@@ -1,7 +1,7 @@
 /** Calls from plain JavaScript: misspelt options and missing arguments are refused by name. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";

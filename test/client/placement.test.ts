@@ -1,12 +1,12 @@
 /** TRUBA.PLACEMENT at a node that is alone, on either engine. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { NodeNetwork } from "../../src/base/node-network.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { parseAddress } from "../../src/client/addresses.ts";
 import { LogTime } from "../../src/client/log-time.ts";
-import { RespLink } from "../../src/client/resp-link.ts";
-import { responseIn } from "../../src/client/resp-responses.ts";
+import { RespLink } from "../../src/client/resp/resp-link.ts";
+import { responseIn } from "../../src/client/resp/resp-responses.ts";
 import type { PlacementTable } from "../../src/protocol/placement-table.ts";
 import { TestNode } from "./test-node.ts";
 

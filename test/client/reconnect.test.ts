@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import type { Task } from "../../src/client/task.ts";
+import type { Task } from "../../src/client/queues/task.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { assertAscending, Gate, refusal } from "../checks.ts";
 import { simulatedPair } from "./simulated-pair.ts";

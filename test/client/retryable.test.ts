@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { type ErrorCode, errorCodes, errorTable, TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Caller, type WriteOptions } from "../../src/client/caller.ts";
 import type { CallOptions, Channel } from "../../src/client/channel.ts";
 

@@ -1,6 +1,6 @@
 /** A server and its client in a simulated network, with time and randomness from a seed. */
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { RespChannel } from "../../src/client/resp-channel.ts";
+import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { clientPort } from "../server/ports.ts";
 import { TestServer, type TestServerOptions } from "../server/test-server.ts";

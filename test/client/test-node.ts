@@ -1,13 +1,13 @@
 /** A node in memory with real ports on loopback, for tests of the client. */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
-import type { FileSystem } from "../../src/base/file-system.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import type { Address, Encryption } from "../../src/base/network.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
-import { NodeTls, type TlsFiles } from "../../src/base/node-tls.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
+import type { FileSystem } from "../../src/base/files/file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import type { Address, Encryption } from "../../src/base/network/network.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
+import { NodeTls, type TlsFiles } from "../../src/base/network/node-tls.ts";
 import { present } from "../../src/base/present.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import type { SessionDefinition } from "../../src/client/definitions.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";

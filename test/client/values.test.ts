@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { TrubaError } from "../../src/base/errors.ts";
-import { fromBase64, toBase64 } from "../../src/client/base64.ts";
+import { fromBase64, toBase64 } from "../../src/client/http/base64.ts";
 import {
   queue,
   type QueueDefinition,
@@ -22,7 +22,7 @@ function isBadValue(error: unknown): boolean {
   return error instanceof TrubaError && error.code === "BADVALUE";
 }
 
-// The grammar of durations is tested in test/base/duration.test.ts.
+// The grammar of durations is tested in test/base/time/duration.test.ts.
 test("a duration is milliseconds, or text with units", () => {
   const good: readonly Duration[] = [0, 1_500, 1.4, "1.5s", "1d12h"];
   assert.deepEqual(

@@ -1,8 +1,8 @@
 /** The three ways to a real node: in this process, over RESP and over HTTP. */
 import { after, before } from "node:test";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
 import { Truba, type TrubaOptions } from "../../src/client/truba.ts";

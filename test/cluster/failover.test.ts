@@ -1,4 +1,4 @@
-/** The table "Failover" of docs/cluster.md, by a virtual clock. */
+/** The table "Failover" of docs/operations/cluster.md, by a virtual clock. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

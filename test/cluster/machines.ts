@@ -7,7 +7,7 @@ import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import type { Address } from "../../src/base/network.ts";
+import type { Address } from "../../src/base/network/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";

@@ -1,8 +1,8 @@
 /** What every `Clock` promises. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Clock } from "../../src/base/clock.ts";
-import { delay, nextTurn } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
+import { delay, nextTurn } from "../../src/base/time/clock.ts";
 
 export interface ClockUnderTest {
   readonly clock: Clock;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
-import type { FileSystem } from "../../src/base/file-system.ts";
+import type { FileSystem } from "../../src/base/files/file-system.ts";
 
 export interface FileSystemUnderTest {
   readonly files: FileSystem;

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import type { Exchange, LogRequest, LogStore } from "../../src/log/log-store.ts";
 import type { StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
 import { StoreLogs } from "../../src/log/store-logs.ts";

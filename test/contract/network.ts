@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import type { Connection, ConnectionEvents, Listener, Network } from "../../src/base/network.ts";
+import type {
+  Connection,
+  ConnectionEvents,
+  Listener,
+  Network,
+} from "../../src/base/network/network.ts";
 
 export interface NetworkUnderTest {
   readonly network: Network;

@@ -1,4 +1,4 @@
-/** docs/attempts.md for handlers over HTTP, with tasks and with sessions. */
+/** docs/reference/attempts.md for handlers over HTTP, with tasks and with sessions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -1,7 +1,7 @@
 /** Whom the breaker blames, and when it lets probes through. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Breaker, type Trouble } from "../../src/delivery/breaker.ts";
 import { FailedReply } from "../../src/delivery/failed-reply.ts";
 

@@ -1,4 +1,7 @@
-/** docs/handlers.md, over real sockets. Nodes that die are in test/processes/handlers.test.ts. */
+/**
+ * docs/guides/handlers.md, over real sockets. Nodes that die are in
+ * test/processes/handlers.test.ts.
+ */
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { suite, test } from "node:test";

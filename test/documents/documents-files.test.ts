@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until, add } from "./documents-world.ts";

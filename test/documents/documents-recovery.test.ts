@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
-import { delay } from "../../src/base/clock.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { loneRoster, noAddress } from "../../src/cluster/roster.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";

@@ -1,7 +1,7 @@
 /** Retention: when history is trimmed, the answers afterwards, and the start of a new peer. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";

@@ -1,11 +1,11 @@
 /** A node for tests of documents: by default on a disk in memory, with the system clock. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Clock } from "../../src/base/clock.ts";
-import type { FileSystem } from "../../src/base/file-system.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
+import type { FileSystem } from "../../src/base/files/file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";

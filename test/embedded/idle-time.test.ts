@@ -1,9 +1,9 @@
 /** A database on a virtual clock skips idle time, and does all that is due at its moment. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Timer } from "../../src/base/clock.ts";
-import { unitsMs } from "../../src/base/duration.ts";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import type { Timer } from "../../src/base/time/clock.ts";
+import { unitsMs } from "../../src/base/time/duration.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import type { EmbeddedTruba } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";

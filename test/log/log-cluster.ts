@@ -4,7 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
-import { RaftInvariants } from "../../src/raft/invariants.ts";
+import { RaftInvariants } from "../../simulator/raft/invariants.ts";
 import { messageTypes } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Message, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";

@@ -1,4 +1,4 @@
-import { MemoryLog } from "../../src/log/memory-log.ts";
+import { MemoryLog } from "./memory-log.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { sharedLogContract } from "../contract/shared-log.ts";
 import { LogCluster } from "./log-cluster.ts";

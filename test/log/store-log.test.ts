@@ -2,7 +2,7 @@
 import { SimulatedDatabase } from "../../simulator/store/simulated-database.ts";
 import { SimulatedStore } from "../../simulator/store/simulated-store.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { inboxContract } from "../contract/inbox.ts";
 import { logStoreContract } from "../contract/log-store.ts";
 

@@ -1,6 +1,6 @@
 /**
  * `record.check`: a condition of an atomic group that changes nothing itself
- * (docs/api.md#atomic-groups).
+ * (docs/reference/api.md#atomic-groups).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

@@ -1,7 +1,7 @@
 /** Changes of a follower's replicas that stop halfway, as a crash leaves them. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
-import { delay } from "../../src/base/clock.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Roster } from "../../src/cluster/roster.ts";
 import { rosterOperation } from "../../src/machines/members/members.ts";

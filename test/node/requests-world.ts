@@ -1,8 +1,8 @@
 /** A node in memory whose clock stands still, and requests to it. */
 import { TrubaError } from "../../src/base/errors.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { type Owner, detached } from "../../src/machines/owner.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../src/node/node.ts";

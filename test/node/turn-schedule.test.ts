@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as round } from "node:timers/promises";
 import { limits } from "../../src/base/limits.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { TurnSchedule } from "../../src/node/turn-schedule.ts";
 
 /** Each write takes `writeMs`. `batches` has the operations of each turn that had any. */

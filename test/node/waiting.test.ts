@@ -1,7 +1,7 @@
 /** A waiter of sessions stands at every partition. None of them may be forgotten or starved. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { session } from "../../src/client/definitions.ts";
 import { open } from "../../src/embedded/open.ts";
 

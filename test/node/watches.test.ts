@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { open } from "../../src/embedded/open.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";

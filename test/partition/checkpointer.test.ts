@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import { MemoryLog } from "../../src/log/memory-log.ts";
+import { MemoryLog } from "../log/memory-log.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { versionSeven } from "../machines/replica.ts";
 import { set } from "../node/node-world.ts";

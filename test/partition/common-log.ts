@@ -2,7 +2,7 @@
  * A log in memory that orders and stamps the batches of equal replicas, as a database does. Entries
  * of others arrive late, and some appends have an unknown outcome.
  */
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";

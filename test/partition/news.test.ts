@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
-import { MemoryLog } from "../../src/log/memory-log.ts";
+import { MemoryLog } from "../log/memory-log.ts";
 import { disconnected } from "../../src/partition/own-operations.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { set } from "../node/node-world.ts";

@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { MemoryLog } from "../../src/log/memory-log.ts";
+import { MemoryLog } from "../log/memory-log.ts";
 import type { SharedLog } from "../../src/log/shared-log.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { OutcomeSink } from "../../src/partition/answer.ts";

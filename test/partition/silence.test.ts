@@ -1,4 +1,4 @@
-/** Clients of a silent node lose their leases (docs/queues-and-sessions.md#holders). */
+/** Clients of a silent node lose their leases (docs/reference/queues-and-sessions.md#holders). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

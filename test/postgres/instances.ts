@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresStore } from "../../src/postgres/postgres-store.ts";
 import { PostgresServer, noPostgres } from "./postgres-server.ts";

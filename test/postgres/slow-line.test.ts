@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { after, before, suite, test, type TestContext } from "node:test";
-import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { newClient } from "../../src/postgres/driver.ts";
 import { PostgresSession } from "../../src/postgres/session.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";

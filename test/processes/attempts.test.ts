@@ -1,4 +1,4 @@
-/** docs/attempts.md with real processes. `npm run test:long` plays 10,000 tasks. */
+/** docs/reference/attempts.md with real processes. `npm run test:long` plays 10,000 tasks. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";

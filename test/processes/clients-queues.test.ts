@@ -1,4 +1,7 @@
-/** Queues, sessions and groups through stock Redis clients and redis-cli (docs/commands.md). */
+/**
+ * Queues, sessions and groups through stock Redis clients and redis-cli
+ * (docs/reference/commands.md).
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";

@@ -1,4 +1,4 @@
-/** Records through ioredis and node-redis, against a real node (docs/commands.md). */
+/** Records through ioredis and node-redis, against a real node (docs/reference/commands.md). */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";

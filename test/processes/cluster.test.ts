@@ -1,11 +1,11 @@
-/** A cluster of real processes, as its users see it (docs/cluster.md). */
+/** A cluster of real processes, as its users see it (docs/operations/cluster.md). */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";

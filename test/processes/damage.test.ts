@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { NodeFileSystem } from "../../src/base/node-file-system.ts";
+import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";

@@ -47,10 +47,10 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
   });
 
   test("each alert has a test, and is named in the section of the runbook that it links", () => {
-    const runbook = readFileSync(join(repository, "docs/runbook.md"), "utf8");
+    const runbook = readFileSync(join(repository, "docs/operations/runbook.md"), "utf8");
     const named = runbook.split(/^## /m).flatMap((section) => {
       const title = must(section.split("\n")[0]).toLowerCase();
-      const link = `docs/runbook.md#${title.replaceAll(",", "").replaceAll(" ", "-")}`;
+      const link = `docs/operations/runbook.md#${title.replaceAll(",", "").replaceAll(" ", "-")}`;
       return [...section.matchAll(/`(Truba\w+)`/g)].map(([, alert]) => `${alert} ${link}`);
     });
     const linked = rules.map(({ alert, annotations }) => `${alert} ${annotations.runbook}`);

@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { NodeFileSystem } from "../../src/base/node-file-system.ts";
+import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { Program } from "./fixtures/library-program.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 
-const modulePath = join(import.meta.dirname, "../../src/base/node-file-system.ts");
+const modulePath = join(import.meta.dirname, "../../src/base/files/node-file-system.ts");
 
 const program = `
   import { NodeFileSystem } from ${JSON.stringify(modulePath)};

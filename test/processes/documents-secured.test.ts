@@ -1,4 +1,4 @@
-/** Documents between nodes that want tokens and speak TLS (docs/security.md). */
+/** Documents between nodes that want tokens and speak TLS (docs/operations/security.md). */
 import assert from "node:assert/strict";
 import { request } from "node:https";
 import { basename } from "node:path";

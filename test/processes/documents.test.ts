@@ -1,4 +1,4 @@
-/** Documents of real processes, with crashes and plain peers (P6, docs/documents.md). */
+/** Documents of real processes, with crashes and plain peers (P6, docs/reference/documents.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

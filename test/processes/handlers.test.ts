@@ -22,8 +22,8 @@ import {
 const root = join(import.meta.dirname, "..", "..");
 
 suite("handlers over HTTP", { skip: notBuilt }, () => {
-  test("the example of docs/handlers.md finishes a session; a kind without waiters is shown", async () => {
-    const page = readFileSync(join(root, "docs", "handlers.md"), "utf8");
+  test("the example of docs/guides/handlers.md finishes a session; a kind without waiters is shown", async () => {
+    const page = readFileSync(join(root, "docs", "guides", "handlers.md"), "utf8");
     const example = join(root, "examples", "handler.mjs");
     assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");
     using place = new TemporaryDirectory();

@@ -185,7 +185,7 @@ suite("the package", { skip: notBuilt }, () => {
 
   test("holds what runs, its types and its documents, and nothing else; it is small", (t) => {
     const wanted =
-      /^(package\.json|README\.md|LICENSE|docs\/(?:inside\/)?[\w-]+\.md|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/licences\.md)$/;
+      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.md|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/licences\.md)$/;
     const paths = packed.files.map(({ path }) => path);
     assert.deepEqual(
       paths.filter((path) => !wanted.test(path) || /tsconfig|\.test\./.test(path)),

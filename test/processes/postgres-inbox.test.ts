@@ -298,8 +298,11 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.pop({ wait: "30s" }))?.text(), "waits");
   });
 
-  test("the examples of docs/transactions.md compile, run and print what they say", async () => {
-    const page = readFileSync(new URL("../../docs/transactions.md", import.meta.url), "utf8");
+  test("the examples of docs/guides/transactions.md compile, run and print what they say", async () => {
+    const page = readFileSync(
+      new URL("../../docs/guides/transactions.md", import.meta.url),
+      "utf8",
+    );
     const examples = examplesOf(page);
     using folder = new TemporaryDirectory();
     const url = { "postgres://app@127.0.0.1/appdb": server.url };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { migrationScript } from "../../src/postgres/migration.ts";
 import { grantsSql, schemaSql } from "../../src/postgres/schema.ts";
@@ -100,7 +100,10 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     const { schema } = owner;
     await using a = await instance(owner);
     const log = await roleFor(owner);
-    const page = readFileSync(new URL("../../docs/transactions.md", import.meta.url), "utf8");
+    const page = readFileSync(
+      new URL("../../docs/guides/transactions.md", import.meta.url),
+      "utf8",
+    );
     const grants = page.match(/^GRANT .*$/gm)?.join("") ?? "";
     await server.sql(grants.replaceAll(/\b(truba|shop)\b/g, schema));
     await committed(log, async (tx) => {

@@ -1,4 +1,4 @@
-/** A node behind nginx, set up as docs/behind-a-proxy.md says and nginx is installed. */
+/** A node behind nginx, set up as docs/operations/behind-a-proxy.md says and nginx is installed. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -16,7 +16,10 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
-const page = readFileSync(new URL("../../docs/behind-a-proxy.md", import.meta.url), "utf8");
+const page = readFileSync(
+  new URL("../../docs/operations/behind-a-proxy.md", import.meta.url),
+  "utf8",
+);
 const location = /```nginx\n([^]*?)```/.exec(page)?.[1] ?? "";
 const map = /`(map \$http_upgrade [^`]*)`/.exec(page)?.[1] ?? "";
 

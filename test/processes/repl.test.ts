@@ -229,11 +229,11 @@ function unreadBytes(port: number): number {
   return Math.max(0, ...own.map(([, , unread]) => Number(`0x${unread}`)));
 }
 
-/** The transcript of docs/repl.md, whose dialogue must be this. */
+/** The transcript of docs/reference/repl.md, whose dialogue must be this. */
 function transcript(dialogue: readonly string[]): string {
-  const page = readFileSync(join(import.meta.dirname, "../../docs/repl.md"), "utf8");
+  const page = readFileSync(join(import.meta.dirname, "../../docs/reference/repl.md"), "utf8");
   const found = /```\n\$ npx truba repl -H 127\.0\.0\.1 -P 8765\n([\s\S]*?)\n```/.exec(page);
-  const text = must(found?.[1], "docs/repl.md holds the transcript");
+  const text = must(found?.[1], "docs/reference/repl.md holds the transcript");
   const typed = [...text.matchAll(/^> (.+)$/gm)].map(([, line]) => line);
   assert.deepEqual(typed, dialogue);
   return text;

@@ -1,4 +1,6 @@
-/** Tokens on every surface, with stock clients and our own commands (docs/security.md). */
+/**
+ * Tokens on every surface, with stock clients and our own commands (docs/operations/security.md).
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
 import { limits } from "../../src/base/limits.ts";
-import type { Connection } from "../../src/base/network.ts";
+import type { Connection } from "../../src/base/network/network.ts";
 import { RespDecoder } from "../../src/protocol/resp-decoder.ts";
 import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
 import { RespError, RespPush } from "../../src/protocol/resp-reply.ts";

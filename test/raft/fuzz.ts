@@ -5,7 +5,7 @@
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { RaftInvariants } from "../../src/raft/invariants.ts";
+import { RaftInvariants } from "../../simulator/raft/invariants.ts";
 import {
   type ConfigurationChange,
   changeKinds,

@@ -1,7 +1,7 @@
 /** Raft's invariants on scripted replicas: correct histories pass, and each fault is named. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { InvariantError, RaftInvariants } from "../../src/raft/invariants.ts";
+import { InvariantError, RaftInvariants } from "../../simulator/raft/invariants.ts";
 import { WrittenReplica, three } from "./written-replica.ts";
 
 /** Replica 1 leads term 2; entries 1 to 4 are everywhere, 3 of them committed. */

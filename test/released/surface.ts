@@ -1,11 +1,12 @@
 /**
- * The names that programs use: exports, methods of the library, flags, commands with their words, routes with their fields, error codes. One line for each.
- * `node --import tsx test/released/surface.ts > test/released/VERSION.txt` stores those of a version that is released.
+ * The names that programs use: exports, methods of the library, flags, commands with their words,
+ * routes with their fields, error codes. One line for each. `node --import tsx
+ * test/released/surface.ts > test/released/VERSION.txt` stores those of a version that is released.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { errorCodes } from "../../src/base/errors.ts";
-import { keyOf, optionNames } from "../../src/cli/options.ts";
+import { keyOf, optionNames } from "../../src/cli/config/options.ts";
 import { open } from "../../src/index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";

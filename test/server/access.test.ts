@@ -1,4 +1,4 @@
-/** Tokens and roles on the client port (docs/security.md#tokens). */
+/** Tokens and roles on the client port (docs/operations/security.md#tokens). */
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { suite, test } from "node:test";

@@ -1,7 +1,7 @@
 /** Leaving members and missing voters, as RESP, HTTP and the metrics show them. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { responseIn } from "../../src/client/resp-responses.ts";
+import { responseIn } from "../../src/client/resp/resp-responses.ts";
 import { RespError } from "../../src/protocol/resp-reply.ts";
 import { heartbeatOf } from "../../src/server/heartbeat.ts";
 import { registryOf } from "../../src/server/http/metrics-registry.ts";

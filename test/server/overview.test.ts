@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { must } from "../../src/base/assert.ts";
-import { delay } from "../../src/base/clock.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { Activity, QueueSearch } from "../../src/protocol/node-status.ts";

@@ -1,7 +1,7 @@
 /** The states of partitions, their warnings, and the advice on the placement, by table. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { movePairs } from "../../src/cli/status-placement.ts";
+import { movePairs } from "../../src/cli/commands/status-placement.ts";
 import type {
   KnownNode,
   PartitionPlace,

@@ -1,8 +1,8 @@
 /** The server parts that go on top of a node from `openNode`. */
 import { createHash } from "node:crypto";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import type { Encryption } from "../../src/base/network.ts";
+import type { Encryption } from "../../src/base/network/network.ts";
 import type { Node } from "../../src/node/node.ts";
 import { Access, type TokenSettings } from "../../src/server/access.ts";
 import { ClientPort } from "../../src/server/client-port.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { responseIn, textIn } from "../../src/client/resp-responses.ts";
+import { responseIn, textIn } from "../../src/client/resp/resp-responses.ts";
 import { unhealthy, unready } from "../../src/node/readiness.ts";
 import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
 import type { KeyPlace } from "../../src/protocol/heartbeat.ts";

@@ -6,7 +6,7 @@ import type {
   ConnectionEvents,
   Listener,
   Network,
-} from "../../src/base/network.ts";
+} from "../../src/base/network/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -247,9 +247,9 @@ export class TestServer {
 }
 
 /**
- * Versions, task ids and leases are numbers of operations, and transcripts spell them out. The start
- * of a gateway uses up numbers that a lone node does not, so its host counts on from these instead.
- * The host is the only replica, and never replays its log.
+ * Versions, task ids and leases are numbers of operations, and transcripts spell them out. The
+ * start of a gateway uses up numbers that a lone node does not, so its host counts on from these
+ * instead. The host is the only replica, and never replays its log.
  */
 function continueNumbers({ node, host }: TestedNode, numbers: readonly number[]): void {
   if (node === host) return;

@@ -1,6 +1,6 @@
 /**
  * The golden transcripts of test/server/transcripts/, played whole and byte by byte
- * (docs/commands.md).
+ * (docs/reference/commands.md).
  */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";

@@ -79,7 +79,7 @@ suite("a call as a request", () => {
     }
   });
 
-  // The grammars are tested in test/protocol/int64.test.ts and test/base/duration.test.ts.
+  // The grammars are tested in test/protocol/int64.test.ts and test/base/time/duration.test.ts.
   test("priorities are exact in 64 bits", () => {
     assert.ok(Object.is(priority("-0"), 0));
     assert.equal(priority("0000000000000000000000007"), 7);

@@ -5,11 +5,11 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
 import { Cluster } from "../../simulator/cluster/cluster.ts";
 import { HostClock } from "../../simulator/cluster/host-clock.ts";
-import { Paths, type Weather, fairWeather } from "../../simulator/cluster/paths.ts";
+import { Paths, type Weather, fairWeather } from "../../simulator/cluster/network/paths.ts";
 import { runSeed } from "../../simulator/cluster/run.ts";
 import { drawSwarm } from "../../simulator/cluster/swarm.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
-import { UnreliableSender } from "../../simulator/cluster/unreliable-sender.ts";
+import { UnreliableSender } from "../../simulator/cluster/network/unreliable-sender.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { messageOf } from "../raft/cores.ts";
 

@@ -1,7 +1,7 @@
 /** Power loss on the simulated disk: synced data survives, unsynced data may not. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { FileSystem } from "../../src/base/file-system.ts";
+import type { FileSystem } from "../../src/base/files/file-system.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";

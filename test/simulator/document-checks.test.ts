@@ -1,10 +1,10 @@
 /** The checks of documents see what they are for: hand-made histories, good ones and bad ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { checkDocument } from "../../simulator/cluster/document-checks.ts";
-import type { DocumentStory } from "../../simulator/cluster/document-checks.ts";
-import type { DocumentAtEnd } from "../../simulator/cluster/document-end.ts";
-import type { DocumentWrite } from "../../simulator/cluster/document-write.ts";
+import { checkDocument } from "../../simulator/cluster/checkers/document-checks.ts";
+import type { DocumentStory } from "../../simulator/cluster/checkers/document-checks.ts";
+import type { DocumentAtEnd } from "../../simulator/cluster/checkers/document-end.ts";
+import type { DocumentWrite } from "../../simulator/cluster/workloads/document-write.ts";
 import type { DocumentStatus, PlacedTransaction } from "../../src/documents/vocabulary.ts";
 
 const ok = { kind: "ok" } as const;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";
-import { drawDocuments } from "../../simulator/cluster/document-shape.ts";
+import { drawDocuments } from "../../simulator/cluster/workloads/document-shape.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 
 const seeds = [1, 2, 4];

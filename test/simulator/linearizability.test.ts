@@ -4,8 +4,11 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { checkLinearizable } from "../../simulator/cluster/linearizability.ts";
-import type { SequentialModel, TimedAction } from "../../simulator/cluster/linearizability.ts";
+import { checkLinearizable } from "../../simulator/cluster/checkers/linearizability.ts";
+import type {
+  SequentialModel,
+  TimedAction,
+} from "../../simulator/cluster/checkers/linearizability.ts";
 
 /** A register that is written, read, and compared and set. `undefined` as answer: not known. */
 type Action =

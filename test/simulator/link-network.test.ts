@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { MessageLink } from "../../src/documents/links/message-link.ts";
 import { HostClock } from "../../simulator/cluster/host-clock.ts";
-import { LinkNetwork, addressOf } from "../../simulator/cluster/link-network.ts";
+import { LinkNetwork, addressOf } from "../../simulator/cluster/network/link-network.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 

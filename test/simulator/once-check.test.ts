@@ -1,7 +1,7 @@
 /** The checkers of records against scripted histories, good and bad. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { RecordChecks } from "../../simulator/cluster/record-checks.ts";
+import { RecordChecks } from "../../simulator/cluster/checkers/record-checks.ts";
 import {
   Story,
   a,

@@ -7,8 +7,8 @@ import type {
   RecordCall,
   SetAction,
   TimedAnswer,
-} from "../../simulator/cluster/history.ts";
-import { RecordChecks } from "../../simulator/cluster/record-checks.ts";
+} from "../../simulator/cluster/checkers/history.ts";
+import { RecordChecks } from "../../simulator/cluster/checkers/record-checks.ts";
 
 export const a = "00000000000040008000000000000001";
 export const b = "00000000000040008000000000000002";

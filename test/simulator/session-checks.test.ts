@@ -1,6 +1,6 @@
 /** The checkers of sessions against scripted histories, good and bad. */
 import { suite } from "node:test";
-import type { StateCall } from "../../simulator/cluster/state-call.ts";
+import type { StateCall } from "../../simulator/cluster/workloads/state-call.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
 import {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { delay } from "../../src/base/clock.ts";
+import { delay } from "../../src/base/time/clock.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";

@@ -1,5 +1,5 @@
 /** Time passes with each reading, and a test can act between two slices of work. */
-import type { Clock, Timer } from "../../src/base/clock.ts";
+import type { Clock, Timer } from "../../src/base/time/clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 
 export class RestlessClock implements Clock {

@@ -10,7 +10,7 @@ import { keyHashWords, rowHash } from "../../src/state/row.ts";
 import { orderHash } from "../../src/state/run-format.ts";
 import { Table } from "../../src/state/table.ts";
 import { UndoList } from "../../src/state/undo-list.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "../../src/base/time/clock.ts";
 import { CheckedSlab } from "./checked-slab.ts";
 
 /** A key as the index sees it: live, or deleted and not yet forgotten by a checkpoint. */

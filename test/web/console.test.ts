@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { fromBase64 } from "../../src/client/base64.ts";
+import { fromBase64 } from "../../src/client/http/base64.ts";
 import type { FoundQueues, NodeStatus } from "../../src/protocol/node-status.ts";
 import { addressOf, href } from "../../web/address.ts";
 import { findingsOf } from "../../web/attention.ts";

@@ -5,7 +5,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
 import type { Json } from "../../src/base/json.ts";
-import { EventStreamDecoder } from "../../src/client/event-stream.ts";
+import { EventStreamDecoder } from "../../src/client/http/event-stream.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import type { DocumentEvent } from "../../src/protocol/documents.ts";
 import { NoAnswer, type Problem, Refusal, send } from "../http.ts";

@@ -1,5 +1,5 @@
 /** The fields of forms. Each turns its text into a value, or throws an error that names it. */
-import { durationExamples, durationText, readDuration } from "../../src/base/duration.ts";
+import { durationExamples, durationText, readDuration } from "../../src/base/time/duration.ts";
 import { readSize, readWhole, sizeExamples } from "../../src/base/size.ts";
 
 export interface Field<Value> {

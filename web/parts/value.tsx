@@ -1,7 +1,7 @@
 /** Users' data and times, in a table's cell or in full. Data is always rendered as text. */
 import { useMemo, useState } from "preact/hooks";
 import { sizeText } from "../../src/base/size.ts";
-import { fromBase64 } from "../../src/client/base64.ts";
+import { fromBase64 } from "../../src/client/http/base64.ts";
 import { useNowMs } from "../node-context.ts";
 import { relativeText, timeText } from "../text.ts";
 import { hexOf, indented, textOf } from "../values.ts";

@@ -1,5 +1,5 @@
 /** The keys of records, and one record. An edit succeeds only on the version that was shown. */
-import { fromBase64 } from "../../src/client/base64.ts";
+import { fromBase64 } from "../../src/client/http/base64.ts";
 import { type Address, href, queryText, wholeOf } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { useClock, useStatus } from "../node-context.ts";

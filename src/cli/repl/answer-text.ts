@@ -4,11 +4,11 @@
  * must be typed.
  */
 import { isUtf8 } from "node:buffer";
-import { durationText } from "../../base/duration.ts";
-import { responseIn } from "../../client/resp-responses.ts";
+import { durationText } from "../../base/time/duration.ts";
+import { responseIn } from "../../client/resp/resp-responses.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { runStates } from "../../protocol/workflow-verbs.ts";
-import { placeText } from "../node-commands.ts";
+import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText } from "../output.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import { cut, runDetailsText, runListText, runResultText } from "./run-text.ts";

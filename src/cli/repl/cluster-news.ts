@@ -1,6 +1,6 @@
 /** Warehouse's words about the cluster: at the start, after a change of nodes, and as a warning. */
 import { addressText } from "../../client/addresses.ts";
-import type { RespLink } from "../../client/resp-link.ts";
+import type { RespLink } from "../../client/resp/resp-link.ts";
 import { sizeWarning } from "../../protocol/heartbeat.ts";
 import { cellText } from "../output.ts";
 

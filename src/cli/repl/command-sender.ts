@@ -6,10 +6,10 @@
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { pause } from "../../client/backoff.ts";
-import { Failover, type FailoverOptions } from "../../client/failover.ts";
-import { LeaderLinks } from "../../client/leader-links.ts";
+import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
+import { LeaderLinks } from "../../client/resp/leader-links.ts";
 import { RequestIds } from "../../client/request-ids.ts";
-import type { Patience, RespLink } from "../../client/resp-link.ts";
+import type { Patience, RespLink } from "../../client/resp/resp-link.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import type { ClusterNews } from "./cluster-news.ts";

@@ -1,5 +1,5 @@
 /** The slot of a typed command, by which it goes to the leader of its partition. */
-import { slotOfName, slotOfRecord } from "../../client/request-place.ts";
+import { slotOfName, slotOfRecord } from "../../client/resp/request-place.ts";
 
 /** `undefined` for all but records and queues: such a command uses the first connection. */
 export function slotOfCommand([command = "", key]: readonly (string | Uint8Array)[]):

@@ -1,6 +1,6 @@
 /** Connects the REPL and the shell's commands to the nodes that their flags name. */
 import { TrubaError } from "../../base/errors.ts";
-import { SystemClock } from "../../base/system-clock.ts";
+import { SystemClock } from "../../base/time/system-clock.ts";
 import { SystemRandom } from "../../base/system-random.ts";
 import { addressText } from "../../client/addresses.ts";
 import { addressesOf } from "../address.ts";

@@ -2,7 +2,7 @@
  * Runs one verb from the shell and prints its answer. Standard output gets the result only; notes
  * and failures go to standard error.
  */
-import { responseIn } from "../../client/resp-responses.ts";
+import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { cellText, jsonLine, print } from "../output.ts";

@@ -6,9 +6,9 @@ import {
   durationText,
   meantDuration,
   readDuration,
-} from "../../base/duration.ts";
+} from "../../base/time/duration.ts";
 import { errorText } from "../../base/errors.ts";
-import { readText } from "../../base/given-text.ts";
+import { readText } from "../../base/files/given-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";

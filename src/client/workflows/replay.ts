@@ -7,7 +7,7 @@
  * would not do: parallel branches could then make their calls in another order.
  */
 import { TrubaError } from "../../base/errors.ts";
-import { microtasksDone } from "../../base/microtasks.ts";
+import { microtasksDone } from "../../base/time/microtasks.ts";
 import type { Random } from "../../base/random.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import {

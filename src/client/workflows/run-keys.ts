@@ -6,7 +6,7 @@ import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
-import { slotOfName } from "../request-place.ts";
+import { slotOfName } from "../resp/request-place.ts";
 
 export class RunKeys {
   readonly session: string;

@@ -14,8 +14,8 @@ import type {
 } from "../../protocol/requests.ts";
 import type { DeliveredRun, RunSignal } from "../../protocol/workflow-verbs.ts";
 import { type Caller, refusedCode } from "../caller.ts";
-import type { HeldSession, SessionKeeper } from "../held-session.ts";
-import { Unstored } from "../next-operation.ts";
+import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
+import { Unstored } from "../sessions/next-operation.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,

@@ -14,9 +14,9 @@ import {
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
-import type { HeldSession } from "../held-session.ts";
+import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
-import { SessionPool } from "../session-pool.ts";
+import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { Delivery, type DeliveryHost } from "./delivery.ts";
 import { Replay } from "./replay.ts";

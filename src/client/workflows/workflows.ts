@@ -13,16 +13,16 @@ import {
   type WriteOptions,
 } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
-import type { SessionKeeper } from "../held-session.ts";
+import type { SessionKeeper } from "../sessions/held-session.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
-import { lastingRead, waitMs } from "../queue-events.ts";
+import { lastingRead, waitMs } from "../queues/queue-events.ts";
 import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
   type SqlTransaction,
   transactionOf,
-} from "../transaction.ts";
+} from "../queues/transaction.ts";
 import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
 import {

@@ -2,7 +2,7 @@
  * What each linked node had when its link came up, as far as this node still lacks it. Later
  * transactions do not count, so a node catches up under any load.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { DocumentExchange } from "../exchange.ts";
 import { countIn } from "../vector-clock.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";

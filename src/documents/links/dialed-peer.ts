@@ -3,7 +3,7 @@
  *
  *     connecting ──► up ──► waiting ──► connecting …
  */
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 import { errorText } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { LinkStatus } from "../vocabulary.ts";

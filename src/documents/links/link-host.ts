@@ -1,5 +1,5 @@
 /** The link registry as a link sees it. */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";

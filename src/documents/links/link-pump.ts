@@ -2,7 +2,7 @@
  * Sends a Truba peer its missing transactions in batches, in order for each source. Nothing is
  * queued: while the connection's buffer is full, the peer's cursors wait.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange } from "../exchange.ts";

@@ -1,5 +1,5 @@
 /** A link's round trip and the peer's clock, as measured by the last ping. */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 
 export class LinkTiming {
   roundTripMs: number | null = null;

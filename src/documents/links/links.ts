@@ -5,7 +5,7 @@
  * SOURCECONFLICT. Of several links to one node, each side sends transactions on its oldest. A
  * restarted node's earlier links are closed.
  */
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type Random, randomHex } from "../../base/random.ts";

@@ -2,7 +2,7 @@
  * Follows the list of members: dials their addresses, checks who answers there, and tells the
  * documents which sources were removed.
  */
-import type { Timer } from "../../base/clock.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import type { MemberView } from "../exchange.ts";

@@ -2,7 +2,7 @@
  * How this node's documents stand towards the other members: whether it has what they had, and
  * whether they have what it has. Readiness, removals and the orderly stop wait for that.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";

@@ -5,7 +5,7 @@
  * A plain peer resends only on a new connection. So if this node refuses transactions, for example
  * on a full disk, the link ends and is dialed again.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange, Gap, ReceivedSummary, WireTransaction } from "../exchange.ts";
 import { LinkInbox, offence, refusalText } from "./link-inbox.ts";

@@ -6,7 +6,7 @@
  * pulls ours forward; that is shown, never refused.
  */
 import { assert } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { Stamp } from "../vocabulary.ts";
 import { stampMaxCounter, stampMaxMs } from "./stamp.ts";
 

@@ -18,7 +18,7 @@
  */
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
 import type { Source } from "../vocabulary.ts";
 import type { RecordSegment } from "./record-files.ts";

@@ -3,7 +3,7 @@
  * work yields in slices while the document goes on, because its inputs no longer change.
  */
 import { must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { TimeSlice } from "../../state/time-slice.ts";
 import type { Replica } from "../order/replica.ts";
 import type { PlacedTransaction, Source } from "../vocabulary.ts";

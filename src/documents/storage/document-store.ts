@@ -8,9 +8,9 @@
  * Order and base can be rebuilt from history. See docs/inside/documents-format.md.
  */
 import { must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
 import type { StoredTransaction } from "../transaction.ts";

@@ -9,7 +9,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
 import { decodeBatch, JournalBatch, type JournalRecord, maxBytesOf } from "./journal-batch.ts";

@@ -6,7 +6,7 @@
  * The document then begins anew and is fetched from peers.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
 import { directoryOf } from "../document-name.ts";
 import { type CheckpointHead, checkpointName, checkpointNumber } from "./checkpoint-format.ts";
 import { recordFileName } from "./record-format.ts";

@@ -3,8 +3,8 @@
  * end, so nothing is overwritten. Appended records count only after {@link RecordFiles.commit}.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import {
   type RecordKind,
   bodyBytesAt,

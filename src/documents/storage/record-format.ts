@@ -20,7 +20,7 @@
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 
 export const fileHeaderBytes = 32;
 export const recordHeaderBytes = 16;

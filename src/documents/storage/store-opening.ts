@@ -11,7 +11,7 @@
  * nothing is missing.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
 import {
   type CheckpointHead,
   checkpointName,

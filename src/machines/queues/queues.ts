@@ -1,8 +1,8 @@
 /**
- * The queues machine (docs/queues-and-sessions.md#queues). Tasks are handed out by priority, then
- * by number, which is push order. When a lease ends, the task returns to its old place. The tables
- * are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and `*-rows.ts`; their indexes are
- * in `queue-tables.ts`.
+ * The queues machine (docs/reference/queues-and-sessions.md#queues). Tasks are handed out by
+ * priority, then by number, which is push order. When a lease ends, the task returns to its old
+ * place. The tables are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and `*-rows.ts`;
+ * their indexes are in `queue-tables.ts`.
  *
  * A deadline has the same effect however late it is handled. An expired task is never handed out,
  * even while its row remains. A lease holds until the `due` operation that ends it.

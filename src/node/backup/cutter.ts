@@ -4,7 +4,7 @@
  * until its first byte is sent. After that the loss of the replica fails the backup.
  */
 import { must } from "../../base/assert.ts";
-import { delay } from "../../base/clock.ts";
+import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { MemoryFileSystem } from "../../base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../base/files/memory-file-system.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
 import {

@@ -3,13 +3,13 @@
  * overlay, so the folder is not changed. One partition is in memory at a time.
  */
 import { must } from "../../base/assert.ts";
-import { nextTurn } from "../../base/clock.ts";
+import { nextTurn } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { firstLevel } from "../../base/feature-level.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
 import { limits } from "../../base/limits.ts";
-import { OverlayFileSystem } from "../../base/overlay-file-system.ts";
+import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
 import { memberOf, sourceOf } from "../../cluster/roster.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { Documents } from "../../documents/documents.ts";

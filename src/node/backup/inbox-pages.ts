@@ -5,7 +5,7 @@
  *     page   JSON: a list of { id, verb, target, options, payload }; the payload is base64 or null
  */
 import { must } from "../../base/assert.ts";
-import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 
 /** In the data directory. Only a crash at the wrong moment leaves it there. */

@@ -4,7 +4,7 @@
  * checkpoint files, here or at other nodes (cutter.ts), which stay pinned until they are sent.
  * On PostgreSQL it also holds the committed pushes that are still in the inbox (inbox-cut.ts).
  */
-import { afterSilence, delay } from "../../base/clock.ts";
+import { afterSilence, delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";

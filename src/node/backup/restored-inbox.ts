@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import {
   type Operation,

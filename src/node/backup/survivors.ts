@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { FileHandle } from "../../base/file-system.ts";
+import type { FileHandle } from "../../base/files/file-system.ts";
 import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type ExportedDocument, exportDocuments } from "../../documents/document-export.ts";

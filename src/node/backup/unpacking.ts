@@ -1,7 +1,7 @@
 /** Unpacks a backup into a directory, and loads each partition and document as it arrives. */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
-import type { FileHandle } from "../../base/file-system.ts";
+import type { FileHandle } from "../../base/files/file-system.ts";
 import { directoryOf } from "../../documents/document-name.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
 import type { InboxPush } from "../../log/inbox.ts";

@@ -1,5 +1,5 @@
 /** What the routes of a node need of it. */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { Directory } from "../../cluster/directory.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { KindSettings } from "../../machines/sessions/kinds.ts";

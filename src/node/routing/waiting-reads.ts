@@ -1,6 +1,6 @@
 /** Reads that wait at a local replica for a queue or a run. They cost the log nothing. */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { checkAfter, type Clock } from "../../base/clock.ts";
+import { checkAfter, type Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { errorOf } from "../../machines/outcome.ts";

@@ -1,6 +1,6 @@
 /** A push with `tx`: one statement in the caller's transaction. No node needs to be running. */
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
-import { type Insertion, noInbox } from "../../client/transaction.ts";
+import { type Insertion, noInbox } from "../../client/queues/transaction.ts";
 import { inboxAddCall } from "../../postgres/inbox-schema.ts";
 import { inboxPushOf } from "./inbox-row.ts";
 

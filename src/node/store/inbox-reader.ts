@@ -10,7 +10,7 @@
  * rows, and the claims of dead nodes.
  */
 import { must } from "../../base/assert.ts";
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";

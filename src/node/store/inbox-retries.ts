@@ -2,7 +2,7 @@
  * Decides which refused rows of the inbox are tried again. Every attempt is written to the log, so
  * a target gets one probe a second, however many rows it has. Each accepted row releases two more.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { InboxRead, InboxRow, InboxSettlement, RefusedRows } from "../../log/inbox.ts";

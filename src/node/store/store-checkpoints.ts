@@ -9,7 +9,7 @@
  * the stored checkpoint advance finishes the upload: all nodes may be as short-lived as it is.
  */
 import { AssertionError, must } from "../../base/assert.ts";
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";

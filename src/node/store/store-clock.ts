@@ -1,5 +1,5 @@
 /** A clock whose wall time is the store's, so that a wrong clock of one machine changes nothing. */
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
 
 export class StoreClock implements Clock {
   readonly #clock: Clock;

@@ -1,6 +1,6 @@
 /** All that a node does differently when its log is in a store. */
 import { must } from "../../base/assert.ts";
-import { delay } from "../../base/clock.ts";
+import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";

@@ -1,5 +1,5 @@
 /** The nodes of a store. Each writes its row once a second, and reads the rows of the others. */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, buildOf } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";

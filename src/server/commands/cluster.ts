@@ -3,7 +3,7 @@
  * by forwarding. So there is one shard and never a MOVED. Its master leads the first partition.
  */
 import { must } from "../../base/assert.ts";
-import type { Address } from "../../base/network.ts";
+import type { Address } from "../../base/network/network.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
 import type { Identity } from "../../node/identity.ts";
 import { slotOf, slotRange, slotsCount } from "../../placement/slots.ts";

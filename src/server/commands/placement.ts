@@ -1,5 +1,5 @@
 /** The nodes of every partition, for clients that route their requests. It needs no majority. */
-import type { Address } from "../../base/network.ts";
+import type { Address } from "../../base/network/network.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { listedNode } from "../../node/key-place.ts";
 import type { ListedNode } from "../../protocol/heartbeat.ts";

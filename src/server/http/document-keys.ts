@@ -3,7 +3,7 @@
  * operation, which RFC 6902 §4 has everybody ignore. So it is as durable as the change, and every
  * node that has the change knows the key. This file only indexes the recent history.
  */
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";

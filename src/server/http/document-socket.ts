@@ -2,7 +2,7 @@
  * A document's events by WebSocket, at the address of its server-sent events. Each message is one
  * event in JSON, with the event's name as its `kind`. Client messages are ignored.
  */
-import { type Clock, type Timer, afterSilence } from "../../base/clock.ts";
+import { type Clock, type Timer, afterSilence } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { checkDocumentName } from "../../documents/document-name.ts";

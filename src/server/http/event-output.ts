@@ -8,7 +8,7 @@
  * Comments (`: LF LF`) between events keep proxies from closing the connection.
  */
 import type { ServerResponse } from "node:http";
-import { type Clock, type Timer, afterSilence } from "../../base/clock.ts";
+import { type Clock, type Timer, afterSilence } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";
 

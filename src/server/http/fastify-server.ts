@@ -9,10 +9,10 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { type RequestListener, createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { Readable } from "node:stream";
-import { type Clock, delay } from "../../base/clock.ts";
+import { type Clock, delay } from "../../base/time/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { type TlsFiles, tlsOptions } from "../../base/node-tls.ts";
+import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { Admittance } from "./admittance.ts";

@@ -1,5 +1,5 @@
 /** Validation errors that name field, value and limit; and typed values from query strings. */
-import { durationExamples, meantDuration, readDuration } from "../../base/duration.ts";
+import { durationExamples, meantDuration, readDuration } from "../../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { type JsonSchema, isDuration } from "./json-schema.ts";

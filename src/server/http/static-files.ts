@@ -15,7 +15,7 @@ const served = [
   ["/page.js", "dist/console/page.js", "Its script"],
   ["/icon.svg", "dist/console/icon.svg", "Its icon"],
   ["/documents", "dist/console/index.html", "The console, opened at the documents"],
-  ["/docs/errors.md", "docs/errors.md", "All errors and what to do about them"],
+  ["/docs/errors.md", "docs/reference/errors.md", "All errors and what to do about them"],
 ] as const;
 
 const mediaTypes: Readonly<Record<string, string>> = {

@@ -4,7 +4,7 @@
  * or coercions: JSON Schema would lose them.
  */
 import * as z from "zod";
-import { durationPattern } from "../../base/duration.ts";
+import { durationPattern } from "../../base/time/duration.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
 export interface FieldNotes {

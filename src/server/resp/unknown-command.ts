@@ -1,4 +1,4 @@
-/** Redis commands that Truba lacks. The refusals and docs/coming-from-redis.md share this table. */
+/** Redis commands that Truba lacks. The refusals and docs/guides/from-redis.md share this table. */
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, isWord, quoted } from "../call.ts";
 

@@ -7,7 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { type ClientOptions, WebSocket } from "ws";
 import { limits } from "../../base/limits.ts";
-import type { TlsTrust } from "../../base/node-tls-network.ts";
+import type { TlsTrust } from "../../base/network/node-tls-network.ts";
 import type { Dialed, LinkDialer, PeerAddress } from "../../documents/links/message-link.ts";
 import { defaultDocument } from "../../documents/document-name.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";

@@ -1,4 +1,4 @@
-/** The REPL's failover, news, repeats and patience, in virtual time (docs/repl.md). */
+/** The REPL's failover, news, repeats and patience, in virtual time (docs/reference/repl.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";

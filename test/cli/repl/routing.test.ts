@@ -1,11 +1,11 @@
-/** The REPL in a spread cluster (docs/repl.md#when-nodes-go). */
+/** The REPL in a spread cluster (docs/reference/repl.md#when-nodes-go). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
 import { CommandSender, personsPatience } from "../../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
-import { responseIn } from "../../../src/client/resp-responses.ts";
+import { responseIn } from "../../../src/client/resp/resp-responses.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
 import { nameOn, partitions, SpreadWorld } from "../../client/spread-world.ts";
 import { tokenOf } from "../../server/ports.ts";

@@ -2,9 +2,9 @@
  * A node for a client to lose. It speaks RESP, shares records and request ids with its cluster, and
  * can die, freeze, come back or give scripted answers.
  */
-import type { Address, Connection, Listener, Network } from "../../../src/base/network.ts";
+import type { Address, Connection, Listener, Network } from "../../../src/base/network/network.ts";
 import { must } from "../../../src/base/assert.ts";
-import { NodeNetwork } from "../../../src/base/node-network.ts";
+import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { addressText } from "../../../src/client/addresses.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Truba } from "../../../src/client/truba.ts";
-import { connect } from "../../../src/client/connect-http.ts";
+import { connect } from "../../../src/client/http/connect-http.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, ways } from "../ways.ts";
 

@@ -1,9 +1,9 @@
 /** One run of a random program to its end, with its children, outside events and interruptions. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
-import { delay } from "../../../src/base/clock.ts";
+import { delay } from "../../../src/base/time/clock.ts";
 import type { Random } from "../../../src/base/random.ts";
-import type { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import type { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { Channel } from "../../../src/client/channel.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import type { StepContext, WorkflowContext } from "../../../src/client/workflows/context.ts";

@@ -1,5 +1,5 @@
 /** A worker's process as a channel and a clock, which a test can kill or stall at any write. */
-import type { Clock } from "../../../src/base/clock.ts";
+import type { Clock } from "../../../src/base/time/clock.ts";
 import type { CallOptions, Channel, Subscription } from "../../../src/client/channel.ts";
 import { LocalChannel, type LocalNode } from "../../../src/node/local-channel.ts";
 import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";

@@ -1,7 +1,7 @@
 /** Plays on one node, and the checks that have to wait until all their workers are gone. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { keepAlive, openNode, stopNode } from "../../node-builder.ts";

@@ -1,4 +1,4 @@
-/** Links to Truba nodes that break the protocol (docs/documents.md#peers). */
+/** Links to Truba nodes that break the protocol (docs/reference/documents.md#peers). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

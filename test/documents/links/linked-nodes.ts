@@ -3,7 +3,7 @@ import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Links } from "../../../src/documents/links/links.ts";
 import type { PeerAddress } from "../../../src/documents/links/message-link.ts";
 import type { VectorClock } from "../../../src/documents/vocabulary.ts";

@@ -1,5 +1,6 @@
 /**
- * Links between Truba nodes: routing, and faults of network and peers (docs/documents.md#peers).
+ * Links between Truba nodes: routing, and faults of network and peers
+ * (docs/reference/documents.md#peers).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

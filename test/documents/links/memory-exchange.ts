@@ -1,6 +1,6 @@
 /** A `DocumentExchange` in memory, without a fold: FIFO by source, with gaps and forgeries told. */
 import { TrubaError } from "../../../src/base/errors.ts";
-import type { Clock } from "../../../src/base/clock.ts";
+import type { Clock } from "../../../src/base/time/clock.ts";
 import type {
   ClockOf,
   DocumentExchange,

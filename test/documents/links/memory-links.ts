@@ -1,6 +1,6 @@
 /** Links in memory on a virtual clock, with latency, stuck readers, lost messages and cuts. */
 import { assert, must } from "../../../src/base/assert.ts";
-import type { Clock } from "../../../src/base/clock.ts";
+import type { Clock } from "../../../src/base/time/clock.ts";
 import type {
   Dialed,
   LinkDialer,

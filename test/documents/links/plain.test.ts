@@ -1,4 +1,6 @@
-/** Sending to plain peers and receiving from them (D12, docs/documents.md#plain-peers). */
+/**
+ * Sending to plain peers and receiving from them (D12, docs/reference/documents.md#plain-peers).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

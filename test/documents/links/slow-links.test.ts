@@ -1,4 +1,6 @@
-/** Links to Truba nodes that are away, slow, or half gone (docs/documents.md#peers, P8). */
+/**
+ * Links to Truba nodes that are away, slow, or half gone (docs/reference/documents.md#peers, P8).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

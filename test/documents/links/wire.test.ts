@@ -1,4 +1,4 @@
-/** The text of messages for plain peers and Truba nodes (docs/documents.md#peers). */
+/** The text of messages for plain peers and Truba nodes (docs/reference/documents.md#peers). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";

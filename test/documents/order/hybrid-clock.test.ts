@@ -1,7 +1,7 @@
 /** The hybrid logical clock of a node, and the order metadata in payloads. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
 import { decodeMetadata, metadataJson } from "../../../src/documents/order/order-metadata.ts";
 import type { OrderMetadata } from "../../../src/documents/order/order-metadata.ts";

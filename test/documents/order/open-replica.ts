@@ -1,6 +1,6 @@
 /** Replicas, patches and plain peers' transactions, in few words. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";

@@ -1,4 +1,4 @@
-/** Eviction, and the return of an evicted member (docs/documents.md#eviction). */
+/** Eviction, and the return of an evicted member (docs/reference/documents.md#eviction). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Replica } from "../../../src/documents/order/replica.ts";

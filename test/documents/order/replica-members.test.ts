@@ -1,4 +1,6 @@
-/** Members, finality, plain peers and restarts, as a specification (docs/documents.md). */
+/**
+ * Members, finality, plain peers and restarts, as a specification (docs/reference/documents.md).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { recordText } from "../../../src/documents/order/payload.ts";

@@ -1,6 +1,6 @@
 /** A node of the random histories: it stores, restarts and rebuilds its replica. */
 import assert from "node:assert/strict";
-import type { Clock } from "../../../src/base/clock.ts";
+import type { Clock } from "../../../src/base/time/clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import type { FoldChange } from "../../../src/documents/order/change-recorder.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { limits } from "../../../src/base/limits.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { decodePayload } from "../../../src/documents/order/payload.ts";
 import type { StoredTransaction } from "../../../src/documents/transaction.ts";

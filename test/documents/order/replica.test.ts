@@ -1,4 +1,4 @@
-/** One replica's order, verdicts and refusals, as a specification (docs/documents.md). */
+/** One replica's order, verdicts and refusals, as a specification (docs/reference/documents.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";

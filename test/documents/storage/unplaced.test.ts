@@ -1,7 +1,7 @@
 /** Where transactions stand in history until they have a place in the order. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { SystemClock } from "../../../src/base/system-clock.ts";
+import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { Unplaced } from "../../../src/documents/storage/unplaced.ts";
 import { TimeSlice } from "../../../src/state/time-slice.ts";
 

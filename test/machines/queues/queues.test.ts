@@ -1,4 +1,4 @@
-/** The verbs of queues (docs/queues-and-sessions.md#queues). */
+/** The verbs of queues (docs/reference/queues-and-sessions.md#queues). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

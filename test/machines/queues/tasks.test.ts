@@ -1,4 +1,4 @@
-/** Groups, limits and events in the machine (docs/tasks.md). */
+/** Groups, limits and events in the machine (docs/guides/tasks.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

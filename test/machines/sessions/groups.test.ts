@@ -1,6 +1,6 @@
 /**
  * Sessions in atomic groups: all or nothing, with records beside them
- * (docs/queues-and-sessions.md#sessions).
+ * (docs/reference/queues-and-sessions.md#sessions).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

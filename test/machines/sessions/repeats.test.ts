@@ -1,6 +1,6 @@
 /**
- * Repeat limits and the dead (docs/queues-and-sessions.md#repeats-and-the-dead; P4: a session ends
- * in `delete`, or among the dead).
+ * Repeat limits and the dead (docs/reference/queues-and-sessions.md#repeats-and-the-dead; P4: a
+ * session ends in `delete`, or among the dead).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

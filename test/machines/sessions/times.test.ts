@@ -1,6 +1,6 @@
 /**
  * When stored sessions come back: late perhaps, never early (P4), and in the order in which they
- * were stored (docs/queues-and-sessions.md#when-it-comes-back).
+ * were stored (docs/reference/queues-and-sessions.md#when-it-comes-back).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

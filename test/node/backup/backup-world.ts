@@ -4,10 +4,10 @@ import { createHash } from "node:crypto";
 import { must } from "../../../src/base/assert.ts";
 import type { Environment } from "../../../src/base/environment.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { MemoryFileSystem } from "../../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../../src/base/node-network.ts";
+import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
+import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import {
   encodeRecord,
   recordHeaderBytes,

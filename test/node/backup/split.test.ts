@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { MemoryFileSystem } from "../../../src/base/memory-file-system.ts";
+import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { randomBelow, randomHex } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { detached } from "../../../src/machines/owner.ts";

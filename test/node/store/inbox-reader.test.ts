@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedInbox } from "../../../simulator/store/simulated-inbox.ts";
-import { delay } from "../../../src/base/clock.ts";
+import { delay } from "../../../src/base/time/clock.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";

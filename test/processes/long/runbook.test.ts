@@ -1,4 +1,4 @@
-/** Runs every block of commands in docs/runbook.md. Part of test:long. */
+/** Runs every block of commands in docs/operations/runbook.md. Part of test:long. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { userInfo } from "node:os";
@@ -11,7 +11,9 @@ import { repository, systemdNodes } from "../fixtures/deploy-files.ts";
 import { type DeployedNode, Deployment, assertOrderKept } from "../fixtures/deployment.ts";
 import { missing, notBuilt } from "../fixtures/program.ts";
 
-const sections = fs.readFileSync(join(repository, "docs/runbook.md"), "utf8").split(/^## /m);
+const sections = fs
+  .readFileSync(join(repository, "docs/operations/runbook.md"), "utf8")
+  .split(/^## /m);
 /** The blocks that have not been run, by the title of their section. */
 const blocks = new Map(
   sections.map((section) => [

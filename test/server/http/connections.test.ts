@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { connect, type Socket } from "node:net";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import { until } from "../../checks.ts";
 import { keyOf } from "../test-server.ts";
 import { get, post, put } from "./exchanges.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
 import { limits } from "../../../src/base/limits.ts";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import { until } from "../../checks.ts";
 import { EventReader } from "./event-reader.ts";
 import { get, patch } from "./exchanges.ts";

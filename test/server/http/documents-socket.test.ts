@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
 import { until } from "../../checks.ts";
 import { tokenOf } from "../ports.ts";

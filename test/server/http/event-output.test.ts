@@ -6,7 +6,7 @@ import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import { ResponseEvents } from "../../../src/server/http/event-output.ts";
 import { UnreadAnswers } from "../../../src/server/unread-answers.ts";
 import { until } from "../../checks.ts";

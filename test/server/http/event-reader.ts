@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { must } from "../../../src/base/assert.ts";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import { until } from "../../checks.ts";
 
 export interface ReadEvent {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
 import { pluck, until } from "../../checks.ts";
 import { EventReader } from "./event-reader.ts";

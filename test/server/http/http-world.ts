@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import type { Address } from "../../../src/base/network.ts";
-import type { TlsFiles } from "../../../src/base/node-tls.ts";
-import { SystemClock } from "../../../src/base/system-clock.ts";
+import type { Address } from "../../../src/base/network/network.ts";
+import type { TlsFiles } from "../../../src/base/network/node-tls.ts";
+import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { type HttpBounds, HttpPort } from "../../../src/server/http/http-port.ts";

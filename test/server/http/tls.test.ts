@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type RequestOptions, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
-import type { Address } from "../../../src/base/network.ts";
+import type { Address } from "../../../src/base/network/network.ts";
 import { Certificates, noOpenssl } from "../../certificates.ts";
 import { HttpWorld } from "./http-world.ts";
 

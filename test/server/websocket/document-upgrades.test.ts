@@ -1,4 +1,4 @@
-/** Links over real WebSockets: admission, input and closing (docs/documents.md#peers). */
+/** Links over real WebSockets: admission, input and closing (docs/reference/documents.md#peers). */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectTcp } from "node:net";

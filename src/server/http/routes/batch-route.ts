@@ -1,4 +1,6 @@
-/** `POST /v1/batch`: several writes as one, all or nothing (docs/api.md#atomic-groups). */
+/**
+ * `POST /v1/batch`: several writes as one, all or nothing (docs/reference/api.md#atomic-groups).
+ */
 import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { errorTable } from "../../../base/errors.ts";

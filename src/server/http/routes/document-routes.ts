@@ -1,6 +1,6 @@
 /** `/v1/documents`: documents, read and changed. */
 import { must } from "../../../base/assert.ts";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import { limits } from "../../../base/limits.ts";
 import { checkedJson, checkedPatch } from "../../../documents/document-change.ts";
 import type { Documents } from "../../../documents/documents.ts";

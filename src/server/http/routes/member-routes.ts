@@ -1,6 +1,6 @@
 /** `/v1/members` and `/v1/removals`: list the members, remove one, and wait for its removal. */
 import { must } from "../../../base/assert.ts";
-import { delay } from "../../../base/clock.ts";
+import { delay } from "../../../base/time/clock.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";

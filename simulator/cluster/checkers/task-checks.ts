@@ -1,0 +1,127 @@
+/**
+ * Checks of groups, limits and results. Answers tell when a delivery began, and the queue's events
+ * tell when it ended. Deliveries whose answer was lost are unknown, which only hides violations.
+ */
+import { must } from "../../../src/base/assert.ts";
+import { TrubaError } from "../../../src/base/errors.ts";
+import type { QueueMachine } from "../../../src/machines/queues/queues.ts";
+import type { DeliveredTask, QueueEvent, RequestOf } from "../../../src/protocol/requests.ts";
+import { SimulationError } from "../../node-state.ts";
+import { type StateCall, outcomeOf, stepsOf, textOfCall } from "../workloads/state-call.ts";
+
+export interface TaskPlan {
+  readonly settings: RequestOf<"queue.create">;
+  /** A pop that waits may give tasks back unseen, and then they lose their turn's place. */
+  readonly waits: boolean;
+  /** A revived task comes after later tasks of its group. */
+  readonly revives: boolean;
+}
+
+interface Delivery extends DeliveredTask {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** Throws SimulationError. */
+export function checkTasks(
+  plan: TaskPlan,
+  calls: readonly StateCall[],
+  queues: QueueMachine,
+  ownerStopped: (call: StateCall) => boolean,
+): void {
+  const { queue } = plan.settings;
+  const events = eventsByTask(queues, queue);
+  const deliveries: Delivery[] = [];
+  for (const { call, index, step } of stepsOf(calls)) {
+    const outcome = outcomeOf(call, index);
+    for (const task of outcome?.kind === "tasks" ? outcome.tasks : []) {
+      const delivery = deliveryOf(task, events.get(task.task));
+      // An uncounted return leaves no event, so it may have come at once.
+      deliveries.push(ownerStopped(call) ? { ...delivery, toMs: delivery.fromMs } : delivery);
+    }
+    if (outcome?.kind === "pushed" && step.verb === "queue.pushmany")
+      for (const i of step.request.payloads.keys()) checkKnown(queues, queue, outcome.task + i);
+    if (outcome?.kind !== "settled" || step.verb !== "queue.ack") continue;
+    const { task, lease } = must(step.request.leases[0]);
+    const results = events.get(task)?.flatMap(({ result }) => result?.toString() ?? []);
+    if (results?.join() !== String(lease))
+      throw new SimulationError(
+        `P3: results: [${results?.join()}] are kept of ${textOfCall(call)}`,
+      );
+  }
+  deliveries.sort((a, b) => a.lease - b.lease);
+  checkLimits(plan, deliveries);
+  checkGroups(plan, deliveries);
+  const { waiting, delayed, leased, rate } = queues.read("queue.stats", { queue });
+  if (waiting > 0 && delayed + leased === 0 && rate === undefined && queues.readyCount(queue) === 0)
+    throw new SimulationError(`liveness: ${waiting} tasks of ${queue} wait behind nothing`);
+}
+
+function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {
+  const byTask = new Map<number, QueueEvent[]>();
+  for (let after = 0; ;) {
+    const { events, last, missed } = queues.read("queue.events", { queue, after });
+    if (missed > 0) throw new SimulationError(`P1: ${missed} events of ${queue} are missing`);
+    if (events.length === 0) return byTask;
+    for (const event of events) byTask.set(event.task, [...(byTask.get(event.task) ?? []), event]);
+    after = last;
+  }
+}
+
+function deliveryOf(task: DeliveredTask, events: readonly QueueEvent[] = []): Delivery {
+  const fromMs = task.leaseEndsAtMs - must(task.leaseMs);
+  const end = events.find((one) => one.atMs >= fromMs && one.deliveries === task.deliveries);
+  return { ...task, fromMs, toMs: end?.atMs ?? Infinity };
+}
+
+function checkKnown(queues: QueueMachine, queue: string, task: number): void {
+  try {
+    queues.read("queue.task", { queue, task });
+  } catch (error) {
+    if (!(error instanceof TrubaError)) throw error;
+    throw new SimulationError(`P4: orphan: task ${task} of ${queue} is gone without an event`);
+  }
+}
+
+function checkLimits({ settings }: TaskPlan, deliveries: readonly Delivery[]): void {
+  const { queue, concurrency, rate, ratePeriodMs } = settings;
+  let held: Delivery[] = [];
+  for (const [at, one] of deliveries.entries()) {
+    held = [...held.filter(({ toMs }) => toMs > one.fromMs), one];
+    if (held.length > (concurrency ?? Infinity))
+      throw new SimulationError(
+        `concurrency: ${queue} allows ${concurrency}, and ${held.length} tasks are leased at ${one.fromMs}`,
+      );
+    const spanMs = one.fromMs - (deliveries[at - (rate ?? Infinity)]?.fromMs ?? -Infinity);
+    if (spanMs < must(ratePeriodMs))
+      throw new SimulationError(
+        `rate: ${queue} allows ${rate} in ${ratePeriodMs} ms, and one more came after ${spanMs} ms, at ${one.fromMs}`,
+      );
+  }
+}
+
+function checkGroups(
+  { settings, waits, revives }: TaskPlan,
+  deliveries: readonly Delivery[],
+): void {
+  const singles = deliveries.filter((one) => one.group === undefined && one.deliveries === 1);
+  const last = new Map<string, Delivery>();
+  for (const one of deliveries) {
+    if (one.group === undefined) continue;
+    const before = last.get(one.group);
+    last.set(one.group, one);
+    if (before === undefined) continue;
+    const name = `task ${one.task} of group ${one.group} of ${settings.queue}`;
+    if (before.toMs > one.fromMs)
+      throw new SimulationError(`group: ${name} is handed out while ${before.task} is leased`);
+    if (revives) continue;
+    if (before.task > one.task)
+      throw new SimulationError(`group: ${name} is handed out after task ${before.task}`);
+    if (waits || one.deliveries > 1) continue;
+    const passed = singles.find(({ task, lease }) => task < before.lease && lease > one.lease);
+    if (passed !== undefined)
+      throw new SimulationError(
+        `turns: ${name} had a second turn before task ${passed.task} had one`,
+      );
+  }
+}

@@ -1,0 +1,232 @@
+/**
+ * The load of a run with `--attempts`: the rule of docs/reference/attempts.md. Tasks and sessions
+ * go to HTTP handlers and to workers on every node, among poison jobs, throttling, outages and
+ * orderly restarts. No process crashes, since a crash counts as an attempt.
+ *
+ *   A1  work that never failed is never dead
+ *   A2  poison work ends dead, with a reason
+ *   A3  good work goes on meanwhile
+ */
+import { delay } from "../../../src/base/time/clock.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { Truba } from "../../../src/client/truba.ts";
+import { Deliveries } from "../../../src/delivery/deliveries.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
+import { LocalChannel } from "../../../src/node/local-channel.ts";
+import type { Node } from "../../../src/node/node.ts";
+import {
+  AttemptsHandler,
+  type Job,
+  type Nature,
+  graceMs,
+  isPoison,
+  timeoutMs,
+} from "./attempts-handler.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Host } from "../host.ts";
+import { fairWeather } from "../network/paths.ts";
+import { type Swarm, pick } from "../swarm.ts";
+import { Violation } from "../violation.ts";
+
+/** Each names a queue and a kind. */
+const names = ["posted", "worked"] as const;
+const delayMs = 100;
+const jobEveryMs = 200;
+/** For a good job, from its entry or the end of the last outage. */
+const goodMaxMs = 45_000;
+const poisonMaxMs = 240_000;
+
+export function attemptsSwarm(swarm: Swarm): Swarm {
+  const hosts = swarm.hosts > 3 ? 3 : 1;
+  const maxRepeats = 1 + (swarm.hosts % 3);
+  const kinds = names.map((name, number) => ({ ...kindDefaults, name, number, maxRepeats }));
+  const calm = { faultEveryMs: {}, weather: fairWeather, limits: {}, wallOffsetMaxMs: 0 };
+  const members = { hosts, replicationFactor: hosts, changeEveryMs: 0, deadAfterMs: 10_000 };
+  return { ...swarm, ...calm, ...members, kinds, safetyMs: 40_000 };
+}
+
+export class AttemptsWorkload {
+  readonly #cluster: Cluster;
+  readonly #random: Random;
+  readonly #handler: AttemptsHandler;
+  readonly #deliveries = new WeakMap<Node, Deliveries>();
+  /** Acknowledged jobs that are neither done nor dead. */
+  readonly #open = new Set<Job>();
+  #isTroubled = true;
+  #acknowledged = 0;
+
+  constructor(cluster: Cluster, random: Random) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#handler = new AttemptsHandler(cluster.time, random);
+  }
+
+  get jobs(): number {
+    return this.#acknowledged;
+  }
+
+  /** Throws Violation. */
+  async play(): Promise<void> {
+    const cluster = this.#cluster;
+    cluster.start();
+    await cluster.pass(15_000);
+    for (const loop of [this.#produce(), this.#restartNodes(), this.#causeOutages()])
+      loop.catch((error: Violation) => cluster.violate(error));
+    const calmAtMs = cluster.time.monotonicMs() + cluster.swarm.safetyMs;
+    // Good jobs keep coming: only their success tells a bad job's 503 from an outage.
+    for (let oldest: Job | undefined; (oldest?.enteredMs ?? 0) <= calmAtMs;) {
+      await cluster.pass(1_000);
+      this.#isTroubled = cluster.time.monotonicMs() < calmAtMs;
+      this.#check(calmAtMs);
+      oldest = [...this.#open][0];
+      if (oldest === undefined && !this.#isTroubled) return;
+    }
+  }
+
+  #check(calmAtMs: number): void {
+    const nowMs = this.#cluster.time.monotonicMs();
+    for (const { node } of this.#cluster.machines) {
+      for (const { text, reason } of node === undefined ? [] : deadOn(node)) {
+        const job = this.#handler.jobOf(text);
+        if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
+        // A job that is suspect for its own 503 may meet an outage before the breaker opens.
+        const metOutage =
+          job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
+        if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
+          throw violation("A2", job, `is dead with the reason ${reason}`);
+        this.#open.delete(job);
+      }
+    }
+    for (const job of this.#open) {
+      const waitedMs = nowMs - Math.max(job.enteredMs, this.#handler.downUntilMs);
+      if (job.isDone) this.#open.delete(job);
+      else if (!isPoison(job) && waitedMs > goodMaxMs)
+        throw violation("A3", job, `has waited ${waitedMs} ms for a handler that works`);
+      else if (nowMs > calmAtMs + poisonMaxMs) throw violation("A2", job, "is not dead");
+    }
+  }
+
+  async #produce(): Promise<void> {
+    const random = this.#random;
+    const { time, machines } = this.#cluster;
+    for (;;) {
+      await delay(time, jobEveryMs);
+      for (const host of machines) this.#maybeWork(host);
+      const target = { name: pick(random, names), isTask: chance(random, 0.5) };
+      const poison = pick<Nature>(random, ["throws", "hangs", "unavailable"]);
+      const draw = this.#isTroubled ? randomBelow(random, 100) : Infinity;
+      // Six bad jobs in a row open a breaker, and twenty good ones meet the rate limit.
+      const [nature, count]: [Nature, number] =
+        draw < 12 ? (draw < 2 ? [poison, 6] : [draw < 6 ? poison : "slow", 1]) : ["good", 1];
+      const { node, clock } = pick(random, machines);
+      if (node === undefined) continue;
+      for (let i = draw === 99 ? 20 : count; i > 0; i--)
+        // A job that is refused, or never answered, may be there or not.
+        clock?.soon(() => void this.#enter(node, target, nature).catch(() => {}));
+    }
+  }
+
+  async #enter(
+    { requests }: Node,
+    { name, isTask }: { name: string; isTask: boolean },
+    nature: Nature,
+  ): Promise<void> {
+    const { jobs } = this.#handler;
+    const { time, swarm, trace } = this.#cluster;
+    const job = { id: jobs.length, nature, enteredMs: time.monotonicMs(), isDone: false };
+    jobs.push(job);
+    trace.say("client", -1, `job ${job.id}, ${nature}: ${isTask ? "queue" : "kind"} ${name}`);
+    const data = Buffer.from(String(job.id));
+    const context = { owner: detached };
+    if (isTask) {
+      const maxDeliveries = swarm.kinds[0]?.maxRepeats ?? 0;
+      await requests.call("queue.create", { queue: name, maxDeliveries, ifAbsent: true }, context);
+      await requests.call("queue.push", { queue: name, payload: data }, context);
+    } else await requests.call("session.new", { kind: name, data, afterMs: 0 }, context);
+    this.#acknowledged++;
+    this.#open.add(job);
+  }
+
+  /** Starts the deliveries and workers of a node, as `truba serve` and a program would. */
+  #maybeWork({ node, clock }: Host): void {
+    if (node === undefined || clock === undefined || this.#deliveries.has(node)) return;
+    if (node.requests.level < 2 || !node.partitions.every(({ serves }) => serves)) return;
+    const world = { clock, random: new SeededRandom(this.#random.u32()), logger: silentLogger };
+    const channel = () => new LocalChannel(node, clock, () => Promise.resolve());
+    const endpoint = this.#handler.endpoint(clock);
+    const route = { name: "posted", keys: [], timeoutMs, concurrency: 8, delayMs, endpoint };
+    const deliveries = new Deliveries(world, channel(), [
+      { ...route, source: "kind", silenceMs: kindDefaults.silenceMs },
+      { ...route, source: "queue" },
+    ]);
+    this.#deliveries.set(node, deliveries);
+    const options = { concurrency: 2, backoff: { first: delayMs }, onError() {} };
+    const db = new Truba(channel(), world);
+    const work = async (): Promise<void> => {
+      deliveries.run();
+      db.sessions("worked").handle(options, async ({ records }) => {
+        await this.#handler.work(clock, records.join());
+        return { delete: true };
+      });
+      const maxDeliveries = this.#cluster.swarm.kinds[0]?.maxRepeats ?? 0;
+      const created = { queue: "worked", maxDeliveries, ifAbsent: true };
+      await node.requests.call("queue.create", created, { owner: detached });
+      db.queue("worked").work(options, (task) => this.#handler.work(clock, task.text()));
+    };
+    clock.soon(() => void work().catch(() => {}));
+  }
+
+  /** Stops one node at a time, in the order of `truba serve`. */
+  async #restartNodes(): Promise<void> {
+    const { time, machines, trace } = this.#cluster;
+    for (;;) {
+      await delay(time, 4_000 + randomBelow(this.#random, 6_000));
+      if (!this.#isTroubled) return;
+      const host = pick(this.#random, machines);
+      const deliveries = machines.map(({ node }) => node && this.#deliveries.get(node));
+      const { node } = host;
+      if (node === undefined || deliveries.includes(undefined)) continue;
+      trace.say("fault", -1, `h${host.number} stops in order`);
+      await node.peers.transferLeadership();
+      await Promise.all([deliveries[host.number]?.stop(graceMs), node.finishWork(graceMs)]);
+      await node.drain();
+      host.die("kill");
+    }
+  }
+
+  async #causeOutages(): Promise<void> {
+    const { time, trace } = this.#cluster;
+    for (let pauseMs = 3_000; ; pauseMs = 25_000) {
+      await delay(time, pauseMs + randomBelow(this.#random, 10_000));
+      if (!this.#isTroubled) return;
+      this.#handler.beginOutage();
+      trace.say("fault", -1, `the handler is down until ${this.#handler.downUntilMs}`);
+    }
+  }
+}
+
+/** The dead tasks and sessions in a node's replicas. */
+function deadOn({ partitions }: Node): { text: string; reason: string | undefined }[] {
+  const page = { state: "dead", count: 1_000 } as const;
+  return partitions.flatMap(({ stack: { queues, sessions } }) => [
+    ...names
+      .flatMap((queue) =>
+        queues.has(queue) ? queues.read("queue.peek", { queue, ...page }).tasks : [],
+      )
+      .map(({ payload, failures }) => ({
+        text: Buffer.from(payload).toString(),
+        reason: failures?.at(-1)?.reason,
+      })),
+    ...sessions.read("session.list", page).sessions.map(({ session, lastError }) => ({
+      text: sessions.read("session.get", { session }).records.join(),
+      reason: lastError,
+    })),
+  ]);
+}
+
+function violation(invariant: string, { id, nature }: Job, text: string): Violation {
+  return new Violation(-1, `attempts ${invariant}: job ${id} (${nature}) ${text}`);
+}

@@ -1,0 +1,222 @@
+/**
+ * `owner.json` names a data folder's owner for error messages, and gives other machines a heartbeat
+ * every few seconds. It is one JSON line of fixed length, written in place so that a copy of the
+ * folder never misses it. It is empty without an owner.
+ *
+ * The file decides only for processes that cannot see the owner's lock: another machine on a
+ * network volume, or a container that lacks `flock`. They wait for a heartbeat, and take the folder
+ * if none comes.
+ */
+import * as fs from "node:fs";
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { TrubaError } from "../errors.ts";
+import type { LockListener } from "./file-system.ts";
+
+export interface Paces {
+  /** Between two signs of life. */
+  readonly beatMs: number;
+  /** How long an owner may give none. */
+  readonly silentMs: number;
+  /** If two machines write their names at once, the name that remains after this time wins. */
+  readonly settleMs: number;
+}
+
+export const usualPaces: Paces = { beatMs: 5_000, silentMs: 20_000, settleMs: 500 };
+
+const fileBytes = 512;
+
+interface Owner {
+  readonly pid: number;
+  readonly host: string;
+  readonly since: string;
+  /** The machine, since it was started. */
+  readonly boot: string;
+  /** The network namespace, within which sockets are seen. */
+  readonly network: string;
+  /** The namespace of `pid`: the first process of every container has number 1. */
+  readonly processes: string;
+  /** Whether it holds the lock of the system, and not a socket in its place. */
+  readonly system: boolean;
+  readonly run: string;
+}
+
+export interface FolderClaim {
+  readonly directory: string;
+  readonly platform: NodeJS.Platform;
+  readonly system: boolean;
+  readonly listener: LockListener;
+  readonly paces: Paces;
+}
+
+export function ownerFile(directory: string): string {
+  return `${directory}/owner.json`;
+}
+
+/** Describes the folder's owner, according to the file. */
+export function ownerText(directory: string): string {
+  const owner = ownerIn(read(ownerFile(directory)));
+  if (owner === undefined) return "another process";
+  const { pid, host, since, processes } = owner;
+  if (pid === process.pid && host === hostname() && processes === namespace("pid"))
+    return `this very process, since ${since}`;
+  return `process ${pid} on ${host}, since ${since}`;
+}
+
+/**
+ * Writes the file and starts the heartbeat; the locks must be held. Throws TrubaError DATALOCKED if
+ * another machine is using the folder.
+ */
+export async function claimFolder(claim: FolderClaim): Promise<() => void> {
+  const { directory, platform, system, listener, paces } = claim;
+  const path = ownerFile(directory);
+  const refuse = (): never => {
+    const text = `data directory "${directory}" is in use by ${ownerText(directory)}`;
+    throw new TrubaError("DATALOCKED", text);
+  };
+  const volume = platform === "linux" ? volumeOf(directory) : "unknown";
+  const own: Owner = {
+    pid: process.pid,
+    host: hostname(),
+    since: new Date().toISOString(),
+    boot: systemText(() => fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim()),
+    network: namespace("net"),
+    processes: namespace("pid"),
+    system,
+    run: randomUUID(),
+  };
+  const before = read(path);
+  if (before !== "" && !isGone(ownerIn(before), own, volume)) {
+    const seconds = paces.silentMs / 1_000;
+    const former = ownerText(directory);
+    const text = `${directory} was last used by ${former}, perhaps on another machine`;
+    listener.note(`${text}; waiting up to ${seconds} s for a sign of life`);
+    const now = await nextText(path, before, paces.silentMs);
+    if (now === before) listener.note(`${former} has given none and loses ${directory}`);
+    else if (now !== "") refuse();
+  }
+  write(path, own, "w");
+  if (volume === "shared") {
+    await sleep(paces.settleMs);
+    if (ownerIn(read(path))?.run !== own.run) refuse();
+  }
+  return keepAlive(claim, own, system && volume === "local");
+}
+
+/** `certain`: nobody else can have taken the folder. */
+function keepAlive(
+  { directory, listener, paces }: FolderClaim,
+  own: Owner,
+  certain: boolean,
+): () => void {
+  const path = ownerFile(directory);
+  let beats = 0;
+  const timer = setInterval(() => {
+    const other = certain ? undefined : ownerIn(read(path));
+    if (other === undefined || other.run === own.run) return write(path, own, "r+", ++beats);
+    clearInterval(timer);
+    const text = `data directory "${directory}" was taken over by ${ownerText(directory)}`;
+    listener.lost(new TrubaError("DATALOCKED", text));
+  }, paces.beatMs).unref();
+  return () => {
+    clearInterval(timer);
+    if (ownerIn(read(path))?.run === own.run) ignoringFailure(() => fs.truncateSync(path));
+  };
+}
+
+/** Whether the former owner is surely gone: we hold its lock, and no other machine could have. */
+function isGone(former: Owner | undefined, own: Owner, volume: Volume): boolean {
+  if (former === undefined) return own.system && volume === "local";
+  const sameLock = former.system ? own.system : !own.system && former.network === own.network;
+  return sameLock && (volume === "local" || former.boot === own.boot);
+}
+
+/** The content of the file once it is another, or the same after the time given. */
+async function nextText(path: string, before: string, forMs: number): Promise<string> {
+  const end = performance.now() + forMs;
+  let now = before;
+  while (now === before && performance.now() < end) {
+    await sleep(Math.min(250, forMs / 10));
+    now = read(path);
+  }
+  return now;
+}
+
+type Volume = "local" | "shared" | "unknown";
+
+/** Single-machine types in statfs(2): ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, bcachefs. */
+const localTypes: ReadonlySet<number> = new Set([
+  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
+]);
+
+function volumeOf(directory: string): Volume {
+  // Some come with their sign bits.
+  return localTypes.has(fs.statfsSync(directory).type % 2 ** 32) ? "local" : "shared";
+}
+
+function namespace(kind: "net" | "pid"): string {
+  return systemText(() => fs.readlinkSync(`/proc/self/ns/${kind}`));
+}
+
+function systemText(take: () => string): string {
+  try {
+    return take();
+  } catch {
+    // Not Linux, or /proc is hidden: a machine is known by its name then.
+    return hostname();
+  }
+}
+
+function ownerIn(text: string): Owner | undefined {
+  try {
+    const owner: unknown = JSON.parse(text);
+    return isOwner(owner) ? owner : undefined;
+  } catch {
+    // Empty, or read while it was written.
+    return undefined;
+  }
+}
+
+function isOwner(value: unknown): value is Owner {
+  if (typeof value !== "object" || value === null) return false;
+  const fields = new Map<string, unknown>(Object.entries(value));
+  const texts = ["host", "since", "boot", "network", "processes", "run"];
+  return (
+    texts.every((name) => typeof fields.get(name) === "string") &&
+    Number.isSafeInteger(fields.get("pid")) &&
+    typeof fields.get("system") === "boolean"
+  );
+}
+
+function read(path: string): string {
+  try {
+    return fs.readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/**
+ * Ignores failures (a full disk, a removed folder). Only messages need the file, and other
+ * machines, which will notice by themselves.
+ */
+function write(path: string, owner: Owner, mode: "w" | "r+", beats = 0): void {
+  const text = JSON.stringify({ ...owner, beats });
+  ignoringFailure(() => {
+    const descriptor = fs.openSync(path, mode);
+    try {
+      fs.writeSync(descriptor, `${text.padEnd(fileBytes - 1)}\n`, 0);
+    } finally {
+      fs.closeSync(descriptor);
+    }
+  });
+}
+
+function ignoringFailure(action: () => void): void {
+  try {
+    action();
+  } catch {
+    // As the caller says.
+  }
+}

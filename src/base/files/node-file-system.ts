@@ -1,0 +1,303 @@
+/** The real file system, over `node:fs`: one system call per method, and no buffering. */
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { dirname } from "node:path";
+import { AssertionError } from "../assert.ts";
+import { DirectAppender } from "./direct-appender.ts";
+import { errorText, systemErrorCode } from "../errors.ts";
+import type { FileHandle, FileSystem, LockListener, OpenMode } from "./file-system.ts";
+import { lockFolder } from "./folder-lock.ts";
+import { type Logger, silentLogger } from "../logger.ts";
+
+const openFlags = { read: "r", write: "r+", append: "r+", create: "wx+" } as const;
+
+/** Errors of file systems without directory sync: shared VM folders, some network mounts. */
+const noDirectorySync: ReadonlySet<string | undefined> = new Set([
+  "EINVAL",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+  "ENOSYS",
+  "EBADF",
+]);
+
+/** No page of memory is larger, and no local file system counts in larger blocks. */
+const blockMaxBytes = 65_536;
+
+export class NodeFileSystem implements FileSystem {
+  readonly #platform: NodeJS.Platform;
+  readonly #logger: Logger;
+  /** It was said that names may not last a power loss. */
+  #warned = false;
+  /** By transfer size: the size that blocks are counted in. */
+  readonly #blockBytes = new Map<number, number>();
+
+  /**
+   * `platform` selects the locking method, for tests. `logger` gets warnings of missing features.
+   */
+  constructor(platform: NodeJS.Platform = process.platform, logger: Logger = silentLogger) {
+    this.#platform = platform;
+    this.#logger = logger;
+  }
+
+  openSync(path: string, mode: OpenMode): FileHandle {
+    const cached = new NodeFileHandle(fs.openSync(path, openFlags[mode]), path);
+    if (mode !== "append" || this.#platform !== "linux") return cached;
+    let direct: FileHandle | undefined;
+    try {
+      const { O_WRONLY, O_DIRECT } = fs.constants;
+      direct = new NodeFileHandle(fs.openSync(path, O_WRONLY | O_DIRECT), path);
+      return new DirectAppender({ cached, direct });
+    } catch {
+      // No direct writes on this file system, or no descriptor to spare: the cache serves too.
+      direct?.closeSync();
+      return cached;
+    }
+  }
+
+  listSync(directory: string): string[] {
+    return fs.readdirSync(directory).sort();
+  }
+
+  existsSync(path: string): boolean {
+    return fs.existsSync(path);
+  }
+
+  makeDirectorySync(path: string): void {
+    // Node's `recursive` loops for ever, with growing memory, in places such as /proc.
+    try {
+      fs.mkdirSync(path);
+    } catch (error) {
+      if (fs.existsSync(path) && fs.statSync(path).isDirectory()) return;
+      const parent = dirname(path);
+      if (systemErrorCode(error) !== "ENOENT" || fs.existsSync(parent) || parent === path)
+        throw error;
+      this.makeDirectorySync(parent);
+      fs.mkdirSync(path);
+    }
+  }
+
+  renameSync(from: string, to: string): void {
+    fs.renameSync(from, to);
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return fs.promises.rename(from, to);
+  }
+
+  unlinkSync(path: string): void {
+    fs.unlinkSync(path);
+  }
+
+  unlink(path: string): Promise<void> {
+    return fs.promises.unlink(path);
+  }
+
+  syncDirectorySync(path: string): void {
+    // Windows has no sync of a directory; NTFS journals names by itself.
+    if (this.#platform === "win32") return;
+    const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
+    try {
+      fs.fsyncSync(descriptor);
+    } catch (error) {
+      this.#unsynced(path, error);
+    } finally {
+      fs.closeSync(descriptor);
+    }
+  }
+
+  async syncDirectory(path: string): Promise<void> {
+    if (this.#platform === "win32") return;
+    const handle = await fs.promises.open(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
+    try {
+      await handle.sync();
+    } catch (error) {
+      this.#unsynced(path, error);
+    } finally {
+      await handle.close();
+    }
+  }
+
+  /** Without directory sync, names are only as durable as the file system makes them. */
+  #unsynced(path: string, error: unknown): void {
+    if (!noDirectorySync.has(systemErrorCode(error))) throw named(error, path);
+    if (this.#warned) return;
+    this.#warned = true;
+    this.#logger.warn(
+      { path, error: errorText(error) },
+      "this file system has no sync of directories: new files may be lost when the power fails",
+    );
+  }
+
+  freeBytesSync(path: string): number {
+    const found = fs.statfsSync(path);
+    return found.bavail * this.#countedBytes(path, found);
+  }
+
+  totalBytesSync(path: string): number {
+    const found = fs.statfsSync(path);
+    return found.blocks * this.#countedBytes(path, found);
+  }
+
+  /**
+   * The unit of block counts, which Node reports from version 24.21 on. Earlier it gives only the
+   * transfer size: equal on local disks, but up to 256 times larger on VM mounts. There `stat` is
+   * asked, with the transfer size as fallback.
+   */
+  #countedBytes(path: string, found: { bsize: number; frsize?: number }): number {
+    if (found.frsize !== undefined) return found.frsize;
+    const transferBytes = found.bsize;
+    if (transferBytes <= blockMaxBytes || this.#platform !== "linux") return transferBytes;
+    let bytes = this.#blockBytes.get(transferBytes);
+    if (bytes === undefined) {
+      bytes = fundamentalBlockBytes(path) ?? transferBytes;
+      this.#blockBytes.set(transferBytes, bytes);
+    }
+    return bytes;
+  }
+
+  lock(directory: string, listener?: LockListener): Promise<{ release(): void }> {
+    return lockFolder(directory, { platform: this.#platform, listener });
+  }
+}
+
+class NodeFileHandle implements FileHandle {
+  readonly #descriptor: number;
+  readonly #path: string;
+  #open = true;
+
+  constructor(descriptor: number, path: string) {
+    this.#descriptor = descriptor;
+    this.#path = path;
+  }
+
+  sizeSync(): number {
+    this.#mustBeOpen();
+    return fs.fstatSync(this.#descriptor).size;
+  }
+
+  readSync(target: Uint8Array, position: number): number {
+    this.#mustBeOpen();
+    let done = 0;
+    while (done < target.length) {
+      const count = fs.readSync(
+        this.#descriptor,
+        target,
+        done,
+        target.length - done,
+        position + done,
+      );
+      if (count === 0) break;
+      done += count;
+    }
+    return done;
+  }
+
+  async read(target: Uint8Array, position: number): Promise<number> {
+    this.#mustBeOpen();
+    let done = 0;
+    while (done < target.length) {
+      const count = await readSome(this.#descriptor, target, done, position + done);
+      if (count === 0) break;
+      done += count;
+    }
+    return done;
+  }
+
+  writeSync(bytes: Uint8Array, position: number): void {
+    this.#mustBeOpen();
+    try {
+      for (let done = 0; done < bytes.length;)
+        done += fs.writeSync(this.#descriptor, bytes, done, bytes.length - done, position + done);
+    } catch (error) {
+      throw named(error, this.#path);
+    }
+  }
+
+  async write(bytes: Uint8Array, position: number): Promise<void> {
+    this.#mustBeOpen();
+    try {
+      for (let done = 0; done < bytes.length;)
+        done += await writeSome(this.#descriptor, bytes, done, position + done);
+    } catch (error) {
+      throw named(error, this.#path);
+    }
+  }
+
+  syncDataSync(): void {
+    this.#mustBeOpen();
+    try {
+      fs.fdatasyncSync(this.#descriptor);
+    } catch (error) {
+      throw named(error, this.#path);
+    }
+  }
+
+  syncData(): Promise<void> {
+    this.#mustBeOpen();
+    return new Promise((resolve, reject) => {
+      fs.fdatasync(this.#descriptor, (error) =>
+        error === null ? resolve() : reject(named(error, this.#path)),
+      );
+    });
+  }
+
+  /** Nothing happens the second time. */
+  closeSync(): void {
+    if (!this.#open) return;
+    this.#open = false;
+    fs.closeSync(this.#descriptor);
+  }
+
+  /** Descriptors are reused, so a late write would land in another file. */
+  #mustBeOpen(): void {
+    if (!this.#open) throw new AssertionError(`file "${this.#path}" is used after it was closed`);
+  }
+}
+
+/** The system's error, with the path that it leaves out where a descriptor was given. */
+function named(error: unknown, path: string): unknown {
+  if (error instanceof Error && systemErrorCode(error) !== undefined && !("path" in error))
+    error.message += ` '${path}'`;
+  return error;
+}
+
+/** Asks `stat`, from coreutils or BusyBox. */
+function fundamentalBlockBytes(path: string): number | undefined {
+  try {
+    const told = execFileSync("stat", ["-f", "-c", "%S", path], {
+      encoding: "utf8",
+      timeout: 5_000,
+      stdio: ["ignore", "pipe", "ignore"],
+    });
+    const bytes = Number(told);
+    return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function readSome(
+  descriptor: number,
+  target: Uint8Array,
+  offset: number,
+  position: number,
+): Promise<number> {
+  return new Promise((resolve, reject) => {
+    fs.read(descriptor, target, offset, target.length - offset, position, (error, count) =>
+      error === null ? resolve(count) : reject(error),
+    );
+  });
+}
+
+function writeSome(
+  descriptor: number,
+  bytes: Uint8Array,
+  offset: number,
+  position: number,
+): Promise<number> {
+  return new Promise((resolve, reject) => {
+    fs.write(descriptor, bytes, offset, bytes.length - offset, position, (error, count) =>
+      error === null ? resolve(count) : reject(error),
+    );
+  });
+}

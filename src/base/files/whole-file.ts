@@ -1,0 +1,49 @@
+/** Writes a stream to a file that appears under its name only when it is complete and durable. */
+import { rmSync } from "node:fs";
+import * as fs from "node:fs/promises";
+import { dirname } from "node:path";
+import { limits } from "../limits.ts";
+import { NodeFileSystem } from "./node-file-system.ts";
+import { randomHex } from "../random.ts";
+import { SystemRandom } from "../system-random.ts";
+
+/**
+ * The file is readable by its owner only, and replaces an existing one. After a rejection, which
+ * may come from `chunks`, nothing has changed. A killed process leaves `PATH.….partial`. A device
+ * or a named pipe is written directly.
+ */
+export async function writeWholeFile(
+  given: string,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const found = await fs.stat(given).catch(() => undefined);
+  if (found?.isFile() === false) return fs.writeFile(given, chunks);
+  // A symbolic link stays one.
+  const path = found === undefined ? given : await fs.realpath(given);
+  // Two writers of one path must not share a temporary file.
+  const partial = `${path}.${randomHex(new SystemRandom(), 4)}.partial`;
+  const file = await fs.open(partial, "wx", 0o600);
+  const remove = (): void => rmSync(partial, { force: true });
+  process.once("exit", remove);
+  try {
+    await writeAll(file, chunks).finally(() => file.close());
+    await fs.rename(partial, path);
+  } finally {
+    process.off("exit", remove);
+    remove();
+  }
+  await new NodeFileSystem().syncDirectory(dirname(path));
+}
+
+async function writeAll(file: fs.FileHandle, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  let unsyncedBytes = 0;
+  for await (const chunk of chunks) {
+    await file.appendFile(chunk);
+    unsyncedBytes += chunk.length;
+    if (unsyncedBytes < limits.runSyncEveryBytes) continue;
+    // Gigabytes synced at once would hold up the syncs of a node on the same disk.
+    await file.datasync();
+    unsyncedBytes = 0;
+  }
+  await file.datasync();
+}

@@ -1,0 +1,74 @@
+/** TCP over `node:net`. Half-open: a peer that shuts its sending side still gets its answers. */
+import { createServer, type Server, Socket } from "node:net";
+import { acceptedConnection } from "./accepted-connection.ts";
+import { assert } from "../assert.ts";
+import { limits } from "../limits.ts";
+import type { Address, Connection, Listener, Network } from "./network.ts";
+import { NodeConnection } from "./node-connection.ts";
+
+/** Connections that wait to be accepted; the operating system lowers it to its own limit. */
+const backlog = 4_096;
+/** Of one read, as in Node's streams. */
+const inputBytes = 65_536;
+const socketOptions = {
+  noDelay: true,
+  keepAlive: true,
+  keepAliveInitialDelay: limits.tcpKeepAliveMs,
+} as const;
+
+export class NodeNetwork implements Network {
+  listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {
+    return new Promise((resolve, reject) => {
+      const options = { allowHalfOpen: true, pauseOnConnect: true, ...socketOptions };
+      const input = Buffer.allocUnsafeSlow(inputBytes);
+      const server = createServer(options, (socket) => {
+        accept(acceptedConnection(socket, input));
+      });
+      server.once("error", reject);
+      server.listen({ host: address.host, port: address.port, backlog }, () => {
+        server.off("error", reject);
+        // A failed accept (no file descriptors left) must not end the process.
+        server.on("error", () => {});
+        resolve(new NodeListener(server));
+      });
+    });
+  }
+
+  connect(address: Address, signal?: AbortSignal): Promise<Connection> {
+    return new Promise((resolve, reject) => {
+      const socket = new Socket({ allowHalfOpen: true });
+      const giveUp = (): void => void socket.destroy(signal?.reason as Error);
+      signal?.addEventListener("abort", giveUp);
+      socket.once("error", reject);
+      socket.connect({ host: address.host, port: address.port }, () => {
+        signal?.removeEventListener("abort", giveUp);
+        // As an option of `connect` it is ignored, and a small write may wait 40 ms.
+        socket.setNoDelay(true);
+        socket.setKeepAlive(true, limits.tcpKeepAliveMs);
+        socket.off("error", reject);
+        resolve(new NodeConnection(socket));
+      });
+    });
+  }
+}
+
+class NodeListener implements Listener {
+  readonly address: Address;
+  readonly #server: Server;
+
+  constructor(server: Server) {
+    const address = server.address();
+    assert(
+      address !== null && typeof address === "object",
+      "a TCP server has an address and a port",
+    );
+    this.address = { host: address.address, port: address.port };
+    this.#server = server;
+  }
+
+  /** The port is free on return. Node's callback would also wait for open connections. */
+  close(): Promise<void> {
+    this.#server.close();
+    return Promise.resolve();
+  }
+}

@@ -1,0 +1,55 @@
+/** Reads a backup from a running node, over its client port. */
+import { limits } from "../../base/limits.ts";
+import type { BackupStream } from "../../node/backup/online-backup.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { encodeRequest } from "../../protocol/resp-request-writer.ts";
+import { CommandFailure } from "../command-failure.ts";
+import { failureOf, replyTo } from "./node-commands.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { RespSocket, reachOf } from "../resp-connection.ts";
+
+/** Requests in flight, so that a round trip does not limit the speed. */
+const windowCount = 8;
+
+/** Throws CommandFailure. */
+export async function* backupOfNode(flags: NodeFlags): BackupStream {
+  // Reports a wrong address or token at once. The backup's first bytes may take minutes.
+  await replyTo(["PING"], flags);
+  const { network, address, login } = reachOf(flags);
+  const replies: RespReply[] = [];
+  let lost: string | undefined;
+  let wake: (() => void) | undefined;
+  const lose = (reason: string): void => {
+    lost = reason;
+    wake?.();
+  };
+  const socket = await RespSocket.connect(network, address, {
+    reply: (value) => void replies.push(value),
+    arrived: () => wake?.(),
+    closed: lose,
+  });
+  const isWaiting = (): boolean => replies.length === 0 && lost === undefined;
+  const take = async (): Promise<RespReply> => {
+    const { backupSilenceMaxMs: maxMs } = limits;
+    const silence = setTimeout(lose, maxMs, `nothing arrived for ${maxMs / 1_000} s`);
+    while (isWaiting()) await new Promise<void>((resolve) => (wake = resolve));
+    clearTimeout(silence);
+    const reply = replies.shift();
+    if (reply instanceof RespError) throw failureOf(reply, flags);
+    if (reply !== undefined) return reply;
+    throw new CommandFailure(`the backup of ${flags.address} is incomplete: ${lost}`);
+  };
+  const next = ["TRUBA.BACKUP", "NEXT"];
+  try {
+    const window = Array.from({ length: windowCount }, () => next);
+    for (const words of [...login, ["TRUBA.BACKUP", "BEGIN"], ...window])
+      socket.send(encodeRequest(words));
+    if (login.length > 0) await take();
+    for (let piece = await take(); Buffer.isBuffer(piece); piece = await take()) {
+      yield piece;
+      socket.send(encodeRequest(next));
+    }
+  } finally {
+    socket.close();
+  }
+}

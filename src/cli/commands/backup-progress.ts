@@ -1,0 +1,49 @@
+/** What the commands for backups share: progress, summary, failure, and cleaning up. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import { sizeText } from "../../base/size.ts";
+import type { BackupSummary } from "../../node/backup/backup-reader.ts";
+import { CommandFailure, badUsageExitCode } from "../command-failure.ts";
+import { ProgressLine, cellText } from "../output.ts";
+
+/** Runs `work` with a progress line on a terminal. Expected errors become CommandFailure. */
+export async function withProgress<T>(
+  label: string,
+  work: (onProgress: (share: number) => void) => Promise<T>,
+): Promise<T> {
+  const line = new ProgressLine(label, process.stderr);
+  // The process ends by `exit`, so that its listeners remove what is unfinished.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+    process.once(signal, () => process.exit(128 + constants.signals[signal]));
+  try {
+    line.update(0, 1);
+    return await work((share) => line.update(share, 1));
+  } catch (error) {
+    if (systemErrorCode(error) === undefined) throw error;
+    const isUsage = error instanceof TrubaError && ["BADCONFIG", "BADVALUE"].includes(error.code);
+    throw new CommandFailure(errorText(error), isUsage ? badUsageExitCode : 1);
+  } finally {
+    line.finish();
+  }
+}
+
+/** A directory that is removed when the process exits. */
+export function temporaryDirectory(): string {
+  const path = mkdtempSync(join(tmpdir(), "truba-backup-"));
+  process.once("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
+  return path;
+}
+
+export function summaryText(summary: BackupSummary): string {
+  const { clusterName, createdAtMs, partitions, documents, inboxRows, bytes } = summary;
+  const contents = [counted(partitions, "partition"), counted(documents, "document")];
+  if (inboxRows > 0) contents.push(counted(inboxRows, "inbox row"));
+  const time = new Date(createdAtMs).toISOString();
+  return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${cellText(count)} ${noun}${count === 1 ? "" : "s"}`;
+}

@@ -1,0 +1,121 @@
+/** `truba backup`: from a running node, a stopped folder, or a log in PostgreSQL. */
+import { TrubaError } from "../../base/errors.ts";
+import { holdFolder } from "../../base/files/folder-lock.ts";
+import { limits } from "../../base/limits.ts";
+import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
+import { writeWholeFile } from "../../base/files/whole-file.ts";
+import { BackupReader, checked } from "../../node/backup/backup-reader.ts";
+import { backUpFolder } from "../../node/backup/folder-backup.ts";
+import type { BackupStream } from "../../node/backup/online-backup.ts";
+import { Node } from "../../node/node.ts";
+import { storedClusterId } from "../../postgres/postgres-import.ts";
+import { PostgresStore } from "../../postgres/postgres-store.ts";
+import { backupOfNode } from "./backup-download.ts";
+import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import { CommandFailure, badUsage } from "../command-failure.ts";
+import { badConfigurationExitCode, processConfiguration } from "../config/configuration.ts";
+import { findDataDirectory } from "./data-directory.ts";
+import { print } from "../output.ts";
+import { pathArgument } from "../path-argument.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { firstAnswering } from "../resp-connection.ts";
+import { systemEnvironment } from "../system-environment.ts";
+
+interface BackupFlags
+  extends NodeFlags, Readonly<Partial<Record<"data" | "log" | "logSchema" | "config", string>>> {
+  /** The address was given by its flag, not by default. */
+  readonly hasAddress: boolean;
+}
+
+export async function runBackup(file: string, flags: BackupFlags): Promise<void> {
+  const isPipe = file === "-";
+  if (isPipe && process.stdout.isTTY)
+    throw badUsage("a backup is not written to a terminal; name a file, or redirect the output");
+  const path = isPipe ? undefined : pathArgument("FILE", file);
+  const notes: string[] = [];
+  const source = await sourceOf(flags, notes);
+  const reader = new BackupReader();
+  // A pipe whose reader has gone ends the process at once.
+  process.exitCode = 1;
+  await withProgress("Backup", async (onProgress) => {
+    const chunks = async function* (): BackupStream {
+      for await (const chunk of checked(source, reader)) {
+        onProgress(reader.progress);
+        yield chunk;
+      }
+    };
+    if (path !== undefined) await writeWholeFile(path, chunks());
+    else for await (const chunk of chunks()) await print(chunk);
+  });
+  process.exitCode = 0;
+  for (const note of notes) process.stderr.write(`truba: warning: ${note}\n`);
+  (isPipe ? process.stderr : process.stdout).write(`backed up ${summaryText(reader.end())}\n`);
+}
+
+async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
+  const { hasAddress, data, log = flags.logSchema } = flags;
+  if (data === undefined && log === undefined)
+    return backupOfNode({ ...flags, address: await firstAnswering(flags) });
+  if (hasAddress)
+    throw badUsage("--address names a running node; it does not go with --data or --log");
+  return data === undefined ? backupOfDatabase(flags, notes) : backupOfFolder(data, flags, notes);
+}
+
+async function* backupOfFolder(given: string, flags: BackupFlags, notes: string[]): BackupStream {
+  const { path } = findDataDirectory(given);
+  const lock = await holdFolder(path).catch((error: unknown) => {
+    if (!(error instanceof TrubaError)) throw error;
+    throw new CommandFailure(`${error.message}; stop it, or back it up with --address`);
+  });
+  try {
+    const { identity } = findDataDirectory(given);
+    if (identity instanceof TrubaError) throw identity;
+    if (identity.log !== undefined) {
+      yield* backupOfDatabase(flags, notes, path);
+      return;
+    }
+    if ((flags.log ?? "own") !== "own") throw badUsage(`${path} has its own log; leave --log out`);
+    if ((identity.membership?.roster.members.length ?? 1) > 1)
+      notes.push("this is one member of a cluster; writes that it had not received are missing");
+    yield* backUpFolder(systemEnvironment(), { path, identity });
+  } finally {
+    lock.release();
+  }
+}
+
+/** Runs an instance for the time of the backup: on an empty folder, or on an overlay of `cache`. */
+async function* backupOfDatabase(
+  flags: BackupFlags,
+  notes: string[],
+  cache?: string,
+): BackupStream {
+  const { values, postgres } = processConfiguration({ ...flags });
+  if (values === undefined) process.exit(badConfigurationExitCode);
+  if (postgres === undefined)
+    throw badUsage("the log is in PostgreSQL; name it: --log postgres://USER@HOST/DATABASE");
+  const system = systemEnvironment();
+  const store = new PostgresStore(postgres, system);
+  // An instance would found a cluster there.
+  if ((await storedClusterId(postgres, system.clock)) === undefined)
+    throw new CommandFailure(`${store.name} holds no log`);
+  if (cache === undefined)
+    notes.push("documents are not in the database; to include them, use --address or add --data");
+  const files = cache === undefined ? system.files : new OverlayFileSystem(system.files);
+  // The timers of a node do not keep the process alive.
+  const alive = setInterval(() => {}, 2 ** 30);
+  const node = await Node.open(
+    { ...system, files },
+    {
+      dataDirectory: cache ?? temporaryDirectory(),
+      walSegmentBytes: limits.walSegmentMinBytes,
+      log: { store, deadAfterMs: values.deadAfter },
+    },
+  );
+  try {
+    yield* node.backups.stream();
+  } finally {
+    await node.drain();
+    await node.stop();
+    clearInterval(alive);
+  }
+}

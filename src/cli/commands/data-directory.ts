@@ -1,0 +1,68 @@
+/** A data directory at rest, for the commands that look at it and change nothing. */
+import { errorText, TrubaError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
+import { userOfFolder } from "../../base/files/folder-lock.ts";
+import { NodeFileSystem } from "../../base/files/node-file-system.ts";
+import { partitionDirectory } from "../../node/disk-replicas.ts";
+import { readOrMakeIdentity, restoringName, type StoredIdentity } from "../../node/identity.ts";
+import { CommandFailure } from "../command-failure.ts";
+import { pathArgument } from "../path-argument.ts";
+import { systemEnvironment } from "../system-environment.ts";
+
+export interface DataDirectory {
+  readonly files: FileSystem;
+  readonly path: string;
+  /** `DIR/wal` */
+  readonly wal: string;
+  /** Or why it cannot be read. */
+  readonly identity: StoredIdentity | TrubaError;
+  partition(id: number): string;
+}
+
+/**
+ * Opens the directory. Warns if a node is using it, since writes in progress look incomplete.
+ * Throws CommandFailure if it is missing or holds no node.
+ */
+export async function openDataDirectory(given: string): Promise<DataDirectory> {
+  const directory = findDataDirectory(given);
+  const user = await userOfFolder(directory.path);
+  if (user !== undefined)
+    process.stderr.write(
+      `truba: warning: ${user}; what it writes meanwhile may look unfinished or damaged\n`,
+    );
+  return directory;
+}
+
+/** As {@link openDataDirectory}, without the warning. */
+export function findDataDirectory(given: string): DataDirectory {
+  const path = pathArgument("--data", given);
+  const files = new NodeFileSystem();
+  const wal = `${path}/wal`;
+  if (!files.existsSync(path)) throw new CommandFailure(`there is no data directory ${path}`);
+  if (files.existsSync(`${path}/${restoringName}`))
+    throw new CommandFailure(`the restore into ${path} is running, or was interrupted`);
+  const known = [`${path}/node.json`, wal, `${path}/partitions`];
+  if (!known.some((part) => files.existsSync(part)))
+    throw new CommandFailure(`${path} holds no node: there is no node.json, no wal, no partitions`);
+  if (!files.existsSync(`${path}/node.json`) && files.existsSync(`${path}/node.json.new`))
+    throw new CommandFailure(`${path}: the first start was cut off; the next one goes on with it`);
+  return {
+    files,
+    path,
+    wal,
+    identity: readIdentity(files, path),
+    partition: (id) => partitionDirectory(path, id),
+  };
+}
+
+function readIdentity(files: FileSystem, path: string): StoredIdentity | TrubaError {
+  const file = `${path}/node.json`;
+  // `readOrMakeIdentity` would create it.
+  if (!files.existsSync(file)) return new TrubaError("DATADAMAGED", `${file} is missing`);
+  try {
+    return readOrMakeIdentity(systemEnvironment(), path, {});
+  } catch (error) {
+    if (error instanceof TrubaError) return error;
+    return new TrubaError("DATADAMAGED", `${file}: ${errorText(error)}`);
+  }
+}

@@ -1,0 +1,28 @@
+/** Runs the shop of `truba dev --demo`, and explains its errors. Loaded on demand. */
+import { errorText } from "../../base/errors.ts";
+import { TrubaError } from "../../index.ts";
+import { CommandFailure } from "../command-failure.ts";
+import { openShop } from "../demo/shop.ts";
+import { tokenOf } from "../reach.ts";
+
+const accessCodes = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
+
+/** Resolves with the function that stops the shop. */
+export async function startDemo(addresses: readonly string[]): Promise<() => Promise<void>> {
+  // The shop goes on after any error, so each kind is printed once.
+  const printed = new Set<string>();
+  const onError = (error: unknown): void => {
+    const kind = error instanceof TrubaError ? error.code : "other";
+    if (!printed.has(kind)) process.stderr.write(`shop | ${errorText(error)}\n`);
+    printed.add(kind);
+  };
+  try {
+    return await openShop(addresses, { token: tokenOf({ tls: false }), onError });
+  } catch (error) {
+    if (!(error instanceof TrubaError)) throw error;
+    const cause = accessCodes.has(error.code)
+      ? `the nodes refused it (${error.code}); set TRUBA_TOKEN to a token with the role admin`
+      : error.message;
+    throw new CommandFailure(`the demo did not start: ${cause}`);
+  }
+}

@@ -1,0 +1,40 @@
+/** `truba member list`: the members of a cluster, as a table or as JSON. */
+import { itemsIn } from "../../client/resp/resp-responses.ts";
+import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
+import { RespError } from "../../protocol/resp-reply.ts";
+import { failureOf } from "./node-commands.ts";
+import { jsonLine, numberColumns, tableText } from "../output.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { askNode } from "../resp-connection.ts";
+
+/** Needs no majority: the node answers from memory. */
+export async function runMemberList(flags: NodeFlags): Promise<void> {
+  const commands = [["PING"], ["HELLO", "3"], ["TRUBA.NODES"], ["TRUBA.MEMBERS"]];
+  const replies = await askNode(flags, commands);
+  const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw failureOf(refusal, flags);
+  // Version 0.4.0 knows only TRUBA.NODES.
+  const members = itemsIn(replies.findLast(Array.isArray)) as ClusterMemberStatus[];
+  process.stdout.write(flags.json ? jsonLine({ members }) : membersText(members));
+}
+
+function membersText(members: readonly ClusterMemberStatus[]): string {
+  return tableText(
+    ["name", "id", "address", "role", "votes", ...numberColumns("lag"), "version", "state"],
+    members.map((member) => [
+      member.name,
+      String(member.id ?? "-"),
+      member.address || "-",
+      member.up ? member.role : "-",
+      member.votes ? "yes" : "no",
+      member.up ? String(member.lag) : "-",
+      member.version || "-",
+      stateText(member),
+    ]),
+  );
+}
+
+function stateText({ up, removal }: ClusterMemberStatus): string {
+  if (removal === undefined) return up ? "up" : "down";
+  return `${up ? "" : "down, "}leaving: ${removal}`;
+}

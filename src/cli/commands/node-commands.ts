@@ -1,0 +1,80 @@
+/** `truba where` and `truba set`: one command each for a running node. */
+import { shown } from "../../base/shown-value.ts";
+import { responseIn } from "../../client/resp/resp-responses.ts";
+import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { factorWarning } from "../../server/voter-warnings.ts";
+import { badUsage, CommandFailure } from "../command-failure.ts";
+import { cellText, jsonLine } from "../output.ts";
+import { refusalHint } from "../reach.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+import { askNode } from "../resp-connection.ts";
+
+/** The reply, in RESP3. Throws CommandFailure when no node answers, or when it refuses. */
+export async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
+  const replies = await askNode(flags, [["PING"], ["HELLO", "3"], command]);
+  const refusal = replies.find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw failureOf(refusal, flags);
+  return replies.at(-1) ?? null;
+}
+
+/** A node's refusal, with the remedy. */
+export function failureOf(
+  { code, text }: RespError,
+  { address }: Pick<NodeFlags, "address">,
+): CommandFailure {
+  if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
+  return new CommandFailure(
+    `the node at ${address} runs a version without this command; upgrade it first`,
+  );
+}
+
+export async function runWhere(key: string, options: NodeFlags): Promise<void> {
+  const reply = await replyTo(["TRUBA.WHERE", key], options);
+  process.stdout.write(options.json ? jsonLine(responseIn(reply)) : `${placeText(reply)}\n`);
+}
+
+/** The answer of TRUBA.WHERE, with a line for each node. */
+export function placeText(reply: RespReply): string {
+  const { slot, partition, nodes } = responseIn(reply) as KeyPlace;
+  const lines = nodes.map(({ address, name, role }) =>
+    cellText(`${address || "-"} (${name}, ${role})`),
+  );
+  return [`Slot ${slot} of partition ${partition} is on:`, ...lines].join("\n");
+}
+
+/** All that can be changed while a node runs. */
+const changeable = ["replication-factor", "placement"] as const;
+
+/** Changes a setting from now on, and for later starts. */
+export async function runSet(setting: string, value: string, options: NodeFlags): Promise<void> {
+  if (!changeable.some((name) => name === setting)) {
+    const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
+    throw badUsage(text);
+  }
+  const commands = [
+    ["PING"],
+    ["CONFIG", "SET", setting, value],
+    ["HELLO", "3"],
+    ["HEARTBEAT"],
+    ["TRUBA.NODES"],
+  ];
+  const replies = await askNode(options, commands);
+  // Version 0.3.0 does not know the last one.
+  const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
+  // Earlier versions refuse an unknown setting as one that is read at the start.
+  if (setting === "placement" && refusal?.text.startsWith("the configuration is read") === true)
+    throw new CommandFailure(
+      `the node at ${options.address} runs a version without this setting; upgrade it first`,
+    );
+  if (refusal !== undefined) throw failureOf(refusal, options);
+  process.stdout.write(`${setting} is ${value} now\n`);
+  const [heartbeat = null, members] = replies.slice(-2);
+  const { replicationFactor, placement } = responseIn(heartbeat) as Heartbeat;
+  const membersCount = Array.isArray(members) ? members.length : 1;
+  // The heartbeat of a node without the first partition may not show the change yet.
+  const factor = setting === "placement" ? replicationFactor : Number(value);
+  const isSpread = setting === "placement" ? value === "spread" : placement !== undefined;
+  const warning = factorWarning(factor, membersCount, isSpread ? "spread" : "full");
+  if (warning !== undefined) process.stderr.write(`truba: warning: ${warning}\n`);
+}

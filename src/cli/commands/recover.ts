@@ -1,0 +1,128 @@
+/** `truba recover`: a new cluster from the survivors of one that has lost its majority. */
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { dirname, resolve, sep } from "node:path";
+import { TrubaError } from "../../base/errors.ts";
+import { holdFolder } from "../../base/files/folder-lock.ts";
+import type { StoppedFolder } from "../../node/backup/folder-backup.ts";
+import { type Recovery, newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
+import type { NewMembers } from "../../node/backup/restored-members.ts";
+import { counted, withProgress } from "./backup-progress.ts";
+import { CommandFailure, badUsage } from "../command-failure.ts";
+import { findDataDirectory } from "./data-directory.ts";
+import { cellText, numberColumns, tableText } from "../output.ts";
+import { pathArgument } from "../path-argument.ts";
+import type { ReachFlags } from "../reach-flags.ts";
+import { type OldMember, askOldMembers } from "./recover-probe.ts";
+import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
+import { Target, mustBeEmpty } from "./restore.ts";
+import { systemEnvironment } from "../system-environment.ts";
+
+interface RecoverFlags extends ReachFlags, ShapeFlags {
+  readonly data: string;
+  readonly to: string;
+  readonly with?: readonly string[];
+  readonly acceptDataLoss: boolean;
+}
+
+export async function runRecover(flags: RecoverFlags): Promise<void> {
+  const { path } = findDataDirectory(flags.data);
+  const to = pathArgument("--to", flags.to);
+  const shape = shapeOf(flags);
+  const environment = systemEnvironment();
+  const text = await withProgress("Recover", async (onProgress) => {
+    const others = (flags.with ?? []).map((given) => pathArgument("--with", given));
+    const backups = others.filter((other) => !statSync(other).isDirectory()).map(backupPath);
+    const paths = others.filter((other) => !backups.includes(other));
+    mustDiffer([path, ...paths]);
+    mustBeOutside({ flag: "--data", path, to });
+    for (const other of paths) mustBeOutside({ flag: "--with", path: other, to });
+    mustBeEmpty(to);
+    const folder = await holdSurvivor(path);
+    const folders: StoppedFolder[] = [];
+    for (const other of paths) folders.push(await holdSurvivor(other));
+    const members = await askOldMembers(newestIdentity([folder, ...folders]), flags);
+    if (flags.acceptDataLoss) (await Target.take(environment, to)).begin();
+    const directory = flags.acceptDataLoss ? to : undefined;
+    const options = { ...shape, folder, folders, backups, directory, onProgress };
+    const recovery = await recoverCluster(environment, options);
+    for (const warning of [...recovery.warnings, ...members.flatMap(warningsOf)])
+      process.stderr.write(`truba: warning: ${cellText(warning)}\n`);
+    const next = flags.acceptDataLoss ? doneText(to, recovery, shape.members) : dryRunText(to);
+    return `${planText(recovery, members)}\n${next}`;
+  });
+  // A connection to a machine that is off must not keep the process.
+  process.stdout.write(text, () => process.exit());
+}
+
+/** Keeps nodes away from the folder until the process ends. */
+async function holdSurvivor(given: string): Promise<StoppedFolder> {
+  const { path } = findDataDirectory(given);
+  const lock = await holdFolder(path).catch((error: unknown) => {
+    if (!(error instanceof TrubaError)) throw error;
+    throw new CommandFailure(`${error.message}; stop that node first`);
+  });
+  process.once("exit", () => lock.release());
+  const { identity } = findDataDirectory(given);
+  if (identity instanceof TrubaError) throw identity;
+  return { path, identity };
+}
+
+function backupPath(path: string): string {
+  if (statSync(path).isFile()) return path;
+  throw badUsage(`--with ${path} is not a file or a folder`);
+}
+
+function mustDiffer(paths: readonly string[]): void {
+  const real = paths.map((path) => realpathSync(path));
+  const repeated = paths.find((path, at) => real.indexOf(realpathSync(path)) < at);
+  if (repeated !== undefined) throw badUsage(`the folder ${repeated} is named twice`);
+}
+
+function mustBeOutside({ flag, path, to }: Record<"flag" | "path" | "to", string>): void {
+  let existing = resolve(to);
+  while (!existsSync(existing)) existing = dirname(existing);
+  if (!`${realpathSync(existing)}${sep}`.startsWith(`${realpathSync(path)}${sep}`)) return;
+  throw badUsage(`--to ${to} is within ${flag} ${path}, which must not change; name another place`);
+}
+
+function warningsOf({ name, address, state }: OldMember): string[] {
+  if (state === "absent") return [];
+  return [
+    `the member ${name} still runs at ${address}, and may hold later writes. If it and this node are a majority, start this node instead. Otherwise stop it, and pass its folder or backup with --with`,
+  ];
+}
+
+function planText(recovery: Recovery, members: readonly OldMember[]): string {
+  const { partitions, documents, mergedDocuments } = recovery;
+  const table = tableText(
+    [...numberColumns("partition", "term", "position"), "last write", "source"],
+    partitions.map(({ partition, term, position, timeMs, source }) => {
+      const time = timeMs === 0 ? "none" : new Date(timeMs).toISOString();
+      return [partition, term, position, time, source];
+    }),
+  );
+  const merged = mergedDocuments === 0 ? "" : `, ${mergedDocuments} merged from several survivors`;
+  const names = members.map(({ name, address }) => cellText(`${name} (${address})`));
+  const asked = names.length === 0 ? "" : `No old member is ready: ${names.join(", ")}\n`;
+  return `${table}${counted(documents, "document")}${merged}\n${asked}`;
+}
+
+function dryRunText(to: string): string {
+  return `This was a dry run: nothing was written. Writes that no source above has received will be lost.
+If a majority of the old nodes can start again, start them instead: that loses nothing.
+Otherwise stop all old nodes, and add each other survivor's folder or backup with --with.
+Then repeat the command with --accept-data-loss to write ${cellText(to)}.
+`;
+}
+
+function doneText(to: string, { share }: Recovery, members: NewMembers | undefined): string {
+  if (share !== undefined)
+    return `Recovered into ${cellText(to)}: ${shareText(share)}Keep all old nodes stopped, and move their folders aside: an old majority would serve again.
+Start this node with its usual options: truba serve --data ${cellText(to)}${listenText(members)}
+`;
+  return `Recovered into ${cellText(to)}, as a new cluster of one node. Next:
+1. Keep all old nodes stopped, and move their folders aside: an old majority would serve again.
+2. Start the first node: truba serve --data ${cellText(to)}, with its usual options.
+3. Start the others with empty folders and --join.
+`;
+}

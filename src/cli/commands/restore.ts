@@ -1,0 +1,181 @@
+/** `truba restore`, and `truba backup verify`, which restores into a temporary directory. */
+import { createReadStream, existsSync, openSync, readdirSync, rmSync, rmdirSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { Environment } from "../../base/environment.ts";
+import { holdFolder } from "../../base/files/folder-lock.ts";
+import { shown } from "../../base/shown-value.ts";
+import { spoolName } from "../../node/backup/inbox-pages.ts";
+import { type Restored, restoreBackup } from "../../node/backup/restore.ts";
+import { refusedPushesName } from "../../node/backup/restored-inbox.ts";
+import { unpackBackup } from "../../node/backup/unpacking.ts";
+import { partitionDirectory } from "../../node/disk-replicas.ts";
+import {
+  finishRestore,
+  interruptedRestore,
+  makeDataDirectory,
+  restoringName,
+} from "../../node/identity.ts";
+import { PostgresImport, notEmpty, storedClusterId } from "../../postgres/postgres-import.ts";
+import type { PostgresOptions } from "../../postgres/primary.ts";
+import { counted, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import { CommandFailure, badUsage } from "../command-failure.ts";
+import { processConfiguration } from "../config/configuration.ts";
+import { cellText, jsonLine } from "../output.ts";
+import { pathArgument } from "../path-argument.ts";
+import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
+import { systemEnvironment } from "../system-environment.ts";
+
+type RestoreFlags = ShapeFlags & { readonly withoutDocuments: boolean };
+
+/** What a restore writes, with the mark of an unfinished one last. */
+const restoredNames = [
+  "partitions",
+  "documents",
+  "wal",
+  spoolName,
+  refusedPushesName,
+  "node.json.tmp",
+  restoringName,
+];
+/** A volume's own entry, and what a refused start and an interrupted write of the mark leave. */
+const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
+
+export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
+  const partitions: { partition: number; position: number; rows: number; digest: number }[] = [];
+  const summary = await withProgress("Verify", (onProgress) => {
+    const directory = temporaryDirectory();
+    return unpackBackup(systemEnvironment(), {
+      chunks: inputOf(file),
+      onProgress,
+      directory,
+      begin() {},
+      async partition({ id, moment, state: { rows, digest } }) {
+        partitions.push({ partition: id, position: moment.position, rows, digest });
+        rmSync(partitionDirectory(directory, id), { recursive: true });
+      },
+    });
+  });
+  const { estimatedBytes: _, ...facts } = summary;
+  const text = `the backup is intact: ${summaryText(summary)}\n`;
+  process.stdout.write(json ? jsonLine({ ...facts, partitions }) : text);
+}
+
+export async function runRestore(file: string, flags: RestoreFlags): Promise<void> {
+  const { values, postgres } = processConfiguration(flags);
+  if (values === undefined) return;
+  const { withoutDocuments } = flags;
+  const shape = shapeOf(flags);
+  const { partitions, members } = shape;
+  if (members !== undefined && postgres !== undefined)
+    throw badUsage("--members is for the own log; in PostgreSQL every node has all partitions");
+  const directory = values.data;
+  const environment = systemEnvironment();
+  let warning = "";
+  const text = await withProgress("Restore", async (onProgress) => {
+    const chunks = inputOf(file);
+    const target = await Target.take(environment, directory);
+    if (postgres !== undefined && (await isCommitted(environment, directory, postgres))) {
+      finishRestore(environment.files, directory);
+      return "completed the earlier restore, which the database had already committed\n";
+    }
+    target.begin();
+    const store = postgres && new PostgresImport(postgres, environment.clock);
+    // From the commit on the database may hold the restore, and the directory has its documents.
+    store?.onCommit(() => target.keep());
+    const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
+    const summary = await restoreBackup(environment, options).finally(() => store?.close());
+    warning = refusalsText(summary, directory);
+    const documents = withoutDocuments ? 0 : summary.documents;
+    const isSplit = partitions !== undefined && partitions !== summary.partitions;
+    const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
+    const share = members === undefined ? "" : shareText(summary);
+    return `restored ${summaryText({ ...summary, documents })}${split}\n${share}`;
+  });
+  const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
+  const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
+  const start = `truba serve --data ${cellText(directory)}${log}${schema}${listenText(members)}`;
+  process.stdout.write(`${text}Start it with: ${start}\n`);
+  process.stderr.write(warning);
+}
+
+function refusalsText({ refusals }: Restored, directory: string): string {
+  if (refusals.size === 0) return "";
+  const count = [...refusals.values()].reduce((sum, each) => sum + each);
+  const reasons = [...refusals].map(([code, each]) => `${cellText(each)} ${code}`).join(", ");
+  const path = cellText(join(directory, refusedPushesName));
+  return `truba: warning: NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were refused, and the own log has no inbox to retry them. They are in ${path}: remove the causes, and push them again\n`;
+}
+
+/** Throws at once if the file cannot be opened. */
+function inputOf(file: string): AsyncIterable<Buffer> {
+  if (file === "-" && process.stdin.isTTY)
+    throw badUsage("a backup is not read from a terminal; name a file, or redirect the input");
+  if (file === "-") return process.stdin;
+  const path = pathArgument("FILE", file);
+  return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
+}
+
+/** Whether the schema holds this directory's interrupted restore. Throws if it holds other data. */
+async function isCommitted(
+  { files, clock }: Environment,
+  directory: string,
+  postgres: PostgresOptions,
+): Promise<boolean> {
+  const stored = await storedClusterId(postgres, clock);
+  if (stored === undefined) return false;
+  if (stored === interruptedRestore(files, directory)?.clusterId) return true;
+  throw notEmpty(postgres);
+}
+
+/** The locked data directory. Unless the restore finishes, the exit leaves it as it was. */
+export class Target {
+  readonly #path: string;
+  #isWritten = false;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Throws CommandFailure if it is not empty, or TrubaError DATALOCKED. */
+  static async take({ files }: Environment, path: string): Promise<Target> {
+    const target = new Target(path);
+    mustBeEmpty(path);
+    const made: string[] = [];
+    for (let each = resolve(path); !existsSync(each); each = dirname(each)) made.push(each);
+    makeDataDirectory(files, path);
+    const lock = await holdFolder(path);
+    process.once("exit", () => {
+      if (target.#isWritten && !existsSync(join(path, "node.json"))) target.#clear();
+      lock.release();
+      for (const each of made.filter((one) => existsSync(one)))
+        if (readdirSync(each).length === 0) rmdirSync(each);
+    });
+    mustBeEmpty(path);
+    return target;
+  }
+
+  /** Removes what an interrupted restore has left. */
+  begin(): void {
+    this.#isWritten = true;
+    this.#clear();
+  }
+
+  keep(): void {
+    this.#isWritten = false;
+  }
+
+  #clear(): void {
+    for (const name of restoredNames)
+      rmSync(join(this.#path, name), { recursive: true, force: true, maxRetries: 3 });
+  }
+}
+
+/** What an interrupted restore has left counts as empty. Throws CommandFailure. */
+export function mustBeEmpty(path: string): void {
+  const names = existsSync(path) ? readdirSync(path) : [];
+  const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
+  const other = names.find((name) => !allowed.includes(name));
+  if (other === undefined) return;
+  const text = `${path} is not empty: it holds ${shown(other)}`;
+  throw new CommandFailure(`${text}; restore into an empty or new directory`);
+}

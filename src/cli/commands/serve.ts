@@ -1,0 +1,380 @@
+/**
+ * `truba serve`: a node with its two ports, from configuration to exit code.
+ *
+ *     0   stopped by SIGTERM, SIGINT, SIGHUP or its removal, everything durable
+ *     1   could not start, or a stop took longer than it may
+ *     2   configuration refused, by this node or by its cluster
+ *     70  emergency stop: writes can no longer be made durable, or a bug was found
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
+import { meantPath } from "../../base/files/given-path.ts";
+import { limits } from "../../base/limits.ts";
+import type { Logger } from "../../base/logger.ts";
+import { machineBytes } from "../../base/machine-memory.ts";
+import type { Address } from "../../base/network/network.ts";
+import { addressText } from "../../client/addresses.ts";
+import { isWildcard } from "../../cluster/join.ts";
+import type { Deliveries } from "../../delivery/deliveries.ts";
+import type { Links } from "../../documents/links/links.ts";
+import { documentLinks } from "../../node/document-links.ts";
+import { Node } from "../../node/node.ts";
+import { warnOfUpgrade } from "../../node/upgrade.ts";
+import { PostgresStore } from "../../postgres/postgres-store.ts";
+import { isLoopback } from "../../server/access.ts";
+import { ClientPort } from "../../server/client-port.ts";
+import { CommandIndex } from "../../server/command-index.ts";
+import { commandTable } from "../../server/command-table.ts";
+import { HttpPort } from "../../server/http/http-port.ts";
+import { warnOfFactor } from "../../server/members.ts";
+import { connectionBounds, openFilesMax } from "../../server/open-files.ts";
+import { processFacts } from "../../server/process-facts.ts";
+import { ServerContext } from "../../server/server-context.ts";
+import { documentUpgrades } from "../../server/websocket/document-upgrades.ts";
+import { Upgrades } from "../../server/websocket/upgrades.ts";
+import { advertisedHttp, clusterOptions, warnOfPlainPeers } from "../config/cluster-options.ts";
+import {
+  type LoadedConfiguration,
+  badConfigurationExitCode,
+  loadConfiguration,
+  processConfiguration,
+} from "../config/configuration.ts";
+import { createLogger } from "../log.ts";
+import { endOfCertificate } from "../config/named-files.ts";
+import { NodeCredentials } from "../node-credentials.ts";
+import { NodeDeliveries } from "../node-deliveries.ts";
+import { type ReloadParts, reloadNode } from "../node-reload.ts";
+import { type OptionValues, environmentNameOf, keyOf, optionNames } from "../config/options.ts";
+import { withAddressHint } from "../own-port.ts";
+import { ProcessMemory } from "../process-memory.ts";
+import { StopSignals } from "../stop-signals.ts";
+import { systemEnvironment } from "../system-environment.ts";
+
+const startFailedExitCode = 1;
+const emergencyExitCode = 70;
+
+interface ServeArguments {
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly unplaced: readonly string[];
+  readonly version: string;
+}
+
+interface ServingNode {
+  readonly node: Node;
+  readonly port: ClientPort;
+  /** `undefined`: switched off. */
+  readonly http: HttpPort | undefined;
+  readonly links: Links;
+  readonly deliveries: Deliveries;
+  /** The part of a stop that handlers and workers get to finish their work. */
+  readonly graceMs: number;
+  /** Writes can no longer be made durable: however the process ends, its exit code must say so. */
+  failed: boolean;
+}
+
+export async function runServe({ flags, unplaced, version }: ServeArguments): Promise<void> {
+  const loaded = processConfiguration(flags, unplaced);
+  const { values, sources } = loaded;
+  if (values === undefined) return;
+  const logger = createLogger(values.logLevel);
+  // Other commands end when nobody reads them; a node goes on.
+  process.stdout.removeAllListeners("error").on("error", () => {});
+  stopOnBugs(logger);
+  const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
+  // The clock's timers do not keep the process alive, for example during a stop. This timer does,
+  // so the process always exits with an explicit code, never with 0 for lack of work.
+  setInterval(() => {}, 2 ** 30);
+  const environment = systemEnvironment(logger);
+  const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
+    sources.get(name) === "default" ? undefined : values[name];
+  warnOfOwnLog(logger, loaded);
+  try {
+    const credentials = new NodeCredentials(loaded);
+    const node = await Node.open(environment, {
+      dataDirectory: values.data,
+      partitions: chosen("partitions"),
+      replicationFactor: chosen("replicationFactor"),
+      placement: values.placement,
+      clusterName: chosen("clusterName"),
+      name: chosen("name"),
+      walSegmentBytes: chosen("walSegmentBytes"),
+      diskReserveBytes: values.diskReserveBytes,
+      waitForDataMs: values.waitForData,
+      requestIdsBytes: values.requestIdsBytes,
+      memory: {
+        maxBytes: values.maxMemory,
+        machineBytes: machineBytes(),
+        ownProcess: new ProcessMemory(),
+      },
+      cluster: clusterOptions(values, credentials, version),
+      log: loaded.postgres && {
+        store: new PostgresStore(loaded.postgres, environment),
+        deadAfterMs: values.deadAfter,
+        // Half of the time is for requests, and the node's stop takes up to four seconds more.
+        finishMaxMs: (values.shutdownSeconds * 1_000) / 2 - 4_000,
+        keepsDocuments: values.documentKeep === "disk",
+      },
+      kinds: loaded.sections.sessions,
+      documents: { historyDays: values.documentHistoryDays },
+    });
+    const load: ReloadParts["load"] = (files) =>
+      loadConfiguration({ flags, unplaced, environment: process.env, files });
+    await serve({ node, environment, values, credentials, load, version, signals });
+  } catch (error) {
+    const code = error instanceof TrubaError ? `${error.code}: ` : "";
+    process.stderr.write(`truba: ${code}${errorText(error)}${optionHint(error)}\n`);
+    const badConfiguration = error instanceof TrubaError && error.code === "BADCONFIG";
+    // A partial start, such as an open log, must not keep the process alive.
+    process.exit(badConfiguration ? badConfigurationExitCode : startFailedExitCode);
+  }
+}
+
+interface ServeParts extends Pick<ReloadParts, "credentials" | "load"> {
+  readonly node: Node;
+  readonly environment: Environment;
+  readonly values: OptionValues;
+  readonly version: string;
+  readonly signals: StopSignals;
+}
+
+/** Makes the ports and their companions. Nothing listens, dials or delivers yet. */
+function surfacesOf(parts: ServeParts, advertised: Address) {
+  const { node, environment, values, credentials, version } = parts;
+  const { clock, logger } = environment;
+  const { access, loaded } = credentials;
+  const deliveries = new NodeDeliveries(node, environment, loaded.sections.handlers);
+  const apply = ({ tls, sections }: LoadedConfiguration): void => {
+    if (tls !== undefined) http?.replaceTls(tls);
+    deliveries.replaceSecrets(sections.handlers);
+  };
+  const rereadFiles = () => {
+    const facts = { name: node.identity.name, membersCount: node.cluster.nodes().length };
+    return reloadNode({ ...parts, node: facts, apply });
+  };
+  const shared = { node, clock, logger, advertised, version, access, deliveries, rereadFiles };
+  const filesMax = openFilesMax();
+  const bounds = connectionBounds(filesMax);
+  if (bounds.clients < limits.connectionsMaxCount)
+    logger.info({ filesMax, ...bounds }, "the connections are bounded by ulimit -n");
+  const connectionsMaxCount = bounds.clients;
+  const context = new ServerContext({ ...shared, processFacts, connectionsMaxCount });
+  const port = new ClientPort(context, new CommandIndex(commandTable()), credentials.encryption);
+  const origins = values.httpOrigins ?? [];
+  const freeBytes = (): number => environment.files.freeBytesSync(values.data);
+  const linked = { peers: values.documentPeers ?? [], listens: values.http !== "off" };
+  const links = documentLinks(node, environment, linked, credentials.dialers);
+  const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
+  const http: HttpPort | undefined =
+    values.http === "off"
+      ? undefined
+      : new HttpPort({
+          context,
+          access,
+          tls: loaded.tls,
+          origins,
+          upgrades,
+          freeBytes,
+          bounds: { connectionsMaxCount: bounds.http },
+        });
+  return { context, port, http, links, deliveries };
+}
+
+async function serve(parts: ServeParts): Promise<void> {
+  const { node, environment, values, credentials, version, signals } = parts;
+  const { logger, network } = environment;
+  const { access, loaded } = credentials;
+  const { tls } = loaded;
+  const advertised = { ...(values.advertise ?? values.listen) };
+  const { context, port, http, links, deliveries } = surfacesOf(parts, advertised);
+  warnOfPlainPeers(values, credentials, logger);
+  warnOfExposure(logger, values, loaded);
+  warnOfPlace(logger, values.data);
+  let address: Address;
+  let httpAddress: Address | undefined;
+  const graceMs = (values.shutdownSeconds * 1_000) / 2;
+  const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
+  signals.stopBy((waitFor) => stopInOrder(running, logger, waitFor));
+  node.peers.own.departure = {
+    finishWork: () => finishWork(running),
+    removed: () => signals.stop(),
+  };
+  links.start();
+  try {
+    address = await port
+      .listen(network, values.listen)
+      .catch(withAddressHint("--listen HOST:PORT"));
+    if (advertised.port === 0) advertised.port = address.port;
+    if (values.http !== "off")
+      httpAddress = await http
+        ?.listen(values.http)
+        .catch(withAddressHint("--http HOST:PORT, or --http off for none"));
+    const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
+    await meetOthers(node, { address: advertised, http: reached });
+  } catch (error) {
+    links.stop();
+    await port.close();
+    await node.stop();
+    throw error;
+  }
+  warnOfUpgrade(node, logger);
+  warnOfFactor(context);
+  deliveries.run();
+  node.onFatal((error) => {
+    running.failed = true;
+    const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
+    process.stderr.write(
+      `truba: ${isRefused ? error.code : "emergency stop"}: ${errorText(error)}\n`,
+    );
+    const exitCode = isRefused ? badConfigurationExitCode : emergencyExitCode;
+    // Pending HTTP answers are only refusals, so they are not awaited.
+    void port.stop().finally(() => process.exit(exitCode));
+  });
+  const url =
+    httpAddress === undefined
+      ? undefined
+      : `${tls === undefined ? "http" : "https"}://${addressText(httpAddress)}`;
+  const addresses = url === undefined ? addressText(address) : `${addressText(address)}, ${url}`;
+  const place = node.cluster.database?.name ?? values.data;
+  process.stdout.write(`truba ${version} ready on ${addresses}, data in ${place}\n`);
+  process.stdout.write(
+    hints({ address, url, secret: access.required, encrypted: tls !== undefined }),
+  );
+}
+
+async function meetOthers(
+  node: Node,
+  own: { address: Address; http: Address | undefined },
+): Promise<void> {
+  if (node.store === undefined) {
+    node.peers.start(own);
+    await node.peers.settled(limits.peerSilenceMaxMs);
+  } else if (!isWildcard(own.address)) await node.store.advertise(own);
+}
+
+/** Names the option behind an error about the folder's stored identity. */
+function optionHint(error: unknown): string {
+  const fact = /^(clusterName|name|partitions) is /.exec(errorText(error))?.[1];
+  const option = optionNames.find((name) => name === fact);
+  if (option === undefined) return "";
+  return `\nLeave --${keyOf(option)} out (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or name another folder by --data`;
+}
+
+/** Options for PostgreSQL without an address suggest that TRUBA_LOG was forgotten. */
+function warnOfOwnLog(logger: Logger, { sources }: LoadedConfiguration): void {
+  if (sources.get("log") !== "default") return;
+  for (const name of ["logSchema", "logPasswordFile", "logDurableStorage"] as const) {
+    const source = sources.get(name) ?? "default";
+    if (source === "default") continue;
+    const text = `${keyOf(name)} is set, but no database is, so this node has a log of its own; set --log to the address of the database, or to own`;
+    logger.warn({ source }, text);
+  }
+}
+
+/** Next steps for a running node: commands to paste into another terminal, and the console. */
+function hints(parts: {
+  address: Address;
+  url: string | undefined;
+  secret: boolean;
+  encrypted: boolean;
+}): string {
+  const { address, url, secret, encrypted } = parts;
+  const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
+  const host = address.host === "127.0.0.1" ? "" : ` -h ${address.host}`;
+  const cli = `redis-cli${host} -p ${address.port}${encrypted ? " --tls" : ""}${secret ? " -a TOKEN" : ""}`;
+  return [
+    "Try, in another terminal:",
+    `  ${cli} SET ${key} hello`,
+    `  ${cli} QUEUE.PUSH default 'a task'`,
+    `  npx truba repl -H ${address.host} -P ${address.port}`,
+    `  npx truba status --address ${addressText(address)}`,
+    ...(url === undefined ? [] : [`The console is at ${url}/`]),
+    "Stop it with Ctrl-C.",
+    "",
+  ].join("\n");
+}
+
+/** Earlier versions took quotes, `~` and the like literally. A folder named so stays in use. */
+function warnOfPlace(logger: Logger, data: string): void {
+  const meant = meantPath(data);
+  if ("path" in meant && meant.path === data) return;
+  const text =
+    "the data lies in a folder of this very name; stop the node, move it, and name it plainly";
+  logger.warn({ data }, text);
+}
+
+/** Warns of settings that are allowed but risky. */
+function warnOfExposure(
+  logger: Logger,
+  values: OptionValues,
+  { tls, sections }: LoadedConfiguration,
+): void {
+  const exposed = [values.listen, values.http]
+    .filter((address) => address !== "off" && !isLoopback(address.host))
+    .map((address) => (address === "off" ? address : addressText(address)));
+  if (exposed.length > 0 && sections.tokens.length === 0) {
+    logger.warn({ exposed }, "whoever reaches the node may read and write everything");
+  } else if (exposed.length > 0 && tls === undefined) {
+    logger.warn({ exposed }, "tokens and data cross the network in the clear: there is no TLS");
+  }
+  if (tls === undefined) return;
+  const ends = endOfCertificate(tls.certificate);
+  const daysLeft = Math.floor((ends.getTime() - Date.now()) / 86_400_000);
+  if (daysLeft < 30) logger.warn({ ends, daysLeft }, "the certificate ends soon, or has ended");
+}
+
+/** Stops accepting requests, answers those in flight, and makes their writes durable. */
+async function stopInOrder(
+  running: ServingNode,
+  logger: Logger,
+  waitFor: (text: string) => void,
+): Promise<number> {
+  const { node, port, http, links } = running;
+  try {
+    waitFor("the transfer of leadership");
+    await node.peers.transferLeadership();
+    // The ports stay open meanwhile, because a handler may be a client too.
+    waitFor("handlers and workers");
+    await finishWork(running);
+    waitFor("another member to receive the documents");
+    await node.peers.own.handOverDocuments();
+    if (
+      node.store === undefined &&
+      node.cluster.nodes().some(({ isSelf, isUp }) => isUp && !isSelf)
+    ) {
+      waitFor("clients to move to another node");
+      await sleep(limits.stopLingerMs);
+    }
+    links.stop();
+    await port.close();
+    // HTTP stops accepting too; its last answers finish while the node drains.
+    waitFor("requests in hand");
+    await Promise.all([http?.close(), node.drain()]);
+    waitFor("clients that have not taken their answers");
+    await port.stop();
+    waitFor("the disk");
+    await node.stop();
+    logger.info({}, "stopped");
+    return running.failed ? emergencyExitCode : 0;
+  } catch (error) {
+    logger.error({ error: errorText(error) }, "the stop failed");
+    return emergencyExitCode;
+  }
+}
+
+async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<void> {
+  await Promise.all([deliveries.stop(graceMs), node.finishWork(graceMs)]);
+}
+
+/** A process that has met a bug of its own must not acknowledge anything more. */
+function stopOnBugs(logger: Logger): void {
+  const stop = (error: unknown): void => {
+    logger.error(
+      { error: error instanceof Error ? (error.stack ?? error.message) : String(error) },
+      "bug: the node stops",
+    );
+    process.exit(emergencyExitCode);
+  };
+  process.on("uncaughtException", stop);
+  process.on("unhandledRejection", stop);
+}

@@ -1,0 +1,48 @@
+/** `truba token`: makes a secret and prints it once, with its entry for truba.yaml. */
+import { randomBytes } from "node:crypto";
+import { stringify } from "yaml";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { hashOf, roles, type TokenSettings } from "../../server/access.ts";
+import { badUsage } from "../command-failure.ts";
+import { jsonLine } from "../output.ts";
+import { secretStart } from "../config/secret.ts";
+import { choice, listedName, type ValueKind } from "../config/value-kinds.ts";
+
+interface TokenOptions {
+  readonly name: string;
+  readonly role: string;
+  readonly json: boolean;
+}
+
+/** 256 bits: no one guesses them, so that a plain hash is enough to keep. */
+const secretBytes = 32;
+
+/** Throws CommandFailure for a name or a role that the configuration would refuse. */
+export function runToken(options: TokenOptions): void {
+  const name = valueOf("name", options.name, listedName({ maxBytes: limits.nameMaxBytes }));
+  const role = valueOf("role", options.role, choice(roles));
+  const secret = secretStart + randomBytes(secretBytes).toString("base64url");
+  const token: TokenSettings = { name, role, sha256: hashOf(Buffer.from(secret)).toString("hex") };
+  if (options.json) process.stdout.write(jsonLine({ ...token, secret }));
+  else process.stdout.write(tokenText(token, secret));
+}
+
+function valueOf<Value>(option: string, given: string, kind: ValueKind<Value>): Value {
+  const value = kind.parse(given);
+  if (value !== undefined) return value;
+  throw badUsage(`--${option} is ${shown(given)}; it must be ${kind.range}`);
+}
+
+function tokenText(token: TokenSettings, secret: string): string {
+  return [
+    "The token, to be given to whoever may use it. It is shown this once and kept nowhere:",
+    "",
+    `  ${secret}`,
+    "",
+    "What truba.yaml needs of it; further tokens stand in the same list:",
+    "",
+    stringify({ tokens: [token] }).trimEnd(),
+    "",
+  ].join("\n");
+}

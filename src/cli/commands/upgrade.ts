@@ -1,0 +1,12 @@
+/** `truba upgrade finish`: raises the feature level of a running cluster. */
+import { replyTo } from "./node-commands.ts";
+import type { NodeFlags } from "../reach-flags.ts";
+
+export async function runFinishUpgrade(
+  flags: NodeFlags & { readonly without?: readonly string[] },
+): Promise<void> {
+  const level = await replyTo(["TRUBA.FINISHUPGRADE", ...(flags.without ?? [])], flags);
+  process.stdout.write(
+    `the upgrade is finished: the cluster is at feature level ${Number(level)}\n`,
+  );
+}

@@ -1,0 +1,195 @@
+/**
+ * Checks a data directory without changing it: identity, log (by the recovery table), manifests,
+ * runs, and gaps between log and checkpoints. A fault that prevents a start is damage; a fault that
+ * a start repairs is a note.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/files/file-system.ts";
+import { documentsGroup } from "../../documents/storage/journal.ts";
+import { isAssigned } from "../../node/backup/folder-backup.ts";
+import { checkCheckpoints, type CheckpointReport } from "../../state/checkpoint-check.ts";
+import { Replay } from "../../wal/replay.ts";
+import { type Finding, scanWal } from "../../wal/scan.ts";
+import type { DataDirectory } from "./data-directory.ts";
+import { ProgressLine, type TextSink } from "../output.ts";
+import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
+
+export interface Verification extends DocumentsReport {
+  readonly data: string;
+  readonly node: string | undefined;
+  readonly log: {
+    segments: number;
+    bytes: number;
+    batches: number;
+    records: number;
+    /** Of the last whole batch. */
+    sequence: number;
+    /** Why the log ends, in words. */
+    ending: string;
+  };
+  readonly checkpoints: { partitions: number; runs: number; rows: number; bytes: number };
+}
+
+/** Throws file system errors. Progress goes to `watcher`, if that is a terminal. */
+export async function verifyData(
+  directory: DataDirectory,
+  watcher: TextSink,
+): Promise<Verification> {
+  const { identity } = directory;
+  const known = identity instanceof TrubaError ? undefined : identity;
+  const result: Verification = {
+    data: directory.path,
+    node: known?.name,
+    log: { segments: 0, bytes: 0, batches: 0, records: 0, sequence: 0, ending: "" },
+    checkpoints: { partitions: 0, runs: 0, rows: 0, bytes: 0 },
+    documents: { count: 0, history: 0, bytes: 0 },
+    notes: [],
+    damage: [],
+  };
+  if (identity instanceof TrubaError) {
+    const lost = "the names of cluster and node, and how many partitions there are";
+    result.damage.push({ code: identity.code, text: identity.message, lost });
+  }
+  const replay = new Replay();
+  const progress = new ProgressLine("Log", watcher);
+  const documents = new DocumentsVerification(directory, result);
+  const whole = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
+  progress.finish();
+  await documents.finish();
+  const positions = await verifyCheckpoints(directory, partitionsOf(directory), result, watcher);
+  if (whole) verifyMeeting(directory, replay, positions, result);
+  return result;
+}
+
+/** Returns whether the log is whole. */
+function verifyLog(
+  { files, wal }: DataDirectory,
+  nodeId: number | undefined,
+  to: {
+    result: Verification;
+    replay: Replay;
+    progress: ProgressLine;
+    documents: DocumentsVerification;
+  },
+): boolean {
+  const { result, replay, progress } = to;
+  const { log } = result;
+  let last: Finding | undefined;
+  let before = 0;
+  const total = bytesIn(files, wal, ".wal");
+  const options = { replay, entryBodies: true, ...(nodeId === undefined ? {} : { nodeId }) };
+  for (const event of scanWal(files, wal, options)) {
+    if (event.type === "segment") {
+      log.segments++;
+      before = log.bytes;
+      log.bytes += event.header.length;
+    } else if (event.type === "batch") {
+      log.batches++;
+      log.records += event.records.length;
+      log.sequence = event.sequence;
+      to.documents.take(event.records);
+      progress.update(before + event.offset, total);
+    } else {
+      last = event;
+      const { decision } = event.row;
+      if (decision === "torn" || decision === "unused") result.notes.push(event.text);
+    }
+  }
+  log.ending = last?.text ?? `${wal} holds no segment`;
+  const code = last?.row.decision === "refuse" ? "DATAVERSION" : "DATADAMAGED";
+  if (last === undefined) return true;
+  if (last.row.decision !== "damaged" && last.row.decision !== "refuse") return true;
+  const lost =
+    `what the log holds from there on; before it, ${log.batches} batches with ${log.records} records, ` +
+    `up to batch ${log.sequence}, are whole`;
+  result.damage.push({ code, text: last.text, lost });
+  return false;
+}
+
+/** The partitions that the identity gives this node, or, without one, those with a directory. */
+function partitionsOf({ files, path, identity }: DataDirectory): number[] {
+  if (!(identity instanceof TrubaError))
+    return Array.from({ length: identity.partitions }, (_, id) => id).filter((id) =>
+      isAssigned(identity, id),
+    );
+  const parent = `${path}/partitions`;
+  const names = files.existsSync(parent) ? files.listSync(parent) : [];
+  return names.filter((name) => /^\d{4,}$/.test(name)).map(Number);
+}
+
+/** Returns the position of each partition's checkpoint, where it has one. */
+async function verifyCheckpoints(
+  directory: DataDirectory,
+  partitions: readonly number[],
+  { checkpoints, notes, damage }: Verification,
+  watcher: TextSink,
+): Promise<ReadonlyMap<number, number>> {
+  const progress = new ProgressLine("Checkpoints", watcher);
+  const positions = new Map<number, number>();
+  let read = 0;
+  let total = 0;
+  for (const partition of partitions)
+    total += bytesIn(directory.files, directory.partition(partition), ".run");
+  for (const partition of partitions) {
+    const path = directory.partition(partition);
+    const report: CheckpointReport = await checkCheckpoints({
+      files: directory.files,
+      directory: path,
+      partition,
+      onBytes: (bytes) => {
+        read += bytes;
+        progress.update(read, total);
+      },
+    });
+    checkpoints.partitions++;
+    checkpoints.runs += report.manifest?.runs.length ?? 0;
+    checkpoints.rows += report.rows;
+    checkpoints.bytes += report.bytes;
+    for (const name of report.leftovers) notes.push(`${path}/${name}: nothing names it`);
+    for (const { error, lost } of report.damage)
+      damage.push({ code: error.code, text: error.message, lost });
+    const position = report.manifest?.state?.["position"];
+    if (typeof position === "number") positions.set(partition, position);
+  }
+  progress.finish();
+  return positions;
+}
+
+/** The total size of the files with this ending, for the progress bar. */
+function bytesIn(files: FileSystem, directory: string, ending: string): number {
+  let bytes = 0;
+  for (const name of files.existsSync(directory) ? files.listSync(directory) : []) {
+    if (!name.endsWith(ending)) continue;
+    const file = files.openSync(`${directory}/${name}`, "read");
+    bytes += file.sizeSync();
+    file.closeSync();
+  }
+  return bytes;
+}
+
+/** Whether each partition's log goes on where its checkpoint ends. */
+function verifyMeeting(
+  { wal, identity }: DataDirectory,
+  replay: Replay,
+  positions: ReadonlyMap<number, number>,
+  { log, damage }: Verification,
+): void {
+  if (log.segments === 0) {
+    // The identity gets its name when the log has begun.
+    const text = `${wal} holds no segment, although the directory was in use (row 13)`;
+    damage.push({ code: "DATADAMAGED", text, lost: "everything after the checkpoints" });
+    return;
+  }
+  for (const { id, firstIndex, lastIndex } of replay.groups.values()) {
+    // Documents have files of their own.
+    if (id === documentsGroup) continue;
+    // A start removes the remains of a replica that has moved away.
+    if (!(identity instanceof TrubaError) && !isAssigned(identity, id)) continue;
+    const position = positions.get(id) ?? 0;
+    // The node makes the same check before it applies anything.
+    if (firstIndex <= position + 1 && lastIndex >= position) continue;
+    const text = `the log of partition ${id} holds entries ${firstIndex} to ${lastIndex}, its checkpoint ends at ${position}`;
+    const lost = `entries ${Math.min(position, lastIndex) + 1} to ${Math.max(firstIndex - 1, position)}`;
+    damage.push({ code: "DATADAMAGED", text, lost });
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * The sections of truba.yaml, which have no flags or variables: tokens, session kinds and queue
+ * handlers. Problems name their line and never show a value that may be a secret.
+ */
+import { errorText } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { suggestion } from "../../base/suggestion.ts";
+import { checkedQueueName } from "../../machines/queues/queue-request-check.ts";
+import { kindDefaults, kindNumberMax, type KindSettings } from "../../machines/sessions/kinds.ts";
+import { roles, type TokenSettings } from "../../server/access.ts";
+import type { FileNode, FileSetting } from "./configuration-file.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
+import { type ConfiguredHandler, handlerParts, HandlerReader } from "./handler-settings.ts";
+import type { NamedFiles } from "./named-files.ts";
+import {
+  choice,
+  duration,
+  listedName,
+  refusalOf,
+  sha256,
+  size,
+  type ValueKind,
+  whole,
+} from "./value-kinds.ts";
+
+export interface Sections {
+  readonly tokens: readonly TokenSettings[];
+  /** `undefined`: the section is absent, and the cluster's kinds stay unchanged. */
+  readonly sessions: readonly KindSettings[] | undefined;
+  /** Of kinds and of queues. */
+  readonly handlers: readonly ConfiguredHandler[];
+}
+
+/** The names of the sections in the file. */
+export const sectionNames = ["tokens", "sessions", "queues"] as const;
+
+/** One setting of an entry: its allowed values and its default. */
+interface Part<Value> extends ValueKind<Value> {
+  /** `undefined`: it must be there. */
+  readonly default?: Value;
+  /** The value is not to be shown. */
+  readonly hidden?: boolean;
+}
+
+type Parts = Readonly<Record<string, Part<unknown>>>;
+
+/** The parsed values of an entry. */
+type SectionValues<P extends Parts> = {
+  readonly [Name in keyof P]: P[Name] extends Part<infer Value> ? Value : never;
+};
+
+const tokenParts = {
+  name: listedName({ maxBytes: limits.nameMaxBytes }),
+  role: choice(roles),
+  // A secret pasted in place of its hash must not reach a log.
+  sha256: { ...sha256(), hidden: true },
+} as const;
+
+const kindName = listedName({ maxBytes: limits.kindNameMaxBytes });
+
+const delayKind = duration({ minMs: 0, maxMs: limits.delayMaxMs });
+
+const kindParts = {
+  number: whole({ min: 1, max: kindNumberMax }),
+  delay: { ...delayKind, default: kindDefaults.delayMs },
+  spread: { ...delayKind, default: kindDefaults.spreadMs },
+  repeats: {
+    ...whole({ min: 0, max: limits.deliveriesMaxCount }),
+    default: kindDefaults.maxRepeats,
+  },
+  length: {
+    ...size({ min: 1, max: limits.sessionMaxBytes }),
+    default: kindDefaults.maxBytes,
+  },
+  silence: {
+    ...duration({ minMs: limits.silenceMinMs, maxMs: limits.delayMaxMs }),
+    default: kindDefaults.silenceMs,
+  },
+  ...handlerParts,
+} as const;
+
+/** A queue's other settings belong to the program that creates it. */
+const queueParts = { ...handlerParts, delay: { ...delayKind, default: 1_000 } } as const;
+
+/** Reads the file's sections and adds their problems to those of `files`. */
+export function readSections(settings: readonly FileSetting[], files: NamedFiles): Sections {
+  const reader = new SectionReader(files);
+  let tokens: readonly TokenSettings[] = [];
+  let sessions: readonly KindSettings[] | undefined;
+  for (const { key, value } of settings) {
+    if (key === "tokens") tokens = reader.tokens(value);
+    else if (key === "sessions") sessions = reader.sessions(value);
+    else if (key === "queues") reader.queues(value);
+  }
+  return { tokens, sessions, handlers: reader.handlers };
+}
+
+class SectionReader {
+  readonly handlers: ConfiguredHandler[] = [];
+  /** The sources of values that must be unique. */
+  readonly #claimed = new Map<string, string>();
+  readonly #handlerReader: HandlerReader;
+  readonly #problems: ConfigurationProblem[];
+
+  constructor(files: NamedFiles) {
+    this.#handlerReader = new HandlerReader(files);
+    this.#problems = files.problems;
+  }
+
+  tokens(section: FileNode): readonly TokenSettings[] {
+    if (isEmpty(section)) return [];
+    if (section.kind !== "list") {
+      this.#refuse(section, "tokens must be a list of entries with name, role and sha256");
+      return [];
+    }
+    this.#checkCount(section, section.items, "tokens", limits.tokensMaxCount);
+    const tokens: TokenSettings[] = [];
+    this.#claimed.clear();
+    for (const item of section.items) {
+      if (item.kind !== "map") {
+        this.#refuse(item, "a token must have a name, a role and a sha256");
+        continue;
+      }
+      const token = this.#entry("the token", item, tokenParts);
+      if (token === undefined) continue;
+      this.#claim(item.source, `the name ${token.name}`, "token");
+      this.#claim(item.source, `the sha256 of ${token.name}`, "token", token.sha256);
+      tokens.push(token);
+    }
+    return tokens;
+  }
+
+  sessions(section: FileNode): readonly KindSettings[] {
+    if (isEmpty(section)) return [];
+    if (section.kind !== "map") {
+      this.#refuse(section, "sessions must be lines of KIND: and under each its settings");
+      return [];
+    }
+    this.#checkCount(section, section.settings, "kinds of sessions", limits.kindsMaxCount);
+    const kinds: KindSettings[] = [];
+    this.#claimed.clear();
+    for (const { key, value, source } of section.settings) {
+      const title = `the kind ${shown(key)}`;
+      // Parsing trims values, but a name must be valid exactly as written.
+      if (kindName.parse(key) !== key) {
+        this.#problems.push({ source, text: `${title} must have a name of ${kindName.range}` });
+      }
+      if (value.kind !== "map") {
+        this.#refuse(value, `${title} must have settings, a number at least`);
+        continue;
+      }
+      const kind = this.#entry(title, value, kindParts);
+      if (kind === undefined) continue;
+      this.#claim(source, `the number ${kind.number}`, "kind");
+      kinds.push({
+        name: key,
+        number: kind.number,
+        delayMs: kind.delay,
+        spreadMs: kind.spread,
+        maxRepeats: kind.repeats,
+        maxBytes: kind.length,
+        silenceMs: kind.silence,
+      });
+      const handler = this.#handlerReader.read({ title, settings: value.settings, values: kind });
+      if (handler !== undefined)
+        this.handlers.push({ ...handler, source: "kind", name: key, silenceMs: kind.silence });
+    }
+    return kinds;
+  }
+
+  queues(section: FileNode): void {
+    if (isEmpty(section)) return;
+    if (section.kind !== "map") {
+      this.#refuse(section, "queues must be lines of QUEUE: and under each its handler");
+      return;
+    }
+    for (const { key, value, source } of section.settings) {
+      const title = `the queue ${shown(key)}`;
+      try {
+        checkedQueueName("the name of a queue", key);
+      } catch (error) {
+        this.#problems.push({ source, text: errorText(error) });
+      }
+      if (value.kind !== "map" || !value.settings.some((setting) => setting.key === "handler")) {
+        this.#refuse(value, `${title} must have handler: URL`);
+        continue;
+      }
+      const values = this.#entry(title, value, queueParts);
+      const handler =
+        values && this.#handlerReader.read({ title, settings: value.settings, values });
+      if (handler !== undefined) this.handlers.push({ ...handler, source: "queue", name: key });
+    }
+  }
+
+  /** One entry of a section; `undefined` if something is wrong with it. */
+  #entry<P extends Parts>(
+    title: string,
+    map: FileNode & { kind: "map" },
+    parts: P,
+  ): SectionValues<P> | undefined {
+    const before = this.#problems.length;
+    const values = new Map<string, unknown>();
+    for (const { key, value, source } of map.settings) {
+      const part = Object.hasOwn(parts, key) ? parts[key] : undefined;
+      if (part === undefined) {
+        const hint = suggestion(key, Object.keys(parts));
+        this.#problems.push({ source, text: `${title} has no setting ${shown(key)}${hint}` });
+        continue;
+      }
+      const parsed = value.kind === "plain" ? part.parse(value.text) : undefined;
+      if (parsed === undefined) this.#refuse(value, `${key} of ${title} ${whatIs(value, part)}`);
+      // An invalid setting is not also reported as missing.
+      values.set(key, parsed);
+    }
+    for (const [name, part] of Object.entries(parts)) {
+      if (values.has(name)) continue;
+      if (part.default === undefined)
+        this.#refuse(map, `${title} has no ${name}; it must be ${part.range}`);
+      values.set(name, part.default);
+    }
+    return this.#problems.length === before
+      ? (Object.fromEntries(values) as SectionValues<P>)
+      : undefined;
+  }
+
+  #checkCount(section: FileNode, { length }: readonly unknown[], of: string, max: number): void {
+    if (length > max) this.#refuse(section, `there are ${length} ${of}; at most ${max} may be`);
+  }
+
+  #refuse({ source }: FileNode, text: string): void {
+    this.#problems.push({ source, text });
+  }
+
+  #claim(source: string, title: string, whose: string, what = title): void {
+    const other = this.#claimed.get(what);
+    if (other === undefined) this.#claimed.set(what, source);
+    else this.#problems.push({ source, text: `${title} is that of another ${whose}, at ${other}` });
+  }
+}
+
+function isEmpty(section: FileNode): boolean {
+  return section.kind === "plain" && section.text === "";
+}
+
+/** `is "x"; it must be …`, with nothing of the value if it is hidden. */
+export function whatIs(value: FileNode, part: Part<unknown>): string {
+  if (value.kind !== "plain")
+    return `is a ${value.kind === "other" ? "alias" : value.kind}; it must be ${part.range}`;
+  const why = refusalOf(part, value.text, value.written);
+  if (value.text === "") return `is empty; it ${why}`;
+  return part.hidden === true ? `is not right; it ${why}` : `is ${shown(value.written)}; it ${why}`;
+}

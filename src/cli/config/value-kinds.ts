@@ -1,0 +1,230 @@
+/** The value kinds of options and file sections: how each is parsed and described. */
+import {
+  durationExamples,
+  durationText,
+  type DurationUnit,
+  meantDuration,
+  readDuration,
+  unitsMs,
+} from "../../base/time/duration.ts";
+import { readPath } from "../../base/files/given-path.ts";
+import { bareText } from "../../base/files/given-text.ts";
+import { limits } from "../../base/limits.ts";
+import { meantSize, readSize, readWhole, sizeExamples } from "../../base/size.ts";
+import type { PeerAddress } from "../../documents/links/message-link.ts";
+import { readPostgresAddress, readSchemaName } from "../../postgres/address.ts";
+import { originOf } from "../../server/http/origin.ts";
+import { parseAddress } from "../address.ts";
+import { parsePeerAddress } from "./peer-addresses.ts";
+
+export interface ValueKind<Value = unknown> {
+  /** `undefined` for text that is invalid or out of range. */
+  readonly parse: (given: string) => Value | undefined;
+  /** The reason for a refusal, to finish "it …", where the range would not explain it. */
+  readonly problem?: (given: string) => string | undefined;
+  /** The accepted values, to finish "it must be …". */
+  readonly range: string;
+  /** For a comma-separated list: the kind of its items. */
+  readonly item?: ValueKind;
+  /** Names a required resource: an empty variable (as from Docker Compose) is not "unset". */
+  readonly named?: boolean;
+  /** A refused value may hold a secret, and is not shown. */
+  readonly hidden?: boolean;
+  /** A suggestion to end the sentence with: `; did you mean 30s?`, or nothing. */
+  readonly meant?: (given: string) => string;
+}
+
+/** Why a text was refused, to finish "it …". `written`: before variables were filled in. */
+export function refusalOf(
+  { problem, range, meant }: ValueKind,
+  given: string,
+  written = given,
+): string {
+  // Reasons and suggestions may quote the text, and a variable may hold a secret.
+  if (written !== given) return `must be ${range}`;
+  return problem?.(given) ?? `must be ${range}${meant?.(given) ?? ""}`;
+}
+
+/** `parse` gets the text without the quotes and blanks around it. */
+function kind<Value>(range: string, parse: ValueKind<Value>["parse"]): ValueKind<Value> {
+  return { range, parse: (given) => parse(bareText(given)) };
+}
+
+/** Text that is taken as it is, unless `problemOf` refuses it. */
+function checkedText(range: string, problemOf: (text: string) => string | undefined) {
+  const problem = (given: string) => problemOf(bareText(given));
+  return { ...kind(range, (text) => (problemOf(text) === undefined ? text : undefined)), problem };
+}
+
+/** Items separated by commas. */
+function list<Item>(range: string, item: ValueKind<Item>, maxCount = Infinity) {
+  const parse = (given: string): readonly Item[] | undefined => {
+    const all = given.split(",").map(item.parse);
+    return all.length <= maxCount && all.every((one) => one !== undefined) ? all : undefined;
+  };
+  return { ...kind(range, parse), item };
+}
+
+function between(value: number | undefined, min: number, max: number): number | undefined {
+  return value !== undefined && value >= min && value <= max ? value : undefined;
+}
+
+export function whole({ min, max }: { min: number; max: number }) {
+  const range = `a whole number from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")}`;
+  return kind(range, (given) => between(readWhole(given), min, max));
+}
+
+/** A size in bytes. */
+export function size({ min, max }: { min: number; max: number }) {
+  const range = `a size from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")} bytes, such as ${sizeExamples}`;
+  return { ...kind(range, (given) => between(readSize(given), min, max)), meant: meantSize };
+}
+
+export function choice<const Word extends string>(words: readonly Word[]) {
+  const range = `one of ${words.join(", ")}`;
+  return kind(range, (given) => words.find((one) => one === given.toLowerCase()));
+}
+
+export function trueOrFalse(): ValueKind<boolean> {
+  const { range, parse } = choice(["true", "false"]);
+  return { range, parse: (given) => parse(given) && parse(given) === "true" };
+}
+
+export function address({ portMin }: { portMin: number }) {
+  const range = `HOST:PORT, the port from ${portMin} to 65535, an IPv6 address in brackets ("[::1]:8765")`;
+  return kind(range, (given) => {
+    const value = parseAddress(given);
+    return value !== undefined && value.port >= portMin ? value : undefined;
+  });
+}
+
+/** Client ports of nodes. */
+export function addresses() {
+  const item = address({ portMin: 1 });
+  return list(`addresses separated by commas, each ${item.range}`, item);
+}
+
+/** Where to listen, or `off`. */
+export function addressOrOff() {
+  const { range, parse } = address({ portMin: 0 });
+  return kind(`off or ${range}`, (given) => (given === "off" ? given : parse(given)));
+}
+
+export function path(): ValueKind<string> {
+  const read: (given: string) => { path?: string; problem?: string } = readPath;
+  return {
+    named: true,
+    range: `a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`,
+    parse: (given) => read(given).path,
+    problem: (given) => read(given).problem,
+  };
+}
+
+/** A name for people: words with spaces between them. */
+export function humanName() {
+  const range = `1 to ${limits.nameMaxBytes} bytes of text without control characters or spaces around it`;
+  // No-break spaces look like others, and are typed by nobody on purpose.
+  return kind(range, (given) =>
+    matching(given.replaceAll(/\p{Zs}/gu, " "), /^[^\p{C}\p{Zl}\p{Zp}]+$/u, limits.nameMaxBytes),
+  );
+}
+
+/** A name for machines. */
+export function machineName() {
+  const range = `1 to ${limits.nameMaxBytes} printable ASCII characters without spaces`;
+  return kind(range, (given) => matching(given, /^[!-~]+$/, limits.nameMaxBytes));
+}
+
+/** A name that is safe in lists separated by blanks or commas. */
+export function listedName({ maxBytes }: { maxBytes: number }) {
+  const range = `1 to ${maxBytes} printable ASCII characters without spaces and commas`;
+  return kind(range, (given) => matching(given, /^[!-+\--~]+$/, maxBytes));
+}
+
+function matching(name: string, form: RegExp, maxBytes: number): string | undefined {
+  return Buffer.byteLength(name) <= maxBytes && form.test(name) ? name : undefined;
+}
+
+/** An address that Truba posts to. */
+export function httpUrl() {
+  const range = "a URL that begins with http:// or https://, without a user or a password";
+  return kind(range, (given) => {
+    if (!/^https?:\/\/\S+$/i.test(given) || !URL.canParse(given)) return undefined;
+    const { username, password, href } = new URL(given);
+    return username === "" && password === "" ? href : undefined;
+  });
+}
+
+/** Origins of pages. */
+export function origins() {
+  const item = kind("an origin such as https://app.example:8443", originOf);
+  const range = `1 to ${limits.originsMaxCount} origins such as https://app.example:8443, separated by commas`;
+  return list(range, item, limits.originsMaxCount);
+}
+
+const unitNames = {
+  ms: "milliseconds",
+  s: "seconds",
+  m: "minutes",
+  h: "hours",
+  d: "days",
+} as const;
+
+/** A duration as a whole number of `unit` (default ms). A bare number is read in `plain` units. */
+export function duration(bounds: {
+  minMs: number;
+  maxMs: number;
+  plain?: DurationUnit;
+  unit?: DurationUnit;
+}) {
+  const { minMs, maxMs, plain = "s", unit = "ms" } = bounds;
+  return {
+    range: `a duration from ${durationText(minMs)} to ${durationText(maxMs)}${unit === "ms" ? "" : `, in whole ${unitNames[unit]}`}, such as ${durationExamples}; a plain number is ${unitNames[plain]}`,
+    meant: (given: string) => meantDuration(given, plain),
+    parse: (given: string) => {
+      const ms = between(readDuration(bareText(given), plain), minMs, maxMs);
+      return ms !== undefined && ms % unitsMs[unit] === 0 ? ms / unitsMs[unit] : undefined;
+    },
+  };
+}
+
+/** A SHA-256 in hexadecimal digits. */
+export function sha256() {
+  const range = "the 64 hexadecimal digits of a SHA-256, as `truba token` prints them";
+  return kind(range, (given) => (/^[0-9a-f]{64}$/i.test(given) ? given.toLowerCase() : undefined));
+}
+
+const peerForms = "HOST:PORT, or HOST:PORT/d/NAME for one document, with wss:// before it for TLS";
+
+/** Nodes to exchange documents with. */
+export function peerAddresses() {
+  return {
+    item: kind(peerForms, parsePeerAddress),
+    range: `1 to ${limits.documentLinksMaxCount} peers, each once, separated by commas: ${peerForms}`,
+    parse: (given: string): readonly PeerAddress[] | undefined => {
+      const texts = bareText(given)
+        .split(",")
+        .map((one) => one.trim());
+      const peers = texts.map(parsePeerAddress).filter((one) => one !== undefined);
+      const sound = peers.length === texts.length && peers.length <= limits.documentLinksMaxCount;
+      return sound && new Set(texts).size === texts.length ? peers : undefined;
+    },
+  };
+}
+
+export function logAddress(): ValueKind<string> {
+  const checked = checkedText("own or postgres://USER@HOST/DATABASE", (text) => {
+    if (text === "own") return undefined;
+    const database = readPostgresAddress(text);
+    return "problem" in database ? database.problem : undefined;
+  });
+  // An empty variable must not fall back to a log on a disk that may not last.
+  return { ...checked, named: true, hidden: true };
+}
+
+export function schemaName(): ValueKind<string> {
+  return checkedText("the name of a schema", (text) => {
+    const name = readSchemaName(text);
+    return typeof name === "string" ? undefined : name.problem;
+  });
+}

@@ -1,0 +1,129 @@
+/** A document's updates as an async iterator, applied to a local copy. */
+import { sha256Hex } from "../../base/browser-sha256.ts";
+import type { Json } from "../../base/json.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import { decodePatch } from "../../patch/patch.ts";
+import { Tree } from "../../patch/tree.ts";
+import type { DocumentEvent, VectorClock, VerdictOf } from "../../protocol/documents.ts";
+import { type DocumentFeed, documentReader } from "./document-feed.ts";
+import type { DocumentParts } from "./document-values.ts";
+import type { FeedReader } from "../feed-reader.ts";
+import type { NamesOf } from "../options.ts";
+
+/** Options of `subscribe`. */
+export interface DocumentSubscribeOptions {
+  /** Ends the iteration, without an error. */
+  readonly signal?: AbortSignal;
+}
+
+export const subscribeNames: NamesOf<DocumentSubscribeOptions> = { signal: true };
+
+/** A document and its latest change. */
+export interface DocumentUpdate<Out> {
+  /** `snapshot`: at first, and instead of changes that were missed. */
+  readonly kind: "snapshot" | "change";
+  /**
+   * The document; do not modify it. Without a schema this is the live copy, which changes when the
+   * loop asks for the next update. Use `structuredClone` to keep it longer.
+   */
+  readonly value: Out;
+  /** For a change: the JSON Patch from the previous update, including undos for reordering. */
+  readonly operations: readonly Json[];
+  /** For a change: the verdicts that are new, have changed, or have become final. */
+  readonly verdicts: readonly VerdictOf[];
+  readonly vclock: VectorClock;
+  /** Transactions in the order; those of them that are final; those that are rejected. */
+  readonly transactions: number;
+  readonly final: number;
+  readonly rejected: number;
+}
+
+/** No limit: the node has applied the change already. */
+const anyChange = { upsert: false, maxWeight: Infinity };
+
+/**
+ * A document as it changes: `for await (const update of subscription)`. The iteration ends when the
+ * loop is left, the signal aborts or the database is closed. It throws NOPERM, DOCUMENTDAMAGED, or
+ * BADVALUE if the document does not fit its schema. A reconnect shows only as a snapshot.
+ */
+export class DocumentSubscription<Out>
+  implements AsyncIterableIterator<DocumentUpdate<Out>>, AsyncDisposable
+{
+  readonly #parts: DocumentParts<never, Out>;
+  readonly #reader: FeedReader<DocumentFeed>;
+  #tree: Tree | undefined;
+  /** Steps are taken one after the other. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** Use `subscribe` of a document. */
+  constructor(parts: DocumentParts<never, Out>, { signal }: DocumentSubscribeOptions) {
+    this.#parts = parts;
+    this.#reader = documentReader(parts, signal);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Waits for the next update. */
+  next(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
+    const step = this.#last.then(() => this.#next());
+    this.#last = step.catch(() => {});
+    return step;
+  }
+
+  /** Ends the iteration. A loop calls it on early exit. */
+  return(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
+    this.close();
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
+  /** Ends the iteration. */
+  close(): void {
+    this.#reader.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  async #next(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
+    for (;;) {
+      const event = this.#reader.feed.take();
+      if (event === undefined) {
+        if (await this.#reader.wait()) continue;
+        return { done: true, value: undefined };
+      }
+      const value = this.#follow(event);
+      if (value !== undefined) return { done: false, value: await this.#updateOf(event, value) };
+      // The event does not fit the local copy. That should not happen; the node's copy wins.
+      this.#tree = undefined;
+      this.#reader.feed.restart();
+    }
+  }
+
+  /** The document behind the event; `undefined`: it does not fit. */
+  #follow(event: DocumentEvent): Json | undefined {
+    if (event.kind === "snapshot") {
+      if (sha256Hex(event.text) !== event.hash) return undefined;
+      this.#tree = new Tree(parseJson(event.text, "the document"));
+    } else {
+      const failure = this.#tree?.apply(decodePatch(event.operations), undefined, anyChange);
+      if (failure !== undefined) return undefined;
+    }
+    return this.#tree?.value;
+  }
+
+  async #updateOf(event: DocumentEvent, json: Json): Promise<DocumentUpdate<Out>> {
+    let value: Out;
+    try {
+      value = await this.#parts.values.check(json);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+    const { kind, vclock, transactions, final, rejected } = event;
+    const { operations, verdicts } = kind === "change" ? event : { operations: [], verdicts: [] };
+    return { kind, value, operations, verdicts, vclock, transactions, final, rejected };
+  }
+}

@@ -1,0 +1,232 @@
+/** A document as its users see it: read, patched, followed. */
+import { present } from "../../base/present.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import type {
+  Accepted,
+  Conflict,
+  DocumentStatus,
+  HistoryPage,
+  HistoryQuery,
+  VectorClock,
+} from "../../protocol/documents.ts";
+import { momentOf } from "../../protocol/moment.ts";
+import { type CallLimits, limitNames } from "../caller.ts";
+import { whenFinal } from "./document-finality.ts";
+import {
+  type DocumentSubscribeOptions,
+  DocumentSubscription,
+  subscribeNames,
+} from "./document-subscription.ts";
+import type { DocumentParts } from "./document-values.ts";
+import { jsonText } from "../json-value.ts";
+import { withoutMarks } from "./marked-change.ts";
+import { type NamesOf, optionsOf } from "../options.ts";
+
+/**
+ * One operation of a JSON Patch (RFC 6902). `path` and `from` are JSON Pointers, such as `/list/0`
+ * or `/list/-` (after the last element). `~1` is a slash and `~0` a tilde.
+ */
+export interface PatchOperation {
+  readonly op: "add" | "remove" | "replace" | "move" | "copy" | "test";
+  readonly path: string;
+  /** Of `move` and `copy`. */
+  readonly from?: string;
+  /** For `add`, `replace` and `test`: any JSON value. */
+  readonly value?: unknown;
+}
+
+/** Where in time to look. */
+export interface DocumentGetOptions {
+  /**
+   * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
+   * milliseconds since 1970 (12 digits or more). Default: now.
+   */
+  readonly at?: number | Date | string;
+}
+
+const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitNames };
+
+/** How a change is to be made. */
+export interface DocumentChangeOptions {
+  /**
+   * `durable` (default): on disk, but patches of other nodes may still precede it and change its
+   * verdict. `final`: nothing can precede it any more.
+   */
+  readonly until?: "durable" | "final";
+  /** The required hash (else HASHCONFLICT); `*` = the document must exist, `none` = must not. */
+  readonly ifHash?: string;
+  /** Reports the result, with the document as `text`, and changes nothing. */
+  readonly dryRun?: boolean;
+}
+
+const changeNames: NamesOf<DocumentChangeOptions & CallLimits> = {
+  until: true,
+  ifHash: true,
+  dryRun: true,
+  ...limitNames,
+};
+const historyNames: NamesOf<HistoryQuery & CallLimits> = {
+  from: true,
+  count: true,
+  source: true,
+  verdict: true,
+  ...limitNames,
+};
+
+/** A document as it was at one moment. */
+export interface DocumentState<Out> {
+  readonly value: Out;
+  /** SHA-256 of its canonical JSON (RFC 8785), for `ifHash`. Equal documents hash the same. */
+  readonly hash: string;
+  readonly vclock: VectorClock;
+  /** Transactions in the order; those of them that are final; those that are rejected. */
+  readonly transactions: number;
+  readonly final: number;
+  readonly rejected: number;
+}
+
+/** How long one request waits for members to agree: shorter than a connection may be silent. */
+const evictWaitMs = 2_000;
+
+/**
+ * A JSON document that several nodes write independently and that converges on all of them:
+ * `db.document(name)`. Changes are JSON Patches (RFC 6902). All nodes put them into one order, in
+ * which each is applied or rejected.
+ *
+ * A change takes effect at most once, but has no request id. If its answer is lost, the call
+ * rejects with UNKNOWNOUTCOME. Only a patch over HTTP is first looked up in the history and resent
+ * if that is safe.
+ */
+export class SharedDocument<In, Out> {
+  readonly name: string;
+  readonly #parts: DocumentParts<In, Out>;
+
+  constructor(parts: DocumentParts<In, Out>) {
+    this.name = parts.name;
+    this.#parts = parts;
+  }
+
+  /**
+   * The document now, or at an earlier point. Rejects with NODOCUMENT (`default` always exists),
+   * BADVALUE if it does not fit the schema, or HISTORYTRIMMED if that point is no longer kept.
+   *
+   * ```ts
+   * const { value, hash } = await db.document("default").get();
+   * ```
+   */
+  async get(options?: DocumentGetOptions & CallLimits): Promise<DocumentState<Out>> {
+    const given = optionsOf(options, getNames, "get");
+    const { at } = given;
+    const request = { document: this.name, ...(at === undefined ? {} : { at: momentText(at) }) };
+    const view = await this.#parts.caller.document("doc.get", request, given);
+    const { text, hash, vclock, transactions, final, rejected } = view;
+    const value = await this.#parts.values.check(parseJson(text, "the document"));
+    return { value, hash, vclock, transactions, final, rejected };
+  }
+
+  /**
+   * Applies a JSON Patch atomically, given as operations or as text. A missing document begins as
+   * `{}`. Resolves when the patch is durable, or with `until: "final"` when its verdict, possibly a
+   * rejection, is final. If an operation fails now, nothing changes and the call rejects with
+   * PATCHFAILED; the cause names `operation`, `path` and `reason`.
+   *
+   * ```ts
+   * await db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
+   * ```
+   */
+  async patch(
+    operations: readonly PatchOperation[] | string,
+    options?: DocumentChangeOptions & CallLimits,
+  ): Promise<Accepted> {
+    const given = optionsOf(options, changeNames, "patch");
+    const patch = typeof operations === "string" ? operations : jsonText(operations, "the patch");
+    const request = { document: this.name, patch, ...conditions(given) };
+    const { caller } = this.#parts;
+    return this.#until(await caller.patch(request, given), given);
+  }
+
+  /** Makes the document this value, in one transaction. Otherwise as {@link patch}. */
+  async put(value: In, options?: DocumentChangeOptions & CallLimits): Promise<Accepted> {
+    const given = optionsOf(options, changeNames, "put");
+    const text = await this.#parts.values.textOf(value);
+    const request = { document: this.name, value: text, ...conditions(given) };
+    const { caller } = this.#parts;
+    return this.#until(await caller.document("doc.put", request, given), given);
+  }
+
+  /** A page of transactions, in order; pass `next` as `from` to go on. Rejects with NODOCUMENT. */
+  async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
+    const { signal, ...rest } = optionsOf(query, historyNames, "history");
+    const request = { document: this.name, ...rest };
+    return withoutMarks(await this.#parts.caller.document("doc.history", request, { signal }));
+  }
+
+  /**
+   * Changes that were overwritten, shifted or refused because of concurrent transactions, among the
+   * last `count` (default 1,000). Rejects with NODOCUMENT.
+   */
+  async conflicts(
+    options?: { readonly count?: number } & CallLimits,
+  ): Promise<readonly Conflict[]> {
+    const { count, signal } = optionsOf(options, { count: true, ...limitNames }, "conflicts");
+    const request = { document: this.name, ...(count === undefined ? {} : { count }) };
+    const limits = { signal };
+    return (await this.#parts.caller.document("doc.conflicts", request, limits)).conflicts;
+  }
+
+  /** The document's status and members, as the asked node sees them. Rejects with NODOCUMENT. */
+  async status(options?: CallLimits): Promise<DocumentStatus> {
+    const limited = optionsOf(options, limitNames, "status");
+    return this.#parts.caller.document("doc.status", { document: this.name }, limited);
+  }
+
+  /**
+   * Stops a permanently lost member from holding back finality. Once the others agree, resolves
+   * with the number of its transactions that stay; later ones are refused everywhere. Aborting the
+   * call does not cancel the eviction. Rejects with NOMEMBER.
+   */
+  async evict(source: string, options?: CallLimits): Promise<number> {
+    const limited = optionsOf(options, limitNames, "evict");
+    const request = { document: this.name, source, waitMs: evictWaitMs };
+    for (;;) {
+      const { cut } = await this.#parts.caller.document("doc.evict", request, limited);
+      if (cut !== null) return cut;
+    }
+  }
+
+  /**
+   * Yields the current document, then each change from any node. Survives lost connections and node
+   * restarts. If changes were missed or the loop is too slow, one update with `kind: "snapshot"`
+   * replaces them.
+   *
+   * ```ts
+   * for await (const { value, verdicts } of db.document("default").subscribe()) render(value);
+   * ```
+   */
+  subscribe(options?: DocumentSubscribeOptions): DocumentSubscription<Out> {
+    return new DocumentSubscription(this.#parts, optionsOf(options, subscribeNames, "subscribe"));
+  }
+
+  async #until(
+    accepted: Accepted,
+    { until = "durable", signal }: DocumentChangeOptions & CallLimits,
+  ): Promise<Accepted> {
+    const { source, id, final } = accepted;
+    if (until === "durable" || final || source === undefined || id === undefined) return accepted;
+    const { caller, name } = this.#parts;
+    const verdict = await whenFinal(this.#parts, { source, id }, signal);
+    const { view } = await caller.document("doc.status", { document: name }, { signal });
+    return { source, id, verdict, final: true, vclock: view.vclock, hash: view.hash };
+  }
+}
+
+function conditions({ ifHash, dryRun }: DocumentChangeOptions) {
+  return present({ ifHash, dryRun });
+}
+
+/** A time goes as text that every version of a node understands. */
+function momentText(at: number | Date | string): string {
+  const isTime = typeof at === "object" && !Number.isNaN(at.getTime());
+  const moment = momentOf(isTime ? at.toISOString() : String(at));
+  return "position" in moment ? String(moment.position) : new Date(moment.timeMs).toISOString();
+}

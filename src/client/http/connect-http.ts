@@ -1,0 +1,68 @@
+/** `connect` for browsers: the client over HTTP. */
+import { BrowserClock } from "../../base/time/browser-clock.ts";
+import { browserFetch, type Fetch } from "../../base/network/browser-fetch.ts";
+import { BrowserRandom } from "../../base/browser-random.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { addressList } from "../addresses.ts";
+import { HttpChannel } from "./http-channel.ts";
+import { type NamesOf, optionsOf } from "../options.ts";
+import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../truba.ts";
+
+/** Options of `connect` in a browser. */
+export interface HttpConnectOptions extends TrubaOptions {
+  /** The token, for a node that wants one. */
+  readonly token?: string;
+  /** Instead of the platform's own. */
+  readonly fetch?: Fetch;
+  /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
+  readonly discover?: boolean;
+}
+
+const connectNames: NamesOf<HttpConnectOptions> = {
+  token: true,
+  fetch: true,
+  discover: true,
+  ...trubaNames,
+};
+
+/**
+ * Connects to a node over HTTP; the node must allow the page's origin. Several URLs are a list, or
+ * one text with commas. The client learns the other nodes of the cluster and fails over to them.
+ *
+ * ```ts
+ * await using db = await connect("https://node.example:8080", { token });
+ * await db.queue("default").push("hello");
+ * ```
+ *
+ * Rejects with TrubaError NOCONNECTION (no answer), NOAUTH or WRONGPASS (missing or wrong token),
+ * or BADVALUE (invalid URL). A consumer keeps one connection open for its stream.
+ */
+export async function connect(
+  urls: string | URL | readonly (string | URL)[],
+  given?: HttpConnectOptions,
+): Promise<Truba> {
+  const options = optionsOf(given, connectNames, "connect");
+  const [first, ...others] = addressList(urls);
+  const clock = new BrowserClock();
+  const random = new BrowserRandom();
+  const timeoutMs = clientTimeoutMs(options);
+  const channel = new HttpChannel({
+    timeoutMs,
+    fetch: options.fetch ?? browserFetch,
+    clock,
+    url: originOf(first),
+    others: others.map(originOf),
+    discover: options.discover,
+    token: options.token,
+  });
+  const db = new Truba(channel, { clock, random }, options);
+  return Truba.reached(db, (untilMs) => channel.ready(untilMs));
+}
+
+/** `https://host:port` and a path perhaps, without a slash at its end. */
+function originOf(text: string): string {
+  const known = URL.canParse(text) ? new URL(text) : undefined;
+  if (known === undefined || !/^https?:$/.test(known.protocol))
+    throw new TrubaError("BADVALUE", `${JSON.stringify(text)} is no URL of http: or https:`);
+  return (known.origin + known.pathname).replace(/\/+$/, "");
+}

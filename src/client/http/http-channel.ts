@@ -1,0 +1,326 @@
+/**
+ * The channel over HTTP, for browsers: a request is a POST, a subscription a stream of server-sent
+ * events. Work taken by a POST belongs to no connection: it returns when its lease or silence ends.
+ * Work delivered by a stream returns when the stream ends.
+ */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import type { Fetch } from "../../base/network/browser-fetch.ts";
+import { afterSilence, type Clock } from "../../base/time/clock.ts";
+import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import type {
+  AnyDocumentRequest,
+  DocumentRequestOf,
+  DocumentResponseOf,
+  DocumentVerb,
+} from "../../protocol/document-requests.ts";
+import type { KeyPlace } from "../../protocol/heartbeat.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import type {
+  AnyRequest,
+  DeliveredSession,
+  DeliveredTask,
+  RequestOf,
+  ResponseOf,
+  Verb,
+} from "../../protocol/requests.ts";
+import {
+  type CallOptions,
+  type Channel,
+  channelClosed,
+  type SessionDemand,
+  type SubscriptionSink,
+  type TaskDemand,
+  type Watching,
+  type WatchSink,
+} from "../channel.ts";
+import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
+import { HttpFailover, type NodeStatus } from "./http-failover.ts";
+import { HttpStream } from "./http-stream.ts";
+import { badAnswer, fromWire, type HttpExchange, post, queryText, refusalIn } from "./http-wire.ts";
+import { nodeTroubles } from "../known-nodes.ts";
+import { type ClockReading, LogTime } from "../log-time.ts";
+import { SharedStreams } from "./shared-streams.ts";
+
+export interface HttpChannelOptions {
+  readonly fetch: Fetch;
+  readonly clock: Clock;
+  /** How long a request may take. Default 10 s. */
+  readonly timeoutMs?: number;
+  /** `https://node.example`, without a slash at its end. */
+  readonly url: string;
+  /** Further nodes, for when that one fails. */
+  readonly others?: readonly string[];
+  /** Whether to learn further nodes from the cluster. Default true. */
+  readonly discover?: boolean | undefined;
+  /** For a node that wants one. */
+  readonly token?: string | undefined;
+}
+
+/** After these another node is looked for. */
+const failures = new Set([
+  ...nodeTroubles,
+  "NOCONNECTION",
+  "UNKNOWNOUTCOME",
+  "SHUTTINGDOWN",
+  "STOPPED",
+]);
+
+export class HttpChannel implements Channel {
+  readonly comesAndGoes = true;
+  moves = 0;
+  level = 1;
+  readonly #noticeListeners: ((notice: Notice) => void)[] = [];
+  readonly #options: HttpChannelOptions;
+  readonly #streams = new Set<HttpStream>();
+  readonly #failover: HttpFailover;
+  /** Of the node in use. */
+  #shared: SharedStreams;
+  readonly #inFlight = new Set<AbortController>();
+  #closed = false;
+  readonly #time: LogTime;
+  /** When the node was asked for its time last. */
+  #asked: ClockReading;
+  /** Requests wait for this check of the node's cluster id. */
+  #checking: Promise<void> | undefined;
+
+  constructor(options: HttpChannelOptions) {
+    this.#options = options;
+    this.#shared = this.#sharedStreams(options.url);
+    this.#failover = new HttpFailover({
+      urls: [options.url, ...(options.others ?? [])],
+      discover: options.discover,
+      clock: options.clock,
+      status: (url) => this.#status(url, options.clock.monotonicMs() + limits.clientConnectMaxMs),
+      moved: () => {
+        this.moves++;
+        this.#shared = this.#sharedStreams(this.#failover.url);
+        const left = new TrubaError("NOCONNECTION", "the client has gone to another node");
+        for (const stream of Array.from(this.#streams)) stream.end(left);
+      },
+    });
+    this.#time = new LogTime(options.clock);
+    this.#asked = this.#time.moment();
+  }
+
+  async call<V extends Verb>(
+    verb: V,
+    request: RequestOf<V>,
+    options: CallOptions = {},
+  ): Promise<ResponseOf<V>> {
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
+    const changes = options.requestId !== undefined;
+    const answer = await this.#send({ ...options, ...post(verb, request), waitMs, changes });
+    return fromWire(answer) as ResponseOf<V>;
+  }
+
+  async atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<unknown[]> {
+    if (requests.length === 0) return [];
+    const answer = await this.#send({ ...options, ...post("batch", { requests }), changes: true });
+    const { responses } = answer as { readonly responses?: unknown };
+    if (!Array.isArray(responses)) throw badAnswer("a batch without responses");
+    return responses.map(fromWire);
+  }
+
+  tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
+    const { queue, leaseMs, credit, ahead } = demand;
+    const query = queryText({ credit, leaseMs, ahead });
+    return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
+  }
+
+  sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
+    return this.#stream(`/v1/sessions/due${queryText({ kinds: kinds.join(","), credit })}`, sink);
+  }
+
+  async document<V extends DocumentVerb>(
+    verb: V,
+    request: DocumentRequestOf<V>,
+    options?: CallOptions,
+  ): Promise<DocumentResponseOf<V>> {
+    const asked = { verb, request } as AnyDocumentRequest;
+    const answer = await this.#send({ ...options, ...documentExchange(asked) }, (response) => {
+      const whole = wholeExchange(asked, response);
+      return whole === undefined ? answerOf(asked, response) : this.#send({ ...options, ...whole });
+    });
+    return answer as DocumentResponseOf<V>;
+  }
+
+  where(key: string, options?: CallOptions): Promise<KeyPlace> {
+    const path = `/v1/where${queryText({ key })}`;
+    return this.#send({ ...options, method: "GET", path }) as Promise<KeyPlace>;
+  }
+
+  watch(document: string, sink: WatchSink): Watching {
+    const stream = this.#stream(`${documentPath(document)}/events`, sink, false);
+    // Nothing that it brought is held, so it need not stay.
+    return { close: () => stream.release() };
+  }
+
+  onNotice(listener: (notice: Notice) => void): void {
+    this.#noticeListeners.push(listener);
+  }
+
+  /** HTTP has no heartbeats, so reading the time refreshes it now and then. */
+  serverNowMs(): number {
+    if (this.#time.sinceMs(this.#asked) >= limits.clientSilenceMs) void this.askTime();
+    return this.#time.now();
+  }
+
+  askTime(): Promise<void> {
+    return this.ready().catch(() => {
+      // The estimate runs on by the local clocks.
+    });
+  }
+
+  onTimeJump(listener: () => void): void {
+    this.#time.onJump(listener);
+  }
+
+  /** Resolves when the node has told its time. Rejects with TrubaError. */
+  async ready(untilMs?: number): Promise<void> {
+    const asked = this.#time.moment();
+    this.#asked = asked;
+    const { url } = this.#failover;
+    const status = await this.#status(url, untilMs);
+    await this.#failover.check(url, status);
+    this.#time.stamped(status.timeMs, asked);
+    this.level = status.level ?? 1;
+    if (!status.ready) this.#failover.failed(url);
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    await Promise.all([...this.#streams].map((stream) => stream.finish()));
+    this.#closed = true;
+    for (const controller of this.#inFlight) controller.abort(channelClosed());
+  }
+
+  async #status(url: string, untilMs: number | undefined): Promise<NodeStatus> {
+    const sent = { method: "GET", url, path: "/v1/status", untilMs } as const;
+    const status = (await this.#send(sent)) as NodeStatus | undefined;
+    if (typeof status?.timeMs !== "number") throw badAnswer("a status without its time");
+    return status;
+  }
+
+  /** What a request must wait for, if anything. Rejects with TrubaError. */
+  #nodeChosen(): Promise<void> | undefined {
+    const check = (): Promise<void> | undefined => {
+      if (!this.#failover.isInDoubt) return undefined;
+      return (this.#checking ??= this.ready().finally(() => (this.#checking = undefined)));
+    };
+    return this.#failover.moving?.then(check) ?? check();
+  }
+
+  #sharedStreams(url: string): SharedStreams {
+    const { clock } = this.#options;
+    return new SharedStreams({ clock, fetch: (sent) => this.#fetch(url, sent) });
+  }
+
+  #stream<Item>(path: string, sink: SubscriptionSink<Item>, holds = true): HttpStream {
+    if (this.#closed) throw channelClosed();
+    const stream = new HttpStream({
+      clock: this.#options.clock,
+      open: async (signal) => {
+        const chosen = this.#nodeChosen();
+        if (chosen !== undefined) await chosen.then(() => signal.throwIfAborted());
+        return this.#shared.open(path, signal);
+      },
+      tell: (sent) => this.#send(sent).catch(() => {}),
+      notice: (notice) => {
+        for (const listener of this.#noticeListeners) listener(notice);
+      },
+      holds,
+      sink: {
+        items: (items: readonly Item[]) => sink.items(items),
+        ended: (error) => {
+          // The node's status shows whether more than this stream is lost.
+          if (error instanceof TrubaError && failures.has(error.code)) void this.askTime();
+          sink.ended(error);
+        },
+      },
+      over: () => void this.#streams.delete(stream),
+    });
+    this.#streams.add(stream);
+    stream.begin();
+    return stream;
+  }
+
+  async #send(sent: HttpExchange, read = jsonOf): Promise<unknown> {
+    if (this.#closed) throw channelClosed();
+    sent.signal?.throwIfAborted();
+    const controller = new AbortController();
+    const abort = (): void => controller.abort(sent.signal?.reason);
+    onAbort(sent.signal, abort);
+    const maxMs = this.#maxMs(sent);
+    const timer = afterSilence(this.#options.clock, maxMs, () =>
+      controller.abort(new Error(`no answer within ${Math.round(maxMs)} ms`)),
+    );
+    this.#inFlight.add(controller);
+    /** Set when the request leaves. */
+    let url: string | undefined;
+    try {
+      const chosen = sent.url === undefined ? this.#nodeChosen() : undefined;
+      if (chosen !== undefined)
+        await Promise.race([chosen, new Promise<void>((end) => onAbort(controller.signal, end))]);
+      controller.signal.throwIfAborted();
+      url = sent.url ?? this.#failover.url;
+      const response = await this.#fetch(url, { ...sent, signal: controller.signal });
+      if (sent.url === undefined) this.#failover.answered(url);
+      if (!response.ok) throw await refusalIn(response, sent.changes);
+      return await read(response);
+    } catch (error) {
+      if (sent.signal?.aborted === true) throw error;
+      const isCut = controller.signal.aborted && !(error instanceof TrubaError);
+      const cause: unknown = isCut ? controller.signal.reason : error;
+      const failure = failureOf(
+        cause,
+        url ?? this.#failover.url,
+        url !== undefined && sent.changes,
+      );
+      if (url !== undefined && failures.has(failure.code)) this.#failover.failed(url);
+      throw failure.code === "NOCONNECTION" ? (this.#failover.foreign ?? failure) : failure;
+    } finally {
+      timer.cancel();
+      offAbort(sent.signal, abort);
+      this.#inFlight.delete(controller);
+    }
+  }
+
+  /** A silent node is asked again while there is time. */
+  #maxMs({ waitMs = 0, untilMs }: HttpExchange): number {
+    const { clock, timeoutMs = Infinity } = this.#options;
+    const leftMs = untilMs === undefined ? timeoutMs + waitMs : untilMs - clock.monotonicMs();
+    return Math.max(0, Math.min(leftMs, limits.clientSilenceMs * 2 + waitMs));
+  }
+
+  #fetch(url: string, sent: HttpExchange): Promise<Response> {
+    const { method, path, body, requestId, signal } = sent;
+    const { token } = this.#options;
+    const headers = present({
+      authorization: token === undefined ? undefined : `Bearer ${token}`,
+      "content-type": body === undefined ? undefined : "application/json",
+      "idempotency-key": requestId,
+      ...sent.headers,
+    });
+    return this.#options.fetch(url + path, { method, headers, ...present({ signal, body }) });
+  }
+}
+
+/** The JSON of an answer; `undefined` if it has none. */
+async function jsonOf(response: Response): Promise<unknown> {
+  const text = await response.text();
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return undefined;
+  }
+}
+
+function failureOf(cause: unknown, url: string, changes = false): TrubaError {
+  if (cause instanceof TrubaError) return cause;
+  // Node's fetch tells that nothing was sent; a browser's does not.
+  const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";
+  const code = changes && !isUnsent ? "UNKNOWNOUTCOME" : "NOCONNECTION";
+  return new TrubaError(code, `${url}: ${errorText(cause)}`, { cause });
+}

@@ -1,0 +1,125 @@
+/**
+ * Chooses the node that a client speaks to over HTTP. After a failure the other known nodes are
+ * asked for their status, and the first that is ready takes over. If none is, the client stays.
+ *
+ * No connection shows that a node was replaced. So after a failure or a pause, its cluster id is
+ * checked again before the next request.
+ */
+import type { Clock } from "../../base/time/clock.ts";
+import type { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { KnownNodes } from "../known-nodes.ts";
+
+/** The fields of `/v1/status` that a client reads. Version 0.3.0 has no id and no nodes. */
+export interface NodeStatus {
+  readonly timeMs: number;
+  readonly ready: boolean;
+  readonly clusterId?: string;
+  readonly level?: number;
+  readonly nodes?: readonly { readonly http?: string }[];
+}
+
+export interface HttpFailoverParts {
+  /** One or more, each without a slash at its end. */
+  readonly urls: readonly [string, ...string[]];
+  readonly discover: boolean | undefined;
+  readonly clock: Clock;
+  status(url: string): Promise<NodeStatus>;
+  /** {@link HttpFailover.url} is another one now. */
+  moved(): void;
+}
+
+export class HttpFailover {
+  /** Why a node of another cluster was passed over, until one of the own cluster answers. */
+  foreign: TrubaError | undefined;
+  readonly #parts: HttpFailoverParts;
+  readonly #known: KnownNodes;
+  #url: string;
+  #moving: Promise<void> | undefined;
+  /** When the node in use last answered as a member of the cluster, by the monotonic clock. */
+  #trustedMs = -Infinity;
+
+  constructor(parts: HttpFailoverParts) {
+    this.#parts = parts;
+    this.#known = new KnownNodes(parts.urls, parts.discover);
+    this.#url = parts.urls[0];
+  }
+
+  get url(): string {
+    return this.#url;
+  }
+
+  /** Set while another node is looked for. Never rejects. */
+  get moving(): Promise<void> | undefined {
+    return this.#moving;
+  }
+
+  /** Whether the node in use must pass {@link check} before it gets another request. */
+  get isInDoubt(): boolean {
+    const quietMs = this.#parts.clock.monotonicMs() - this.#trustedMs;
+    return this.#known.isPinned && quietMs > limits.clientClusterCheckAfterMs;
+  }
+
+  /** The node at `url` has answered a request. */
+  answered(url: string): void {
+    if (url === this.#url && !this.isInDoubt) this.#trustedMs = this.#parts.clock.monotonicMs();
+  }
+
+  /** Takes the status of the node at `url`. Rejects with TrubaError if it is of another cluster. */
+  async check(url: string, status: NodeStatus): Promise<void> {
+    const refusal = await this.#refusal(url, status);
+    if (refusal === undefined) return this.#learn(url, status);
+    this.failed(url);
+    this.foreign = refusal;
+    throw refusal;
+  }
+
+  /** The node at `url` did not answer, or cannot serve. */
+  failed(url: string): void {
+    if (url !== this.#url) return;
+    this.#trustedMs = -Infinity;
+    if (this.#moving !== undefined) return;
+    const own = spellings(url);
+    this.#known.failed(own);
+    const others = this.#known.candidates().filter((other) => !own.includes(other));
+    if (others.length > 0)
+      this.#moving = this.#move(others).finally(() => (this.#moving = undefined));
+  }
+
+  async #refusal(url: string, status: NodeStatus): Promise<TrubaError | undefined> {
+    const idAt = async (other: string) => (await this.#parts.status(other)).clusterId;
+    return this.#known.refusal(url, status.clusterId) ?? this.#known.checkFirst(url, status, idAt);
+  }
+
+  /** Learned nodes get the scheme of `url`, so TLS stays TLS. */
+  #learn(url: string, { clusterId, nodes = [] }: NodeStatus): void {
+    if (url !== this.#url) return;
+    this.foreign = undefined;
+    this.#trustedMs = this.#parts.clock.monotonicMs();
+    const { protocol } = new URL(url);
+    const listed = nodes
+      .map(({ http = "" }) => `${protocol}//${http}`)
+      .filter((text) => URL.canParse(text))
+      .map((text) => new URL(text).origin);
+    this.#known.learn({ clusterId, listed, reached: spellings(url) });
+  }
+
+  async #move(others: readonly string[]): Promise<void> {
+    for (const url of others) {
+      const status = await this.#parts.status(url).catch(() => undefined);
+      const refusal = status && (await this.#refusal(url, status));
+      this.foreign = refusal ?? this.foreign;
+      if (status?.ready === true && refusal === undefined) {
+        this.#url = url;
+        this.#learn(url, status);
+        this.#parts.moved();
+        return;
+      }
+      this.#known.failed([url]);
+    }
+  }
+}
+
+function spellings(url: string): readonly string[] {
+  return [url, url.replace(/\/\/localhost(?=:|$)/, "//127.0.0.1")];
+}

@@ -1,0 +1,172 @@
+/** One subscription over HTTP: a stream of server-sent events, and requests that give it credit. */
+import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
+import { errorText, TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import type { Subscription, SubscriptionSink } from "../channel.ts";
+import { EventStreamDecoder, type ServerEvent } from "./event-stream.ts";
+import {
+  badAnswer,
+  errorFrom,
+  fromWire,
+  type HttpExchange,
+  itemsFrom,
+  post,
+  refusalIn,
+} from "./http-wire.ts";
+
+export interface HttpStreamParts {
+  readonly clock: Clock;
+  /** Begins the stream. */
+  open(signal: AbortSignal): Promise<Response>;
+  /** Sends a request about the subscription. If it does not arrive, the stream has ended too. */
+  tell(sent: HttpExchange): Promise<unknown>;
+  notice(notice: Notice): void;
+  /** It brings tasks or sessions, which go back when it ends. */
+  readonly holds: boolean;
+  readonly sink: SubscriptionSink<unknown>;
+  /** The stream has ended. */
+  over(): void;
+}
+
+/** A stream that says nothing for so long, not even that it lives, is lost. */
+const silenceMaxMs = limits.eventKeepAliveMs * 2.5;
+
+export class HttpStream implements Subscription {
+  readonly #parts: HttpStreamParts;
+  readonly #controller = new AbortController();
+  readonly #decoder = new EventStreamDecoder();
+  #id: string | undefined;
+  /** Granted before the node told the id. */
+  #credit = 0;
+  #ahead: number | undefined;
+  /** Resolves when the node knows that the stream ends in order, or when it has ended. */
+  readonly #stopped: Promise<void>;
+  #onStopped = (): void => {};
+  #state: "open" | "closing" | "over" = "open";
+  #watch: Timer | undefined;
+
+  constructor(parts: HttpStreamParts) {
+    this.#parts = parts;
+    this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
+  }
+
+  begin(): void {
+    this.#run().then(
+      () => this.end(new TrubaError("NOCONNECTION", "the node ended the stream")),
+      (error: unknown) => {
+        const known =
+          error instanceof TrubaError ? error : new TrubaError("NOCONNECTION", errorText(error));
+        this.end(known);
+      },
+    );
+  }
+
+  credit(count: number, ahead = this.#ahead): void {
+    if (this.#state !== "open") return;
+    this.#ahead = ahead;
+    this.#credit += count;
+    this.#tell();
+  }
+
+  /** The stream stays open, because ending it would return the delivered items. */
+  close(): void {
+    if (this.#state !== "open") return;
+    this.#state = "closing";
+    this.#tell();
+  }
+
+  release(): void {
+    void this.finish();
+  }
+
+  /** Ends it in order, so that items in flight go back uncounted. Waits for at most a second. */
+  async finish(): Promise<void> {
+    if (this.#parts.holds) {
+      this.close();
+      const timer = this.#parts.clock.after(1_000, this.#onStopped);
+      await this.#stopped;
+      timer.cancel();
+    }
+    this.#abort();
+  }
+
+  #abort(): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    this.#onStopped();
+    this.#watch?.cancel();
+    this.#controller.abort();
+    this.#parts.over();
+  }
+
+  async #run(): Promise<void> {
+    this.#listen();
+    const response = await this.#parts.open(this.#controller.signal);
+    if (!response.ok) throw await refusalIn(response);
+    if (response.body === null) throw badAnswer("a stream without a body");
+    const reader = response.body.getReader();
+    for (;;) {
+      const { done, value } = await reader.read();
+      if (done) return;
+      this.#listen();
+      for (const event of this.#decoder.push(value as Uint8Array)) this.#take(event);
+    }
+  }
+
+  #take({ event, data }: ServerEvent): void {
+    const value: unknown = JSON.parse(data);
+    if (event === "subscription") this.#opened((value as { readonly id: string }).id);
+    else if (event === "tasks" || event === "sessions") this.#items(itemsFrom(value));
+    // Document events need no conversion.
+    else if (event === "snapshot" || event === "change") this.#items([value as object]);
+    else if (event === "notice") this.#parts.notice(fromWire(value) as Notice);
+    else if (event === "ended") this.#ended(errorFrom(value, 500));
+  }
+
+  #opened(id: string): void {
+    this.#id = id;
+    this.#tell();
+  }
+
+  /** The node ends the stream, and the delivered items go back. */
+  #ended(error: TrubaError): void {
+    const begunAnew = error.retryable
+      ? new TrubaError("NOCONNECTION", `${error.code} ${error.message}`)
+      : error;
+    this.end(begunAnew);
+  }
+
+  #items(items: readonly object[]): void {
+    // Items that arrive after `close` go back when the stream ends.
+    if (this.#state === "open") this.#parts.sink.items(items);
+  }
+
+  /** Sends the close or the new credit, once the id is known. */
+  #tell(): void {
+    if (this.#id === undefined) return;
+    const path = `subscriptions/${this.#id}`;
+    const credit = { count: this.#credit, ahead: this.#ahead };
+    if (this.#state !== "open")
+      void this.#parts.tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
+    else if (credit.count > 0 || credit.ahead !== undefined)
+      void this.#parts.tell(post(`${path}/credit`, credit));
+    this.#credit = 0;
+    this.#ahead = undefined;
+  }
+
+  /** Something came. */
+  #listen(): void {
+    this.#watch?.cancel();
+    this.#watch = afterSilence(this.#parts.clock, silenceMaxMs, () => {
+      this.end(new TrubaError("NOCONNECTION", `the stream was silent for ${silenceMaxMs} ms`));
+    });
+  }
+
+  /** Ends it, and tells the sink why. */
+  end(error: TrubaError): void {
+    const wasOpen = this.#state === "open";
+    this.#abort();
+    if (wasOpen) this.#parts.sink.ended(error);
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Requests and responses as JSON over HTTP. Bytes are base64, integers beyond 2^53 - 1 are decimal
+ * text, and errors are RFC 9457 problems.
+ */
+import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import { bytesNames, int64Names } from "../../protocol/verb-summary.ts";
+import { fromBase64, toBase64 } from "./base64.ts";
+import type { CallOptions, GroupRefusal } from "../channel.ts";
+
+/** One HTTP request. */
+export interface HttpExchange extends CallOptions {
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+  readonly path: string;
+  /** Of the node that is meant. Default: the one in use. */
+  readonly url?: string;
+  /** JSON text. */
+  readonly body?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** How long the node may take to answer, beside the time that every answer may take. */
+  readonly waitMs?: number;
+  /** If no answer comes: whether something may have been changed. */
+  readonly changes?: boolean;
+}
+
+const bytesFields = new Set(bytesNames);
+const int64Fields = new Set(int64Names);
+
+/** `?a=1&b=2`, without the fields that are `undefined`. */
+export function queryText(fields: Readonly<Record<string, string | number | undefined>>): string {
+  const text = new URLSearchParams(present(fields) as Record<string, string>).toString();
+  return text === "" ? "" : `?${text}`;
+}
+
+/** Posts a request to a path below `/v1/`. */
+export function post(path: string, request: object): HttpExchange {
+  return { method: "POST", path: `/v1/${path}`, body: JSON.stringify(toWire(request)) };
+}
+
+/** A request as JSON has it. */
+function toWire(value: unknown): unknown {
+  if (typeof value === "bigint") return value.toString();
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return toBase64(value);
+  if (Array.isArray(value)) return value.map(toWire);
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
+}
+
+/** A response that JSON described. Throws TrubaError BADANSWER if it is none. */
+export function fromWire(value: unknown): object {
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw badAnswer("something else than an object");
+  return Object.fromEntries(
+    Object.entries(value).map(([name, each]: [string, unknown]) => [name, fieldFrom(name, each)]),
+  );
+}
+
+/** Items that an event brought. */
+export function itemsFrom(value: unknown): object[] {
+  if (!Array.isArray(value)) throw badAnswer("something else than an array");
+  return value.map(fromWire);
+}
+
+export function badAnswer(what: string): TrubaError {
+  return new TrubaError("BADANSWER", `the node answered ${what}`);
+}
+
+/** The error of a refusal. A proxy may say that it forwarded nothing, and when to retry. */
+export async function refusalIn(response: Response, changes = false): Promise<TrubaError> {
+  const { status, headers } = response;
+  const problem: unknown = await response.json().catch(() => undefined);
+  const error = errorFrom(problem, status);
+  // A read has no outcome to be in doubt about.
+  if (error.code === "UNKNOWNOUTCOME" && !changes)
+    return new TrubaError("NOCONNECTION", error.message);
+  const seconds = Number(headers.get("retry-after") ?? NaN);
+  if (error.retryAfterMs !== undefined || !(seconds >= 0)) return error;
+  const { code, message, cause, retryable } = error;
+  return new TrubaError(code, message, { cause, retryable, retryAfterMs: seconds * 1_000 });
+}
+
+/** A server or proxy refused the request before starting it: too late, too early, too many. */
+const unbegunStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
+
+/**
+ * The error that a problem describes. An answer without a code comes from a proxy; if the proxy may
+ * have forwarded the request, the outcome is unknown.
+ */
+export function errorFrom(problem: unknown, status: number): TrubaError {
+  const { code, detail, retryAfterMs, index, cause } = (
+    typeof problem === "object" && problem !== null ? problem : {}
+  ) as Readonly<Record<string, unknown>>;
+  if (typeof code !== "string" || !Object.hasOwn(errorTable, code)) {
+    const text = `the answer has status ${status} and is no problem of Truba's`;
+    if (unbegunStatuses.has(status)) return new TrubaError("OVERLOADED", text);
+    return new TrubaError(status >= 500 ? "UNKNOWNOUTCOME" : "BADANSWER", text);
+  }
+  const text = typeof detail === "string" ? detail : code;
+  if (code === "EXECABORT" && typeof index === "number" && typeof cause === "string") {
+    const refusal: GroupRefusal = { index, code: cause, text };
+    return new TrubaError("EXECABORT", text, { cause: refusal });
+  }
+  if (code === "PATCHFAILED")
+    return patchFailed(problem as Readonly<Record<string, unknown>>, text);
+  const options = typeof retryAfterMs === "number" ? { retryAfterMs } : {};
+  return new TrubaError(code as ErrorCode, text, options);
+}
+
+/** With the cause that it has in the node itself. */
+function patchFailed(problem: Readonly<Record<string, unknown>>, text: string): TrubaError {
+  const { operation, op, path, reason, expected, actual } = problem;
+  if (typeof operation !== "number" || [op, path, reason].some((one) => typeof one !== "string"))
+    return new TrubaError("PATCHFAILED", text);
+  const cause = present({ kind: "rejected", operation, op, path, reason, text, expected, actual });
+  return new TrubaError("PATCHFAILED", text, { cause });
+}
+
+function fieldFrom(name: string, value: unknown): unknown {
+  if (typeof value === "string") {
+    if (bytesFields.has(name)) return bytesFrom(value);
+    return int64Fields.has(name) ? BigInt(value) : value;
+  }
+  if (typeof value !== "object" || value === null) return value;
+  if (!Array.isArray(value)) return fromWire(value);
+  return value.map((each: unknown) => fieldFrom(name, each));
+}
+
+function bytesFrom(text: string): Uint8Array {
+  try {
+    return fromBase64(text);
+  } catch {
+    throw badAnswer("bytes that are not base64");
+  }
+}

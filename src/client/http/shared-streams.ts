@@ -1,0 +1,180 @@
+/**
+ * Multiplexes a client's event streams on one connection (`/v1/streams`), since a browser opens at
+ * most six per host over all tabs. Each stream looks like a separate `Response`. A node without
+ * that route gets one request per stream.
+ */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { limits } from "../../base/limits.ts";
+import { EventStreamDecoder } from "./event-stream.ts";
+import { type HttpExchange, post } from "./http-wire.ts";
+
+export interface SharedStreamsParts {
+  readonly clock: Clock;
+  fetch(sent: HttpExchange): Promise<Response>;
+}
+
+const headers = { accept: "text/event-stream" };
+const comment = new TextEncoder().encode(":\n\n");
+
+export class SharedStreams {
+  readonly #parts: SharedStreamsParts;
+  #connection: Multiplex | undefined;
+  /** The node lacks the route, or several nodes share one host name. */
+  #isImpossible = false;
+
+  constructor(parts: SharedStreamsParts) {
+    this.#parts = parts;
+  }
+
+  /** The stream at the path. Rejects when the connection is lost. */
+  async open(path: string, signal: AbortSignal): Promise<Response> {
+    if (!this.#isImpossible) {
+      this.#connection ??= new Multiplex(this.#parts, (connection) => {
+        if (this.#connection === connection) this.#connection = undefined;
+      });
+      const answer = await this.#connection.open(path, signal);
+      if (answer !== undefined) return answer;
+      this.#isImpossible = true;
+    }
+    return this.#parts.fetch({ method: "GET", path, headers, signal });
+  }
+}
+
+type Controller = ReadableStreamDefaultController<Uint8Array>;
+
+class Multiplex {
+  readonly #parts: SharedStreamsParts;
+  readonly #over: (connection: Multiplex) => void;
+  readonly #abort = new AbortController();
+  readonly #streams = new Map<number, Controller>();
+  /** Asked for, and not begun yet. */
+  #waiting = 0;
+  #last = 0;
+  #isOver = false;
+  #beatMs: number;
+  /** The connection's id, or the node's refusal. */
+  readonly #id: Promise<string | Response>;
+
+  constructor(parts: SharedStreamsParts, over: (connection: Multiplex) => void) {
+    this.#parts = parts;
+    this.#over = over;
+    this.#beatMs = parts.clock.monotonicMs();
+    this.#id = new Promise((resolve, reject) => {
+      this.#run(resolve).then(
+        () => reject(this.#end(new Error("the node ended the connection"))),
+        (error: unknown) => reject(this.#end(error)),
+      );
+    });
+    // `open` reports the error.
+    this.#id.catch(() => {});
+  }
+
+  /** `undefined`: streams cannot share a connection to this node. */
+  async open(path: string, signal: AbortSignal): Promise<Response | undefined> {
+    this.#waiting++;
+    try {
+      const id = await this.#id;
+      if (typeof id !== "string") return id.status === 404 ? undefined : id.clone();
+      signal.throwIfAborted();
+      return await this.#begin(id, path, signal);
+    } finally {
+      this.#waiting--;
+      this.#endIfUnused();
+    }
+  }
+
+  async #begin(id: string, path: string, signal: AbortSignal): Promise<Response | undefined> {
+    const number = ++this.#last;
+    const close = (): void => {
+      offAbort(signal, abort);
+      if (!this.#streams.delete(number)) return;
+      // If all streams end together, closing the connection is enough.
+      queueMicrotask(() => {
+        if (!this.#endIfUnused()) this.#remove(id, number);
+      });
+    };
+    const body = new ReadableStream<Uint8Array>({
+      start: (controller) => void this.#streams.set(number, controller),
+      cancel: close,
+    });
+    const abort = (): void => {
+      this.#streams.get(number)?.error(signal.reason);
+      close();
+    };
+    onAbort(signal, abort);
+    const answer = await this.#parts.fetch(post(`streams/${id}`, { stream: number, path }));
+    if (answer.ok) {
+      // It was aborted while opening, so its items must go back.
+      if (!this.#streams.has(number)) this.#remove(id, number);
+      return new Response(body);
+    }
+    this.#streams.delete(number);
+    offAbort(signal, abort);
+    const problem = (await answer
+      .clone()
+      .json()
+      .catch(() => undefined)) as { code?: unknown } | undefined;
+    if (problem?.code !== "NOSUBSCRIPTION") return answer;
+    if (this.#abort.signal.aborted || this.#isOver) throw new Error("the connection was lost");
+    // The connection is open, so a proxy has sent the request to another node.
+    return undefined;
+  }
+
+  /** If it does not arrive, the connection has ended, and the stream with it. */
+  #remove(id: string, number: number): void {
+    this.#parts.fetch({ method: "DELETE", path: `/v1/streams/${id}/${number}` }).catch(() => {});
+  }
+
+  async #run(opened: (id: string | Response) => void): Promise<void> {
+    const { signal } = this.#abort;
+    const answer = await this.#parts.fetch({ method: "GET", path: "/v1/streams", headers, signal });
+    if (!answer.ok || answer.body === null) return opened(answer);
+    const decoder = new EventStreamDecoder();
+    const reader = answer.body.getReader();
+    for (;;) {
+      const { done, value } = await reader.read();
+      if (done) return undefined;
+      this.#beat();
+      for (const { event, data } of decoder.push(value)) {
+        if (event === "connection") opened((JSON.parse(data) as { readonly id: string }).id);
+        else this.#pass(event, data);
+      }
+    }
+  }
+
+  /** `7 snapshot` is `snapshot` of stream 7. */
+  #pass(event: string, data: string): void {
+    const [number = "", name = ""] = event.split(" ");
+    const controller = this.#streams.get(Number(number));
+    if (controller === undefined) return;
+    if (name !== "closed")
+      return controller.enqueue(new TextEncoder().encode(`event: ${name}\ndata: ${data}\n\n`));
+    this.#streams.delete(Number(number));
+    controller.close();
+    return void this.#endIfUnused();
+  }
+
+  /** Passes a keep-alive on to all streams. */
+  #beat(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs - this.#beatMs < limits.eventKeepAliveMs / 2) return;
+    this.#beatMs = nowMs;
+    for (const controller of this.#streams.values()) controller.enqueue(comment);
+  }
+
+  #endIfUnused(): boolean {
+    if (this.#streams.size > 0 || this.#waiting > 0) return false;
+    this.#over(this);
+    this.#abort.abort();
+    return true;
+  }
+
+  #end(error: unknown): unknown {
+    this.#isOver = true;
+    this.#over(this);
+    for (const controller of this.#streams.values()) controller.error(error);
+    this.#streams.clear();
+    return error;
+  }
+}

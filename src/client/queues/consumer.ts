@@ -1,0 +1,98 @@
+/** Tasks of a queue as an async iterator. */
+import type { Caller } from "../caller.ts";
+import type { Duration } from "../duration.ts";
+import { type FeedListener, FeedReader, type Running } from "../feed-reader.ts";
+import type { HeldTask } from "./held-task.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
+import { atLeastOne, type NamesOf } from "../options.ts";
+import { type Task, type TaskCodecs, taskOf } from "./task.ts";
+import { TaskFeed } from "./task-feed.ts";
+
+/** Options of `consume`. */
+export interface ConsumeOptions {
+  /**
+   * The most tasks that this consumer holds, unsettled ones included. Default 16, or 1 if the
+   * definition has a concurrency or a rate.
+   */
+  readonly prefetch?: number;
+  /** How long a task is lent. Default: the lease of the queue. */
+  readonly lease?: Duration;
+  /** Ends the iteration, without an error. */
+  readonly signal?: AbortSignal;
+}
+
+export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: true, signal: true };
+
+export interface ConsumerParts<Out> extends TaskCodecs<Out> {
+  readonly caller: Caller;
+  readonly keeper: LeaseKeeper;
+  /** The queue has a concurrency or a rate, which tasks fetched ahead would use up. */
+  readonly isLimited: boolean;
+  readonly running: Set<Running>;
+}
+
+/**
+ * Tasks as they come: `for await (const task of consumer)`. The iteration ends when the loop is
+ * left, the signal aborts or the database is closed. It throws when the queue ends (NOQUEUE) or may
+ * not be read (NOPERM). Prefetched tasks then go back; yielded tasks stay yours. Reconnects are
+ * invisible to the loop.
+ */
+export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
+  readonly #parts: ConsumerParts<Out>;
+  readonly #reader: FeedReader<TaskFeed>;
+  /** Calls of `next` that wait. */
+  #waiting = 0;
+  #last: HeldTask | undefined;
+
+  constructor(parts: ConsumerParts<Out>, options: ConsumeOptions) {
+    this.#parts = parts;
+    const prefetch = atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch");
+    // A loop that has settled its task is about to ask for the next.
+    const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
+    const feed = { prefetch, lease: options.lease, freeHandlers };
+    const open = (listener: FeedListener) => new TaskFeed(parts, feed, listener);
+    this.#reader = new FeedReader(parts.running, options.signal, open);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Waits for the next task. */
+  async next(): Promise<IteratorResult<Task<Out>, undefined>> {
+    do {
+      const held = this.#reader.isOpen ? this.#reader.feed.take() : undefined;
+      if (held === undefined) continue;
+      this.#last = held;
+      return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
+    } while (await this.#wait());
+    return { done: true, value: undefined };
+  }
+
+  /** Ends the iteration. A loop calls it on early exit. */
+  async return(): Promise<IteratorResult<Task<Out>, undefined>> {
+    if (this.#reader.isOpen && this.#last !== undefined) this.#last.abandoned = true;
+    await this[Symbol.asyncDispose]();
+    return { done: true, value: undefined };
+  }
+
+  /** Ends the iteration. Prefetched tasks go back. */
+  close(): void {
+    this.#reader.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+    await this.#parts.keeper.settled();
+  }
+
+  async #wait(): Promise<boolean> {
+    this.#waiting++;
+    this.#reader.feed.handlersChanged();
+    try {
+      return await this.#reader.wait();
+    } finally {
+      this.#waiting--;
+    }
+  }
+}

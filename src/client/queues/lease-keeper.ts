@@ -1,0 +1,371 @@
+/**
+ * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
+ * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
+ */
+import type { Timer } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { reasonOf } from "../../protocol/reason.ts";
+import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
+import { type Caller, isUnstorable } from "../caller.ts";
+import { HeldTask, type TaskHolder } from "./held-task.ts";
+import { TaskEnds } from "./task-ends.ts";
+
+type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
+
+export type NackManner = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
+
+/** The fields shared by all settlements of one request. */
+interface Manner extends NackManner {
+  readonly verb: SettleVerb;
+  readonly result?: Uint8Array;
+  readonly leaseMs?: number;
+}
+
+interface Settlement {
+  readonly held: HeldTask;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface SettlementBatch {
+  readonly manner: Manner;
+  readonly settlements: Settlement[];
+}
+
+const acknowledge: Manner = { verb: "queue.ack" };
+
+export class LeaseKeeper {
+  readonly queue: string;
+  readonly ends: TaskEnds;
+  readonly #caller: Caller;
+  readonly #held = new Set<HeldTask>();
+  /** Of this turn. */
+  #batches: SettlementBatch[] = [];
+  #acks: SettlementBatch | undefined;
+  /** Log time in this turn. */
+  #turnMs = 0;
+  #underWay = 0;
+  #idle: (() => void)[] = [];
+  #watch: Timer | undefined;
+  /** Leases seem to have ended, and the node is being asked for its time. */
+  #ending = false;
+  #shortestLeaseMs = Infinity;
+
+  constructor(caller: Caller, queue: string) {
+    this.#caller = caller;
+    this.queue = queue;
+    this.ends = new TaskEnds(caller, queue);
+    caller.channel.onTimeJump?.(() => this.#look());
+  }
+
+  get isIdle(): boolean {
+    return this.#held.size + this.#underWay + this.#batches.length === 0;
+  }
+
+  /** Takes note of a task that was delivered to this client. */
+  hold(delivered: DeliveredTask, holder: TaskHolder | undefined): HeldTask {
+    const { channel } = this.#caller;
+    const { leaseEndsAtMs, leaseMs } = delivered;
+    const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
+    const held = new HeldTask(delivered, lentMs, holder);
+    this.#stamped(leaseEndsAtMs - lentMs, lentMs);
+    this.#held.add(held);
+    if (held.leaseMs < this.#shortestLeaseMs) {
+      this.#shortestLeaseMs = held.leaseMs;
+      this.#watch?.cancel();
+      this.#watch = undefined;
+    }
+    this.#watchOn();
+    return held;
+  }
+
+  /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
+  hasEnded(held: HeldTask): boolean {
+    return held.leaseEndsAtMs <= this.#caller.channel.serverNowMs();
+  }
+
+  /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
+  ack(held: HeldTask, result?: Uint8Array): Promise<void> {
+    this.#mustBeHeld(held);
+    this.release(held, "acknowledged");
+    if (result !== undefined) return this.#ackWithResult(held, result);
+    // With no other task in hand or on its way, a turn's wait would gather nothing.
+    if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
+      return new Promise(
+        (resolve, reject) => void this.#sendPart(acknowledge, [{ held, resolve, reject }]),
+      );
+    if (this.#acks === undefined) this.#acks = this.#open(acknowledge);
+    return this.#add(this.#acks, held);
+  }
+
+  /** As {@link ack}. */
+  nack(held: HeldTask, manner: NackManner = {}): Promise<void> {
+    this.#mustBeHeld(held);
+    this.release(held, "given back");
+    return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
+  }
+
+  /** Returns an unsettled task uncounted; with an unstored result it is dead. As {@link ack}. */
+  giveBack(held: HeldTask): Promise<void> {
+    const { unstored } = held;
+    return this.nack(held, unstored === undefined ? { uncounted: true } : deadBy(unstored.error));
+  }
+
+  /**
+   * The client closes, and the node will return its tasks uncounted. But a program may close
+   * because its code has thrown. So a task counts if it was popped or its loop was left.
+   */
+  beforeClose(): void {
+    const hasConnection = this.#caller.channel.onLoss !== undefined;
+    const reason = "its consumer was closed without settling it";
+    for (const held of this.#held) {
+      if (held.fate !== "held") continue;
+      if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
+      else if (held.abandoned || (held.holder === undefined && hasConnection))
+        this.#drop(held, { reason });
+    }
+  }
+
+  cancelled({ task, lease }: Lease): void {
+    for (const held of this.#held) {
+      if (held.task !== task || held.lease !== lease) continue;
+      return this.lose(held, leaseLost(this.queue, held, "it was cancelled"));
+    }
+  }
+
+  /** The lease begins anew. Throws and rejects as {@link ack}. */
+  extend(held: HeldTask, leaseMs: number): Promise<void> {
+    this.#mustBeHeld(held);
+    return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
+  }
+
+  /** Rejects with TrubaError LEASELOST if the task is not held. */
+  async progress(held: HeldTask, progress: string): Promise<void> {
+    this.#mustBeHeld(held);
+    const { task, lease } = held;
+    try {
+      await this.#caller.call("queue.progress", { queue: this.queue, task, lease, progress });
+    } catch (error) {
+      // A report that nobody awaited may arrive behind the settlement.
+      if (held.fate === "acknowledged" || held.fate === "given back") return;
+      if (error instanceof TrubaError && error.code === "LEASELOST") this.lose(held, error);
+      throw error;
+    }
+  }
+
+  /** Returns a buffered task without counting the delivery. */
+  refuse(held: HeldTask): void {
+    this.#drop(held, { uncounted: true });
+  }
+
+  lose(held: HeldTask, error: Error): void {
+    const wasHeld = this.#held.delete(held);
+    held.lose(error);
+    if (wasHeld) held.holder?.gone(held);
+  }
+
+  /** The tasks of one holder have gone back to the queue. */
+  loseOf(holder: TaskHolder, error: Error): void {
+    for (const held of this.#held)
+      if (held.holder === holder) this.lose(held, leaseLost(this.queue, held, error.message));
+  }
+
+  /** All that is held has gone back to the queue. */
+  loseAll(error: Error): void {
+    for (const held of this.#held) this.lose(held, error);
+  }
+
+  /** Resolves when all that was settled has been answered. */
+  settled(): Promise<void> {
+    if (this.#underWay === 0 && this.#batches.length === 0) return Promise.resolve();
+    return new Promise((resolve) => void this.#idle.push(resolve));
+  }
+
+  #drop(held: HeldTask, manner: NackManner): void {
+    this.release(held, "given back");
+    this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
+      // It comes back when its lease ends.
+    });
+  }
+
+  /** If the node has no room for the result, the task is dead, so that its work is not repeated. */
+  async #ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
+    try {
+      await this.#add(this.#open({ ...acknowledge, result }), held);
+    } catch (error) {
+      if (isUnstorable(error)) this.#drop(held, deadBy(error));
+      throw error;
+    }
+  }
+
+  #mustBeHeld(held: HeldTask): void {
+    // Asked once for all that is settled in one turn.
+    if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
+    const hasEnded = held.fate === "held" && held.leaseEndsAtMs <= this.#turnMs;
+    // Where log time is an estimate the node decides.
+    if (hasEnded && this.#caller.channel.askTime === undefined) this.#end(held);
+    held.mustBeHeld(this.queue);
+  }
+
+  #end(held: HeldTask): void {
+    this.lose(held, leaseLost(this.queue, held, "its lease ended"));
+  }
+
+  /** The task is settled, by this keeper or by an atomic group. */
+  release(held: HeldTask, fate: "acknowledged" | "given back"): void {
+    held.fate = fate;
+    // A group may be answered after its task was taken for lost, which has told the holder.
+    if (this.#held.delete(held)) held.holder?.gone(held);
+  }
+
+  #batchOf(manner: Manner): SettlementBatch {
+    for (const batch of this.#batches) if (sameManner(batch.manner, manner)) return batch;
+    return this.#open(manner);
+  }
+
+  #open(manner: Manner): SettlementBatch {
+    const batch: SettlementBatch = { manner, settlements: [] };
+    if (this.#batches.length === 0) this.#caller.clock.soon(() => this.#send());
+    this.#batches.push(batch);
+    return batch;
+  }
+
+  #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
+    return new Promise((resolve, reject) => batch.settlements.push({ held, resolve, reject }));
+  }
+
+  #send(): void {
+    const batches = this.#batches;
+    this.#batches = [];
+    this.#acks = undefined;
+    for (const { manner, settlements } of batches)
+      for (let at = 0; at < settlements.length; at += limits.takeMaxCount)
+        void this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
+  }
+
+  async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
+    const { verb, leaseMs } = manner;
+    const leases: Lease[] = batch.map(({ held: { task, lease } }) => ({ task, lease }));
+    const plain = { queue: this.queue, leases };
+    this.#underWay++;
+    try {
+      const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
+      const response = await this.#caller.call(verb, request);
+      const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
+      this.#answer(batch, response.lost, endsAtMs);
+      if (leaseMs !== undefined && endsAtMs > 0) {
+        for (const { held } of batch) held.extendedBy(leaseMs);
+        this.#stamped(endsAtMs - leaseMs, leaseMs);
+      }
+    } catch (error) {
+      this.#fail(batch, error);
+    }
+    if (--this.#underWay > 0 || this.#batches.length > 0) return;
+    while (this.#idle.length > 0) this.#idle.shift()?.();
+  }
+
+  #answer(batch: readonly Settlement[], lostTasks: readonly number[], leaseEndsAtMs: number): void {
+    const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
+    for (const { held, resolve, reject } of batch) {
+      if (lost?.has(held.task) === true) {
+        const error = leaseLost(this.queue, held, "its lease did not hold any more");
+        this.lose(held, error);
+        reject(error);
+        continue;
+      }
+      if (leaseEndsAtMs > 0) held.leaseEndsAtMs = leaseEndsAtMs;
+      resolve();
+    }
+  }
+
+  #fail(batch: readonly Settlement[], error: unknown): void {
+    const isLost = error instanceof TrubaError && error.code === "LEASELOST";
+    for (const { held, reject } of batch) {
+      if (isLost) this.lose(held, error);
+      reject(error);
+    }
+  }
+
+  #watchOn(): void {
+    if (this.#watch !== undefined || this.#held.size === 0) return;
+    const everyMs = Math.min(1_000, Math.max(10, this.#shortestLeaseMs / 10));
+    this.#watch = this.#caller.clock.after(everyMs, () => {
+      this.#watch = undefined;
+      this.#look();
+      if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
+      this.#watchOn();
+    });
+  }
+
+  #look(): void {
+    const { channel } = this.#caller;
+    const nowMs = channel.serverNowMs();
+    const ownMs = this.#caller.clock.monotonicMs();
+    let hasEnded = false;
+    for (const held of this.#held) {
+      const leftMs = held.leaseEndsAtMs - nowMs;
+      // The queue's partition may have another leader, whose time is ahead of the channel's.
+      held.seenMs ??= ownMs;
+      const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
+      if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
+      else if (leftMs <= 0) hasEnded = true;
+      else if (held.unstored !== undefined && !held.kept && leastMs < held.leaseMs / 4)
+        this.#drop(held, deadBy(held.unstored.error));
+      else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#keep(held);
+    }
+    if (hasEnded) void this.#endAll();
+  }
+
+  /**
+   * A lease began at `stampMs`. If that is well ahead of the local estimate, the extension would
+   * come too late, so the node is asked for its time.
+   */
+  #stamped(stampMs: number, leaseMs: number): void {
+    const { channel } = this.#caller;
+    if (channel.askTime === undefined) return;
+    if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#endAll();
+  }
+
+  /** Drops ended leases. Asks the node's time first, since the local clock may have been set. */
+  async #endAll(): Promise<void> {
+    if (this.#ending) return;
+    this.#ending = true;
+    await this.#caller.channel.askTime?.();
+    this.#ending = false;
+    for (const held of this.#held) if (this.hasEnded(held)) this.#end(held);
+  }
+
+  #keep(held: HeldTask): void {
+    if (held.fate !== "held") return;
+    held.extending = true;
+    const ended = (): void => {
+      held.extending = false;
+    };
+    this.extend(held, held.leaseMs).then(ended, ended);
+  }
+}
+
+function deadBy(error: unknown): NackManner {
+  return { dead: true, reason: `its result cannot be stored: ${reasonOf(error)}` };
+}
+
+function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {
+  return new TrubaError("LEASELOST", `task ${held.task} of queue "${queue}": ${why}`);
+}
+
+function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
+  const { verb: _, ...fields } = manner;
+  return fields;
+}
+
+function sameManner(a: Manner, b: Manner): boolean {
+  return (
+    a.verb === b.verb &&
+    a.delayMs === b.delayMs &&
+    a.uncounted === b.uncounted &&
+    a.reason === b.reason &&
+    a.dead === b.dead &&
+    a.leaseMs === b.leaseMs
+  );
+}

@@ -1,0 +1,85 @@
+/** A queue's events as an async iterator. A cursor carries it over lost connections and nodes. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import { pause } from "../backoff.ts";
+import { type Caller, type CallLimits, isTriedAgain } from "../caller.ts";
+import type { QueueDefinition } from "../definitions.ts";
+import { decoded } from "./seen-task.ts";
+
+/** Below the idle timeout of common proxies. */
+export const waitMs = 25_000;
+
+/** Options of `events`. */
+export interface EventsOptions {
+  /** Begin behind the event with this number; 0 = with the oldest that is kept. */
+  readonly after?: number;
+  /** Ends the iteration, without an error. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Event numbers are consecutive: a gap means that events were no longer kept. */
+export interface SeenEvent<Result> extends Omit<QueueEvent, "result" | "progress"> {
+  readonly result?: Result;
+  readonly progress?: unknown;
+}
+
+/** A read that outlasts any outage, as a worker does. */
+export async function lastingRead<V extends "queue.events" | "queue.task" | "workflow.result">(
+  caller: Caller,
+  verb: V,
+  request: RequestOf<V>,
+  { signal }: CallLimits,
+): Promise<ResponseOf<V>> {
+  for (;;) {
+    try {
+      return await caller.call(verb, request, { signal });
+    } catch (error) {
+      if (!isTriedAgain(error)) throw error;
+      await pause(caller.clock, caller.waitMs(1, error), signal);
+    }
+  }
+}
+
+/** Answers without end, each behind the one before. */
+export async function* eventPages(
+  caller: Caller,
+  from: { readonly queue: string; readonly after: number },
+  limited: CallLimits,
+): AsyncGenerator<ResponseOf<"queue.events">> {
+  let request = { ...from, count: limits.listMaxCount, waitMs };
+  for (;;) {
+    const page = await lastingRead(caller, "queue.events", request, limited);
+    request = { ...request, after: page.last };
+    yield page;
+  }
+}
+
+export function eventsOf<Result>(
+  caller: Caller,
+  definition: QueueDefinition<never, unknown, Result>,
+  { after, signal }: EventsOptions,
+): AsyncIterableIterator<SeenEvent<Result>> {
+  const queue = definition.name;
+  // Asked now, for a generator runs only from its first `next` on. That one reports an error.
+  const start =
+    after === undefined
+      ? lastingRead(caller, "queue.events", { queue }, { signal })
+      : Promise.resolve({ last: after });
+  start.catch(() => {});
+  async function* iterate(): AsyncGenerator<SeenEvent<Result>> {
+    try {
+      const from = { queue, after: (await start).last };
+      for await (const { events } of eventPages(caller, from, { signal })) {
+        for (const event of events) {
+          signal?.throwIfAborted();
+          yield await decoded<SeenEvent<Result>>(event, definition);
+        }
+      }
+    } catch (error) {
+      const isClosed = error instanceof TrubaError && error.code === "CLOSED";
+      if (signal?.aborted !== true && !isClosed) throw error;
+    }
+  }
+  return iterate();
+}

@@ -1,0 +1,355 @@
+/** A queue as its users see it. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
+import { type DeliveredTask, policyDefaults, type QueueStats } from "../../protocol/requests.ts";
+import {
+  type Caller,
+  type CallLimits,
+  limitNames,
+  writeNames,
+  type WriteOptions,
+} from "../caller.ts";
+import { consumeNames, type ConsumeOptions, Consumer, type ConsumerParts } from "./consumer.ts";
+import type { QueueDefinition } from "../definitions.ts";
+import { optionalMs } from "../duration.ts";
+import type { Running } from "../feed-reader.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
+import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
+import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
+import {
+  createNames,
+  type CreateOptions,
+  moveNames,
+  type MoveOptions,
+  peekNames,
+  type PeekOptions,
+  popNames,
+  type PopOptions,
+  type Pushed,
+  pushFields,
+  pushNames,
+  type PushOptions,
+  pushRequest,
+} from "./queue-options.ts";
+import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
+import { Schedules } from "../schedules.ts";
+import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
+import { Task, taskOf } from "./task.ts";
+import type { ResultOptions } from "./task-ends.ts";
+import {
+  type InboxReceipt,
+  type InTransaction,
+  type ResultIn,
+  type SqlTransaction,
+  transactionOf,
+} from "./transaction.ts";
+import { pooledBytes } from "../values.ts";
+import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
+
+export interface QueueParts {
+  readonly caller: Caller;
+  readonly keeper: LeaseKeeper;
+  readonly running: Set<Running>;
+}
+
+/**
+ * A queue. `In` is the pushed type, `Out` the delivered type. Methods reject with TrubaError:
+ * NOQUEUE until some client has called {@link Queue.create}. The queue `default` creates itself.
+ */
+export class Queue<In, Out, Result = unknown> {
+  readonly #definition: QueueDefinition<In, Out, Result>;
+  readonly #caller: Caller;
+  readonly #keeper: LeaseKeeper;
+  readonly #parts: ConsumerParts<Out>;
+
+  constructor(
+    definition: QueueDefinition<In, Out, Result>,
+    { caller, keeper, running }: QueueParts,
+  ) {
+    this.#definition = definition;
+    this.#caller = caller;
+    this.#keeper = keeper;
+    const { values, results, settings } = definition;
+    const isLimited = settings.concurrency !== undefined || settings.rate !== undefined;
+    this.#parts = { caller, keeper, running, values, results, isLimited };
+  }
+
+  get name(): string {
+    return this.#definition.name;
+  }
+
+  /** The schedules that push tasks into this queue. */
+  get schedules(): Schedules<In, Out> {
+    return new Schedules({ queue: this.name }, this.#definition.values, this.#caller);
+  }
+
+  /**
+   * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
+   * queue takes the definition's settings. Rejects with QUEUEEXISTS if its type or priorities
+   * differ.
+   *
+   * ```ts
+   * await db.queue(emails).create({ alter: true });   // at each start of the program
+   * ```
+   */
+  async create(options?: CreateOptions): Promise<boolean> {
+    const given = optionsOf(options, createNames, "create");
+    const { ifAbsent = true, alter = false, signal } = given;
+    const { settings } = this.#definition;
+    const request = { queue: this.name, ...settings, ifAbsent };
+    const { created } = await this.#caller.call("queue.create", request, given);
+    if (created || !alter) return created;
+    const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
+    const policies = { queue: this.name, ...policyDefaults, ...own };
+    await this.#caller.call("queue.alter", policies, { signal });
+    return false;
+  }
+
+  /** Changes the queue's settings; its tasks stay. True if anything changed. */
+  async alter(changes: QueueChanges, options?: WriteOptions): Promise<boolean> {
+    const policies = policiesOf(optionsOf(changes, policyOptionNames, "alter"), this.name);
+    const request = { queue: this.name, ...policies };
+    const limited = optionsOf(options, writeNames, "alter");
+    return (await this.#caller.call("queue.alter", request, limited)).altered;
+  }
+
+  /** Deletes the queue with all its tasks; says whether there was one. */
+  async delete(options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "delete");
+    return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
+  }
+
+  /** Adds a task when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  push<Tx extends SqlTransaction | undefined>(
+    value: In,
+    options: PushOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, Pushed>>;
+  /** Adds a task exactly once, even if the request is resent. Resolves when it is durable. */
+  push(value: In, options?: PushOptions): Promise<Pushed>;
+  async push(
+    value: In,
+    options?: PushOptions & Partial<InTransaction>,
+  ): Promise<Pushed | InboxReceipt> {
+    const given = optionsOf(options, pushNames, "push");
+    const tx = transactionOf(given);
+    const encoded = this.#definition.values.encode(value, pooledBytes);
+    const payload = encoded instanceof Promise ? await encoded : encoded;
+    const request = pushRequest(this.name, payload, given);
+    if (tx !== undefined) return await this.#caller.insert(tx, { verb: "queue.push", request });
+    return await this.#caller.call("queue.push", request, given);
+  }
+
+  /** Adds the tasks when `tx` commits. They share one row of the inbox, and so one receipt. */
+  pushMany<Tx extends SqlTransaction | undefined>(
+    values: readonly In[],
+    options: PushOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, Pushed>[]>;
+  /** Atomically adds up to 5,000 tasks (4 MiB) with the same options. A dedup id covers all. */
+  pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]>;
+  async pushMany(
+    values: readonly In[],
+    options?: PushOptions & Partial<InTransaction>,
+  ): Promise<(Pushed | InboxReceipt)[]> {
+    const given = optionsOf(options, pushNames, "pushMany");
+    const tx = transactionOf(given);
+    if (!Array.isArray(values) || values.length > limits.pushMaxCount) {
+      const got = Array.isArray(values) ? `${values.length} values` : shown(values);
+      throw new TrubaError(
+        "BADVALUE",
+        `pushMany got ${got}; it takes an array of up to ${limits.pushMaxCount}`,
+      );
+    }
+    if (values.length === 0) return [];
+    const payloads = await Promise.all(
+      values.map(async (value: In) => this.#definition.values.encode(value, pooledBytes)),
+    );
+    const bytes = payloads.reduce((sum, payload) => sum + payload.length, 0);
+    if (bytes > limits.pushMaxBytes)
+      throw new TrubaError(
+        "TOOLARGE",
+        `the values are ${bytes} bytes; pushMany takes ${limits.pushMaxBytes}`,
+      );
+    const request = pushFields({ queue: this.name, payloads }, given);
+    if (tx !== undefined) {
+      const receipt = await this.#caller.insert(tx, { verb: "queue.pushmany", request });
+      return payloads.map(() => receipt);
+    }
+    const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);
+    return payloads.map((_, i) => ({ task: task + i, duplicate }));
+  }
+
+  /** Removes a task in any state; says whether it was there. Its holder loses the lease. */
+  async cancel(task: number, options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "cancel");
+    return (await this.#caller.call("queue.cancel", this.#about(task), limited)).cancelled;
+  }
+
+  /**
+   * Changes a task's time, priority or queue, and revives it if dead. Rejects with NOTASK or
+   * TASKLEASED.
+   */
+  async move(task: number, options: MoveOptions): Promise<void> {
+    const given = optionsOf(options, moveNames, "move");
+    const { to = this.name } = given;
+    const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
+    await this.#caller.call(
+      "queue.move",
+      pushFields({ ...this.#about(task), to: name }, given),
+      given,
+    );
+  }
+
+  /** State, progress, failures and result of a task; `undefined` if the number is unknown. */
+  async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
+    const limited = optionsOf(options, limitNames, "task");
+    try {
+      const status = await this.#caller.call("queue.task", this.#about(task), limited);
+      return await decoded<TaskStatus<Out, Result>>(status, this.#definition);
+    } catch (error) {
+      if (error instanceof TrubaError && error.code === "NOTASK") return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * Waits until a task is done, in whichever process, and gives its result. Rejects with TASKFAILED
+   * if it ends otherwise, NOTASK if it is unknown, and NOEVENTS if the queue has no `keep`.
+   */
+  async result(task: number, options?: ResultOptions): Promise<Result> {
+    const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
+    return resultOf(await this.#keeper.ends.wait(this.#about(task).task, given), this.#definition);
+  }
+
+  /**
+   * The events of a queue that has `keep`, in order, from this call on or behind `after`.
+   *
+   * ```ts
+   * for await (const event of db.queue(emails).events()) if (event.type === "dead") alarm(event);
+   * ```
+   */
+  events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result>> {
+    const given = optionsOf(options, { after: true, ...limitNames }, "events");
+    return eventsOf(this.#caller, this.#definition, given);
+  }
+
+  /** Takes the next task; `undefined` if none is available within `wait`. */
+  async pop(options?: PopOptions): Promise<Task<Out> | undefined> {
+    return (await this.popMany(1, options))[0];
+  }
+
+  /** Takes up to `count` tasks, at most 1,024; waits for the first only. */
+  async popMany(count: number, options?: PopOptions): Promise<Task<Out>[]> {
+    const given = optionsOf(options, popNames, "pop");
+    const leaseMs = optionalMs(given.lease, "lease");
+    const queue = this.name;
+    const request = leaseMs === undefined ? { queue, count } : { queue, count, leaseMs };
+    let tasks: readonly DeliveredTask[];
+    let leftMs = optionalMs(given.wait, "wait") ?? 0;
+    // No request waits longer than the node allows: longer ones are several.
+    do {
+      const waitMs = Math.min(leftMs, limits.waitMaxMs);
+      const waiting = waitMs === 0 ? request : { ...request, waitMs };
+      ({ tasks } = await this.#caller.call("queue.pop", waiting, given));
+      leftMs -= waitMs;
+    } while (tasks.length === 0 && leftMs > 0);
+    const held = tasks.map((task) => this.#keeper.hold(task, undefined));
+    const made = held.map((one) => taskOf(one, this.#keeper, this.#parts));
+    if (made.every((task) => task instanceof Task)) return made;
+    return Promise.all(made.map(async (task) => task));
+  }
+
+  /**
+   * Tasks as they come, fetched ahead as far as `prefetch` says.
+   *
+   * ```ts
+   * for await (const task of db.queue(emails).consume({ prefetch: 32 })) {
+   *   await send(task.value, { signal: task.signal });
+   *   await task.ack();
+   * }
+   * ```
+   */
+  consume(options?: ConsumeOptions): Consumer<Out> {
+    return new Consumer(this.#parts, optionsOf(options, consumeNames, "consume"));
+  }
+
+  /**
+   * Runs a handler for each task: returning acknowledges it, throwing gives it back with back-off.
+   * The lease is extended while the handler runs.
+   *
+   * ```ts
+   * await using worker = db.queue(emails).work({ concurrency: 32 }, async (task, { signal }) => {
+   *   await send(task.value, { signal });
+   * });
+   * ```
+   *
+   * The options may be left out.
+   */
+  work(handler: TaskHandler<Out>): Worker<Out>;
+  work(options: WorkOptions, handler: TaskHandler<Out>): Worker<Out>;
+  work(...given: [TaskHandler<Out>] | [WorkOptions, TaskHandler<Out>]): Worker<Out> {
+    const [options, handler] = handlerGiven<WorkOptions, TaskHandler<Out>>(given, "work");
+    return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
+  }
+
+  /** Shows tasks without taking them: the next to be handed out, or those of a state by number. */
+  async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
+    const given = optionsOf(options, peekNames, "peek");
+    const { count, state, after } = given;
+    const request = { queue: this.name, ...present({ count, state, after }) };
+    const { tasks } = await this.#caller.call("queue.peek", request, given);
+    return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
+  }
+
+  /** How many tasks there are, by state. */
+  async count(options?: CallLimits): Promise<{
+    readonly waiting: number;
+    readonly delayed: number;
+    readonly leased: number;
+    readonly dead: number;
+  }> {
+    const limited = optionsOf(options, limitNames, "count");
+    return this.#caller.call("queue.count", { queue: this.name }, limited);
+  }
+
+  /** Settings and counts. */
+  async stats(options?: CallLimits): Promise<QueueStats> {
+    const limited = optionsOf(options, limitNames, "stats");
+    return this.#caller.call("queue.stats", { queue: this.name }, limited);
+  }
+
+  /** Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay. */
+  async purge(options?: { readonly state?: "waiting" | "dead" } & WriteOptions): Promise<number> {
+    const given = optionsOf(options, { state: true, ...writeNames }, "purge");
+    const request = { queue: this.name, ...present({ state: given.state }) };
+    return (await this.#caller.call("queue.purge", request, given)).count;
+  }
+
+  /** Stops deliveries to all consumers; all else works. False if it was paused already. */
+  async pause(options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "pause");
+    return (await this.#caller.call("queue.pause", { queue: this.name }, limited)).changed;
+  }
+
+  /** Resumes deliveries. False if it was not paused. */
+  async resume(options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "resume");
+    return (await this.#caller.call("queue.resume", { queue: this.name }, limited)).changed;
+  }
+
+  /** Requeues one dead task or all, also from the dead-letter queue. Returns how many. */
+  async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
+    const given = optionsOf(options, { task: true, ...writeNames }, "revive");
+    const request = { queue: this.name, ...present({ task: given.task }) };
+    return (await this.#caller.call("queue.revive", request, given)).count;
+  }
+
+  #about(task: number): { queue: string; task: number } {
+    if (Number.isSafeInteger(task) && task > 0) return { queue: this.name, task };
+    throw new TrubaError(
+      "BADVALUE",
+      `task is ${shown(task)}; it must be the number of a task, the field task of a push's answer`,
+    );
+  }
+}

@@ -1,0 +1,71 @@
+/** Tasks as an observer sees them: payloads, results and progress decoded. */
+import { TrubaError } from "../../base/errors.ts";
+import type { PeekedTask, ResponseOf } from "../../protocol/requests.ts";
+import type { QueueDefinition } from "../definitions.ts";
+import { readable, type ReadableValue, withValue } from "../values.ts";
+
+/** A task that was looked at, not taken. */
+export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress">, ReadableValue {
+  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
+  readonly value: Out;
+  readonly progress?: unknown;
+}
+
+/** A task that is still there has the fields of {@link SeenTask}; an ended one has `endedAtMs`. */
+export interface TaskStatus<Out, Result>
+  extends Omit<ResponseOf<"queue.task">, keyof Encoded>, Partial<ReadableValue> {
+  readonly value?: Out;
+  readonly result?: Result;
+  readonly progress?: unknown;
+}
+
+interface Encoded {
+  readonly payload?: Uint8Array;
+  readonly result?: Uint8Array;
+  readonly progress?: string;
+}
+
+/** Of a task or an event. A value or result that does not fit its schema throws when it is read. */
+export async function decoded<Seen>(
+  { payload, result, progress, ...rest }: Encoded,
+  { values, results }: QueueDefinition<never, unknown>,
+): Promise<Seen> {
+  const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
+  if (payload !== undefined)
+    return readable(await withValue(facts, "value", () => values.decode(payload)), payload) as Seen;
+  if (result === undefined) return facts as Seen;
+  const decode = (): unknown => (results === undefined ? result : results.decode(result));
+  return (await withValue(facts, "result", decode)) as Seen;
+}
+
+/** The library writes JSON; other clients may write any text. */
+export function progressOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+/** Of an ended task. Rejects with TASKFAILED, or with BADVALUE if it does not fit the schema. */
+export async function resultOf<Result>(
+  end: ResponseOf<"queue.task">,
+  { name, results }: QueueDefinition<never, unknown, Result>,
+): Promise<Result> {
+  const { task, state, result, to, reason = end.failures?.at(-1)?.reason } = end;
+  const subject = `task ${task} of queue "${name}"`;
+  if (state !== "done") {
+    const where = to === undefined ? "" : ` to queue "${to}"`;
+    const why = reason === undefined ? "" : `: ${reason}`;
+    throw new TrubaError("TASKFAILED", `${subject} is ${state}${where}${why}`, {
+      cause: { state, reason, to },
+    });
+  }
+  if (results === undefined) return (result ?? new Uint8Array()) as Result;
+  if (result !== undefined) return results.decode(result);
+  try {
+    return (await results.check?.(undefined)) as Result;
+  } catch (cause) {
+    throw new TrubaError("BADVALUE", `${subject} was acknowledged without a result`, { cause });
+  }
+}

@@ -1,0 +1,80 @@
+/** A bounded buffer of a queue's delivered tasks, for consumers and workers. */
+import { Fifo } from "../../base/fifo.ts";
+import { present } from "../../base/present.ts";
+import type { DeliveredTask } from "../../protocol/requests.ts";
+import type { Caller } from "../caller.ts";
+import { type Duration, optionalMs } from "../duration.ts";
+import type { FeedListener } from "../feed-reader.ts";
+import type { HeldTask, TaskHolder } from "./held-task.ts";
+import { LastingSubscription } from "../lasting-subscription.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
+
+export interface TaskFeedOptions {
+  /** At most so many tasks are here or handed out. */
+  readonly prefetch: number;
+  readonly lease: Duration | undefined;
+  /** Tasks that could start now, beside the `started` ones that are not settled. */
+  freeHandlers(started: number): number;
+}
+
+export class TaskFeed implements TaskHolder {
+  readonly #keeper: LeaseKeeper;
+  readonly #subscription: LastingSubscription<DeliveredTask>;
+  readonly #waiting = new Fifo<HeldTask>();
+  #started = 0;
+
+  constructor(
+    { caller, keeper }: { readonly caller: Caller; readonly keeper: LeaseKeeper },
+    options: TaskFeedOptions,
+    listener: FeedListener,
+  ) {
+    const { prefetch, lease } = options;
+    this.#keeper = keeper;
+    const request = { queue: keeper.queue, ...present({ leaseMs: optionalMs(lease, "lease") }) };
+    this.#subscription = new LastingSubscription({
+      caller,
+      credit: prefetch,
+      subscribe: (credit, sink, ahead) => caller.channel.tasks({ ...request, credit, ahead }, sink),
+      ahead: () => {
+        if (!caller.hasLevel2) return undefined;
+        return Math.max(0, prefetch - this.#started - options.freeHandlers(this.#started));
+      },
+      items: (tasks) => {
+        for (const task of tasks) this.#waiting.push(keeper.hold(task, this));
+        listener.ready();
+      },
+      settled: () => keeper.settled(),
+      lost: (error) => keeper.loseOf(this, error),
+      ended: (error) => listener.ended(error),
+    });
+  }
+
+  /** The next task that is still ours; `undefined` if none is here. */
+  take(): HeldTask | undefined {
+    for (let held = this.#waiting.shift(); held !== undefined; held = this.#waiting.shift()) {
+      if (held.fate !== "held") continue;
+      held.buffered = false;
+      this.#started++;
+      if (!this.#keeper.hasEnded(held)) return held;
+      // It would be done twice: somebody else may have it already.
+      this.#keeper.refuse(held);
+    }
+    return undefined;
+  }
+
+  gone(held: HeldTask): void {
+    if (!held.buffered) this.#started--;
+    this.#subscription.giveBack(1);
+  }
+
+  /** The number of free handlers has changed. */
+  handlersChanged(): void {
+    this.#subscription.tellSoon();
+  }
+
+  /** Stops deliveries and returns the buffered tasks uncounted. */
+  close(): void {
+    this.#subscription.close();
+    for (let held = this.take(); held !== undefined; held = this.take()) this.#keeper.refuse(held);
+  }
+}

@@ -1,0 +1,234 @@
+/** A task as a consumer has it. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { reasonOf } from "../../protocol/reason.ts";
+import type { Int64 } from "../../protocol/requests.ts";
+import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
+import type { HeldTask } from "./held-task.ts";
+import { jsonText } from "../json-value.ts";
+import { type NamesOf, optionsOf } from "../options.ts";
+import type { NackManner, LeaseKeeper } from "./lease-keeper.ts";
+import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
+
+/** Options of `nack`. */
+export interface NackOptions {
+  /** Not handed out before. Default: at once. */
+  readonly delay?: Duration;
+  /** Why it failed, as text or an error. Kept with the task and shown by `peek`. */
+  readonly reason?: unknown;
+  /** No further delivery: the task is dead at once. */
+  readonly dead?: boolean;
+  /** The delivery does not count, as when a service that the task needs is down. */
+  readonly uncounted?: boolean;
+}
+
+const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true, uncounted: true };
+
+/** Options of `ack`. */
+export interface AckOptions {
+  /** Kept for `queue.result`. Must fit the `result` schema; without one: bytes, text or JSON. */
+  readonly result?: unknown;
+}
+
+export const ackNames: NamesOf<AckOptions> = { result: true };
+
+/** How the tasks of a queue are decoded and their results encoded. */
+export interface TaskCodecs<Out> {
+  readonly values: ValueCodec<never, Out>;
+  readonly results?: ValueCodec<unknown, unknown> | undefined;
+}
+
+/** The parts of a task that an atomic group needs. */
+export interface TaskParts {
+  readonly held: HeldTask;
+  readonly keeper: LeaseKeeper;
+}
+
+/**
+ * One delivery of a task. You hold it until you `ack` it (done), `nack` it (back to its place in
+ * the queue), or the lease ends. With `await using`, an unsettled task goes back at the end of the
+ * scope, and the delivery does not count.
+ */
+export class Task<Out> implements AsyncDisposable {
+  readonly #held: HeldTask;
+  readonly #keeper: LeaseKeeper;
+  readonly #decoded: Out | TrubaError;
+  readonly #results: TaskCodecs<Out>["results"];
+
+  constructor(
+    held: HeldTask,
+    keeper: LeaseKeeper,
+    decoded: Out | TrubaError,
+    results?: TaskCodecs<Out>["results"],
+  ) {
+    this.#held = held;
+    this.#keeper = keeper;
+    this.#decoded = decoded;
+    this.#results = results;
+  }
+
+  /** For atomic groups. */
+  static partsOf(task: Task<unknown>): TaskParts {
+    if (typeof task !== "object" || task === null || !(#held in task))
+      throw new TrubaError("BADVALUE", `${shown(task)} is no task that this queue handed out`);
+    return { held: task.#held, keeper: task.#keeper };
+  }
+
+  /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
+  static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
+    const codec: ValueCodec<unknown, unknown> = task.#results ?? rawValues;
+    try {
+      const bytes = await codec.encode(result);
+      if (bytes.length <= limits.valueMaxBytes) return bytes;
+      const text = `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`;
+      throw new TrubaError("TOOLARGE", text);
+    } catch (error) {
+      task.#held.unstored = { error };
+      throw error;
+    }
+  }
+
+  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
+  get value(): Out {
+    if (this.#decoded instanceof TrubaError) throw this.#decoded;
+    return this.#decoded;
+  }
+
+  /** The payload as UTF-8 text. Throws TrubaError BADVALUE if it is not. */
+  text(): string {
+    return textOf(this.#held.payload);
+  }
+
+  /**
+   * The payload parsed as JSON, without a check of its type. Throws TrubaError BADVALUE.
+   *
+   * ```ts
+   * await mails.push({ to: "ann" });
+   * mails.work((task) => send((task.json() as { to: string }).to));
+   * ```
+   */
+  json(): unknown {
+    return jsonOf(this.#held.payload);
+  }
+
+  /** Its number, the same in every delivery. */
+  get task(): number {
+    return this.#held.task;
+  }
+
+  /** Number of this delivery's lease. */
+  get lease(): number {
+    return this.#held.lease;
+  }
+
+  get priority(): Int64 {
+    return this.#held.priority;
+  }
+
+  get group(): string | undefined {
+    return this.#held.group;
+  }
+
+  /** The W3C trace context of its push. */
+  get traceparent(): string | undefined {
+    return this.#held.traceparent;
+  }
+
+  /** How often it was handed out, this time included. */
+  get deliveries(): number {
+    return this.#held.deliveries;
+  }
+
+  get pushedAt(): Date {
+    return new Date(this.#held.pushedAtMs);
+  }
+
+  /** When the lease ends unless it is extended, by the clock of the node. */
+  get leaseEndsAt(): Date {
+    return new Date(this.#held.leaseEndsAtMs);
+  }
+
+  /** Aborted with TrubaError LEASELOST when the lease is lost. Others may then have the task. */
+  get signal(): AbortSignal {
+    return this.#held.signal;
+  }
+
+  /** Whether it was acknowledged, given back or lost. */
+  get settled(): boolean {
+    return this.#held.fate !== "held";
+  }
+
+  /**
+   * Marks the task done; resolves when that is durable. The acknowledgements of one event loop turn
+   * are batched. Rejects with TrubaError LEASELOST if the lease is lost or the task was settled.
+   * If the result cannot be stored, it rejects too, and the task ends dead unless you settle it.
+   */
+  async ack(options?: AckOptions): Promise<void> {
+    const { result } = optionsOf(options, ackNames, "ack");
+    const bytes = result === undefined ? undefined : await Task.encodeResult(this, result);
+    await this.#keeper.ack(this.#held, bytes);
+  }
+
+  /**
+   * Returns the task to its place in the queue, after an optional delay. After its last delivery it
+   * is dead instead. Rejects as {@link ack}.
+   */
+  async nack(options?: NackOptions): Promise<void> {
+    await this.#keeper.nack(this.#held, nackManner(options));
+  }
+
+  /** Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
+  async progress(value: unknown): Promise<void> {
+    await this.#keeper.progress(this.#held, jsonText(value, "the progress"));
+  }
+
+  /** Restarts the lease, by default with its original length. Rejects as {@link ack}. */
+  async extend(lease?: Duration): Promise<void> {
+    await this.#keeper.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
+  }
+
+  /** Gives it back uncounted unless it is settled. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.settled) return;
+    await this.#keeper.giveBack(this.#held).catch((error: unknown) => {
+      // Lost: then it has gone back already.
+      if (!(error instanceof TrubaError && error.code === "LEASELOST")) throw error;
+    });
+  }
+}
+
+/** The options of a nack as fields of its request. */
+export function nackManner(options: NackOptions | undefined): NackManner {
+  const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
+  const delayMs = optionalDelayMs(delay, "delay");
+  return {
+    ...(delayMs === undefined ? {} : { delayMs }),
+    ...(reason === undefined ? {} : { reason: reasonOf(reason) }),
+    ...(dead === true ? { dead } : {}),
+    ...(uncounted === true ? { uncounted } : {}),
+  };
+}
+
+/** The task that was held, with its value or why it has none. */
+export function taskOf<Out>(
+  held: HeldTask,
+  keeper: LeaseKeeper,
+  { values, results }: TaskCodecs<Out>,
+): Task<Out> | Promise<Task<Out>> {
+  try {
+    const decoded = values.decode(held.payload);
+    if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, results);
+    return decoded.then(
+      (value) => new Task(held, keeper, value, results),
+      (error: unknown) => new Task<Out>(held, keeper, badValue(error), results),
+    );
+  } catch (error) {
+    return new Task<Out>(held, keeper, badValue(error), results);
+  }
+}
+
+function badValue(error: unknown): TrubaError {
+  if (error instanceof TrubaError) return error;
+  return new TrubaError("BADVALUE", "the schema of the task's queue threw", { cause: error });
+}

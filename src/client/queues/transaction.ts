@@ -1,0 +1,71 @@
+/** Pushes that commit or roll back with the caller's own SQL transaction. */
+import { TrubaError } from "../../base/errors.ts";
+import { shown } from "../../base/shown-value.ts";
+import type { AnyRequest } from "../../protocol/requests.ts";
+
+/**
+ * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
+ * for a query builder.
+ */
+export interface SqlTransaction {
+  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
+  query(text: string, values: unknown[]): PromiseLike<unknown>;
+}
+
+/** The option of `push`, `pushMany` and `start` for a log in PostgreSQL. */
+export interface InTransaction<Tx = SqlTransaction | undefined> {
+  /**
+   * The work exists if, and only if, this transaction commits.
+   *
+   * ```ts
+   * await client.query("BEGIN");
+   * await client.query("INSERT INTO orders VALUES ($1)", [id]);
+   * await db.queue(emails).push({ order: id }, { tx: client });
+   * await client.query("COMMIT");
+   * ```
+   */
+  readonly tx: Tx;
+}
+
+/** The result of a push with `tx`. Tasks and sessions get their numbers only after the commit. */
+export interface InboxReceipt {
+  /** The `id` of its row in the table `inbox`. */
+  readonly inboxId: string;
+}
+
+/** {@link InboxReceipt} with a transaction; `Plain` with `tx: undefined`. */
+export type ResultIn<Tx, Plain> = Tx extends undefined ? Plain : InboxReceipt;
+
+/** A push on its way into the inbox. */
+export interface Insertion {
+  readonly tx: SqlTransaction;
+  readonly asked: AnyRequest;
+  /** The UUID of the new row. */
+  readonly id: string;
+}
+
+/** The options that {@link transactionOf} reads. */
+interface Given extends Partial<InTransaction> {
+  readonly requestId?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** `undefined`: the write is a plain one. Throws TrubaError BADVALUE, or the signal's reason. */
+export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction | undefined {
+  if (tx === undefined) return undefined;
+  signal?.throwIfAborted();
+  if (typeof (tx as Partial<SqlTransaction> | null)?.query !== "function") {
+    const given = typeof tx === "object" && tx !== null ? "an object without query" : shown(tx);
+    const text = `tx is ${given}; it must have a method query(text, values), as a pg client does`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  if (requestId === undefined) return tx;
+  const text = "requestId cannot go with tx: the push happens once for each commit";
+  throw new TrubaError("BADVALUE", text);
+}
+
+export function noInbox(): TrubaError {
+  const text =
+    "tx needs a log in PostgreSQL, reached by open or connect in Node; on Truba's own log, use db.atomic to commit a push together with records";
+  return new TrubaError("NOTSUPPORTED", text);
+}

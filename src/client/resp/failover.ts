@@ -1,0 +1,251 @@
+/**
+ * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
+ * are tried in turn, round after round, with back-off. A node that lives but cannot serve is left
+ * only when another one is ready.
+ */
+import { assert, must } from "../../base/assert.ts";
+import { type Clock, type Timer, delay } from "../../base/time/clock.ts";
+import type { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Address, Network } from "../../base/network/network.ts";
+import type { Random } from "../../base/random.ts";
+import type { RespReply } from "../../protocol/resp-reply.ts";
+import { addressText, isAddress, parseAddress } from "../addresses.ts";
+import { Backoff } from "../backoff.ts";
+import { connectionLost } from "../channel.ts";
+import { KnownNodes, nodeTroubles } from "../known-nodes.ts";
+import { LogTime } from "../log-time.ts";
+import { type LinkOptions, type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
+
+export interface FailoverOptions {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** One or more; tried in turn. */
+  readonly addresses: readonly Address[];
+  /** Whether to learn further nodes from heartbeats. Default true. */
+  readonly discover?: boolean | undefined;
+  /** For a node that wants one. */
+  readonly token?: string | undefined;
+  /** The connection's name in lists of clients. */
+  readonly name?: string | undefined;
+  /** Default: by the limits of clients. */
+  readonly patience?: Patience;
+}
+
+export interface FailoverEvents {
+  connected(link: RespLink): void;
+  /** Told before the requests in flight are. */
+  lost(link: RespLink, reason: string): void;
+  /**
+   * No node was reached in a whole round. The error is that of a given address, unless a node of
+   * another cluster answered (`isForeign`).
+   */
+  unreachable(error: TrubaError, isForeign: boolean): void;
+  /** The link has a new heartbeat. */
+  beat?(link: RespLink): void;
+  push?(link: RespLink, items: readonly RespReply[]): void;
+  /** Replies have arrived. */
+  answered?(): void;
+}
+
+const usualPatience: Patience = {
+  connectMs: limits.clientConnectMaxMs,
+  beatMs: limits.clientSilenceMs,
+  silentBeats: 1,
+};
+
+export class Failover {
+  readonly time: LogTime;
+  /** For the connections to come. */
+  token: string | undefined;
+  /** The addresses in the last heartbeat that may get requests and the token. */
+  trusted: ReadonlySet<string> = new Set();
+  readonly #options: FailoverOptions;
+  readonly #events: FailoverEvents;
+  readonly #known: KnownNodes;
+  readonly #backoff: Backoff;
+  #link: RespLink | undefined;
+  #nextRound: Timer | undefined;
+  /** Before this moment of the monotonic clock no better node is looked for. */
+  #staysUntilMs = -Infinity;
+  #closed = false;
+
+  /** Begins to connect. */
+  constructor(options: FailoverOptions, events: FailoverEvents) {
+    assert(options.addresses.length > 0, "a client needs an address");
+    this.#options = options;
+    this.#events = events;
+    this.token = options.token;
+    this.time = new LogTime(options.clock);
+    this.#known = new KnownNodes(options.addresses.map(addressText), options.discover);
+    this.#backoff = new Backoff(options.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
+    void this.#connect(1);
+  }
+
+  get link(): RespLink | undefined {
+    return this.#link;
+  }
+
+  /**
+   * A second connection to the node of `link`, without heartbeats, for requests that block theirs.
+   * Its loss ends `link` too. The caller closes it.
+   */
+  async openBeside(link: RespLink): Promise<RespLink> {
+    const { patience = usualPatience } = this.#options;
+    const owner: LinkOwner = {
+      lost: (reason) => link.lose(reason),
+      refused: (code) => link.owner.refused(code),
+    };
+    const own = { owner, patience: { ...patience, beatMs: Infinity } };
+    // A proxy may have chosen another node.
+    return this.#checked(await this.#dial(link.address, own));
+  }
+
+  /**
+   * A connection to a {@link trusted} address. It does not set {@link time}, which would then jump
+   * between the clocks of several nodes. The caller closes it.
+   */
+  async openOther(address: string, owner: LinkOwner, signal: AbortSignal): Promise<RespLink> {
+    const time = new LogTime(this.#options.clock);
+    return this.#checked(await this.#dial(parseAddress(address), { owner, time, signal }));
+  }
+
+  /** Resolves when the connection is over. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#nextRound?.cancel();
+    const link = this.#link;
+    this.#link = undefined;
+    await link?.close();
+  }
+
+  async #connect(round: number): Promise<void> {
+    let failure: TrubaError | undefined;
+    /** Of a node that answers for another cluster: it says more than a refused connection. */
+    let foreign: TrubaError | undefined;
+    for (const address of this.#known.candidates()) {
+      const link = await this.#open(address).catch((error: unknown) => {
+        if (this.#known.isGiven(address)) failure = error as TrubaError;
+      });
+      if (link !== undefined) {
+        const refusal = this.#refusal(link) ?? (await this.#checkFirst(address, link));
+        if (refusal === undefined && link.isOpen && !this.#closed) {
+          this.#adopt(link);
+          return;
+        }
+        if (refusal === undefined) failure = connectionLost("it was closed again at once");
+        else if (link.heartbeat === undefined) failure ??= refusal;
+        else foreign ??= refusal;
+        void link.close();
+      }
+      if (this.#closed) return;
+      this.#known.failed([address]);
+    }
+    const again = (): void => void this.#connect(round + 1);
+    this.#nextRound = this.#options.clock.after(this.#backoff.delayMs(round), again);
+    this.#events.unreachable(must(foreign ?? failure), foreign !== undefined);
+  }
+
+  #checked(link: RespLink): RespLink {
+    const refusal = this.#refusal(link);
+    if (refusal === undefined) return link;
+    void link.close();
+    throw refusal;
+  }
+
+  #refusal({ address, heartbeat, heartbeatError }: RespLink): TrubaError | undefined {
+    const refusal = this.#known.refusal(addressText(address), heartbeat?.clusterId);
+    return refusal && heartbeat === undefined ? (heartbeatError ?? refusal) : refusal;
+  }
+
+  #checkFirst(address: string, { heartbeat }: RespLink): Promise<TrubaError | undefined> {
+    const idAt = async (other: string): Promise<string | undefined> => {
+      const link = await this.#open(other);
+      void link.close();
+      return link.heartbeat?.clusterId;
+    };
+    return this.#known.checkFirst(address, heartbeat ?? {}, idAt);
+  }
+
+  #refused(code: string): void {
+    if (nodeTroubles.has(code)) void this.#move();
+  }
+
+  /** Goes to another node of the cluster, if one is ready. */
+  async #move(): Promise<void> {
+    const { clock } = this.#options;
+    const from = this.#link;
+    if (from === undefined || clock.monotonicMs() < this.#staysUntilMs) return;
+    this.#staysUntilMs = Infinity;
+    for (const address of this.#known.candidates()) {
+      if (this.#link !== from) break;
+      if (from.spellings.includes(address)) continue;
+      const link = await this.#open(address).catch(() => undefined);
+      if (link?.heartbeat?.ready === true) await this.#awaitAnswers(from);
+      const isReady = link?.isOpen === true && link.heartbeat?.ready === true;
+      if (isReady && this.#refusal(link) === undefined && this.#link === from) {
+        const reason = "the node cannot serve, and another one can";
+        this.#drop(from, reason);
+        from.lose(reason);
+        this.#adopt(link);
+      } else void link?.close();
+    }
+    this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
+  }
+
+  /** A document change that the move cuts off could not be repeated. */
+  async #awaitAnswers(link: RespLink): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + limits.stopLingerMs;
+    while (link.inFlight > 0 && clock.monotonicMs() < endMs) await delay(clock, 1);
+  }
+
+  async #open(address: string): Promise<RespLink> {
+    let link: RespLink | undefined;
+    const owner: LinkOwner = {
+      push: (items) => link && this.#events.push?.(link, items),
+      answered: () => this.#events.answered?.(),
+      refused: (code) => this.#refused(code),
+      beat: () => {
+        if (link === undefined || link !== this.#link) return;
+        this.#learn(link);
+        this.#events.beat?.(link);
+      },
+      lost: (reason) => {
+        if (link === undefined || link !== this.#link) return;
+        this.#drop(link, reason);
+        void this.#connect(1);
+      },
+    };
+    link = await this.#dial(parseAddress(address), { owner });
+    return link;
+  }
+
+  #dial(address: Address, own: Partial<LinkOptions> & { owner: LinkOwner }): Promise<RespLink> {
+    const { network, clock, name, patience = usualPatience } = this.#options;
+    const { time, token } = this;
+    return RespLink.open({ network, clock, time, token, name, address, patience, ...own });
+  }
+
+  #adopt(link: RespLink): void {
+    this.#link = link;
+    this.#learn(link);
+    this.#events.connected(link);
+  }
+
+  #drop(link: RespLink, reason: string): void {
+    this.#link = undefined;
+    this.#known.failed(link.spellings);
+    this.#events.lost(link, reason);
+  }
+
+  #learn({ heartbeat, spellings }: RespLink): void {
+    if (heartbeat === undefined) return;
+    const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
+    const { clusterId } = heartbeat;
+    this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
+    // An idle worker gets no refusal from a node that is cut off.
+    if (heartbeat.ready === false) void this.#move();
+  }
+}

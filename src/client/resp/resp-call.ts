@@ -1,0 +1,102 @@
+/** One request of a RESP channel, from its wait for a connection to its reply. */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { AnyRequest } from "../../protocol/requests.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { ReplySink, RespLink } from "./resp-link.ts";
+import { writeRequest } from "./resp-requests.ts";
+import { badAnswer, errorIn, responseIn } from "./resp-responses.ts";
+
+/** A request that waits for a connection. */
+export interface Unsent {
+  /** Deadline, by the monotonic clock. Absent: none. */
+  readonly endMs?: number;
+  send(link: RespLink): void;
+  refuse(error: TrubaError): void;
+}
+
+/** The wire form of a request and of its response. */
+export interface RespExchange {
+  write(link: RespLink): void;
+  /** Makes the response of the reply, or throws TrubaError. */
+  read(reply: RespReply): object;
+  /** Receives a response that arrives after the caller has given up. */
+  abandoned?(response: object): void;
+}
+
+export class RespCall implements Unsent, ReplySink {
+  readonly endMs: number;
+  readonly response: Promise<object>;
+  readonly #exchange: RespExchange;
+  readonly #signal: AbortSignal | undefined;
+  readonly #abort = (): void => this.refuse(this.#signal?.reason as Error);
+  /** `undefined` once the caller has its answer. */
+  #caller: { resolve(response: object): void; reject(error: Error): void } | undefined;
+
+  constructor(exchange: RespExchange, endMs: number, signal: AbortSignal | undefined) {
+    this.#exchange = exchange;
+    this.endMs = endMs;
+    this.#signal = signal;
+    this.response = new Promise((resolve, reject) => (this.#caller = { resolve, reject }));
+    onAbort(signal, this.#abort);
+  }
+
+  send(link: RespLink): void {
+    if (this.#caller === undefined) return;
+    this.#exchange.write(link);
+    link.expect(this);
+  }
+
+  reply(value: RespReply): void {
+    try {
+      const response = this.#exchange.read(value);
+      if (this.#caller === undefined) this.#exchange.abandoned?.(response);
+      else this.#caller.resolve(response);
+      this.#settled();
+    } catch (error) {
+      this.refuse(error as TrubaError);
+    }
+  }
+
+  refuse(error: Error): void {
+    this.#caller?.reject(error);
+    this.#settled();
+  }
+
+  lost(): void {
+    this.refuse(new TrubaError("UNKNOWNOUTCOME", "the connection was lost before the answer came"));
+  }
+
+  #settled(): void {
+    this.#caller = undefined;
+    offAbort(this.#signal, this.#abort);
+  }
+}
+
+/** An atomic group: MULTI, requests, REQUEST id and EXEC in a row, with a reply each. */
+export function groupExchange(requests: readonly AnyRequest[], requestId?: string): RespExchange {
+  // If a request is refused while the group is put together, EXEC's reply says less.
+  let refusal: RespError | undefined;
+  const queued: ReplySink = {
+    reply(value) {
+      if (value instanceof RespError) refusal ??= value;
+    },
+  };
+  return {
+    write(link) {
+      link.write(["MULTI"]);
+      for (const request of requests) writeRequest(link.out, request, undefined);
+      if (requestId !== undefined) link.write(["REQUEST", requestId]);
+      link.write(["EXEC"]);
+      const beforeExec = requests.length + (requestId === undefined ? 1 : 2);
+      for (let i = 0; i < beforeExec; i++) link.expect(queued);
+    },
+    read(reply) {
+      if (reply instanceof RespError) throw errorIn(refusal ?? reply);
+      if (!Array.isArray(reply)) throw badAnswer("an array", reply);
+      // Behind them stands the OK for the request id.
+      return requests.map((_, i) => responseIn(must(reply[i])));
+    },
+  };
+}

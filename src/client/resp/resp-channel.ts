@@ -1,0 +1,376 @@
+/**
+ * The channel over TCP: RESP on one pipelined connection at a time. After a loss it tries the next
+ * address, with back-off. Requests in flight get UNKNOWNOUTCOME. Unsent requests wait for the next
+ * connection, or get NOCONNECTION if no address answers. In a spread cluster, `Router` adds
+ * connections to the leaders of partitions.
+ */
+import { afterSilence, type Timer } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type {
+  AnyDocumentRequest,
+  DocumentRequestOf,
+  DocumentResponseOf,
+  DocumentVerb,
+} from "../../protocol/document-requests.ts";
+import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import type {
+  AnyRequest,
+  DeliveredSession,
+  DeliveredTask,
+  RequestOf,
+  ResponseOf,
+  Verb,
+} from "../../protocol/requests.ts";
+import type { RespReply } from "../../protocol/resp-reply.ts";
+import {
+  type CallOptions,
+  type Channel,
+  channelClosed,
+  type WaitingRequest,
+  waitingVerbs,
+  connectionLost,
+  type QueueLeases,
+  type SessionDemand,
+  type SubscriptionSink,
+  type TaskDemand,
+  type Watching,
+  type WatchSink,
+} from "../channel.ts";
+import { Failover, type FailoverOptions } from "./failover.ts";
+import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
+import { LeaderLinks } from "./leader-links.ts";
+import {
+  anySession,
+  placeOfGroup,
+  placeOfRequest,
+  type RequestPlace,
+  slotOfName,
+} from "./request-place.ts";
+import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
+import { documentAnswerIn } from "./resp-documents.ts";
+import type { RespLink } from "./resp-link.ts";
+import { secondsText, writeRequest } from "./resp-requests.ts";
+import { responseIn, textIn } from "./resp-responses.ts";
+import {
+  firstItems,
+  type RespSubscription,
+  type RespSubscriptionParts,
+  RespSubscriptions,
+} from "./resp-subscription.ts";
+import { Router } from "./router.ts";
+import { type Insertion, noInbox } from "../queues/transaction.ts";
+
+export interface RespChannelOptions extends FailoverOptions {
+  /** How long a request may take. Default: as long as its connection lasts. */
+  readonly timeoutMs?: number;
+  /** Does {@link Channel.insert} for the cluster that the heartbeat describes. */
+  readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
+}
+
+export class RespChannel implements Channel {
+  readonly #options: RespChannelOptions;
+  readonly #failover: Failover;
+  readonly #leaders: LeaderLinks;
+  readonly #router: Router;
+  readonly #subscriptions = new RespSubscriptions();
+  readonly #unsent: Unsent[] = [];
+  readonly #lossListeners: { listener: () => void; leases: QueueLeases | undefined }[] = [];
+  readonly #noticeListeners: ((notice: Notice) => void)[] = [];
+  /** The last one, kept while no node is reachable. */
+  #heartbeat: Heartbeat | undefined;
+  #closed = false;
+  /** Why no node was reached in the last round, while there is no connection. */
+  #unreachable: TrubaError | undefined;
+  /** Times out all requests; runs while any is pending. */
+  #timer: Timer | undefined;
+
+  constructor(options: RespChannelOptions) {
+    this.#options = options;
+    const ofEveryLink = {
+      push: (link: RespLink, items: readonly RespReply[]) => this.#pushed(link, items),
+      answered: () => this.#router.advanceSoon(),
+    };
+    this.#failover = new Failover(options, {
+      ...ofEveryLink,
+      connected: (link) => {
+        const level = link.heartbeat?.level;
+        this.#unreachable = undefined;
+        this.#heartbeat = link.heartbeat;
+        // A node that reports no level has no notices either.
+        if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
+        this.#leaders.follow(link);
+        for (const unsent of this.#unsent.splice(0)) unsent.send(link);
+      },
+      lost: (link, reason) => this.#lose(link, reason, true),
+      unreachable: (error) => {
+        this.#unreachable = error;
+        this.#refuseUnsent(error);
+      },
+      beat: (link) => {
+        this.#heartbeat = link.heartbeat;
+        this.#leaders.follow(link);
+      },
+    });
+    this.#leaders = new LeaderLinks(this.#failover, options, {
+      ...ofEveryLink,
+      changed: () => this.#router.changed(),
+      partitionsOn: (link) => this.#router.partitionsOn(link),
+      connected: (link) => void link.ask(["SUBSCRIPTION.NOTICES"]),
+      lost: (link, reason) => this.#lose(link, reason, false),
+    });
+    this.#router = new Router({
+      clock: options.clock,
+      leaders: this.#leaders,
+      first: () => this.#failover.link,
+      leasedQueues: () => this.#leasedQueues(),
+    });
+  }
+
+  get level(): number {
+    return this.#heartbeat?.level ?? 1;
+  }
+
+  call<V extends Verb>(
+    verb: V,
+    request: RequestOf<V>,
+    options: CallOptions = {},
+  ): Promise<ResponseOf<V>> {
+    const asked = { verb, request } as AnyRequest;
+    if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
+    const exchange: RespExchange = {
+      write: ({ out }) => writeRequest(out, asked, options.requestId),
+      read: responseIn,
+      abandoned: (response) => giveBack(this, asked, response),
+    };
+    return this.#ask(options, exchange, this.#router.isActive ? placeOfRequest(asked) : undefined);
+  }
+
+  document<V extends DocumentVerb>(
+    verb: V,
+    request: DocumentRequestOf<V>,
+    options: CallOptions = {},
+  ): Promise<DocumentResponseOf<V>> {
+    return this.#ask(options, {
+      write: ({ out }) => writeRequest(out, { verb, request } as AnyDocumentRequest, undefined),
+      read: documentAnswerIn,
+    });
+  }
+
+  where(key: string, options: CallOptions = {}): Promise<KeyPlace> {
+    const words = ["TRUBA.WHERE", key];
+    return this.#ask(options, { write: (link) => link.write(words), read: responseIn });
+  }
+
+  atomic(requests: readonly AnyRequest[], options: CallOptions = {}): Promise<readonly unknown[]> {
+    if (requests.length === 0) return Promise.resolve([]);
+    const place = this.#router.isActive ? placeOfGroup(requests) : undefined;
+    return this.#ask(options, groupExchange(requests, options.requestId), place);
+  }
+
+  insert(insertion: Insertion): Promise<void> {
+    if (this.#closed) throw channelClosed();
+    if (this.#heartbeat === undefined || this.#options.insert === undefined) throw noInbox();
+    return this.#options.insert(this.#heartbeat, insertion);
+  }
+
+  tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
+    const { queue, leaseMs, credit, ahead } = demand;
+    const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
+    const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
+    const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
+    return this.#subscribe({ words, queue, credit, ahead, sink, tooLate });
+  }
+
+  sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
+    const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
+    const tooLate = (late: readonly DeliveredSession[]): void => giveBackSessions(this, late);
+    return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
+  }
+
+  watch(document: string, sink: WatchSink): Watching {
+    return this.#subscribe({ words: ["DOC.WATCH", document], sink });
+  }
+
+  onLoss(listener: () => void, leases?: QueueLeases): void {
+    this.#lossListeners.push({ listener, leases });
+  }
+
+  onNotice(listener: (notice: Notice) => void): void {
+    this.#noticeListeners.push(listener);
+  }
+
+  serverNowMs(): number {
+    return this.#failover.time.now();
+  }
+
+  askTime(): Promise<void> {
+    return this.#failover.link?.askTime() ?? Promise.resolve();
+  }
+
+  onTimeJump(listener: () => void): void {
+    this.#failover.time.onJump(listener);
+  }
+
+  /** Resolves when connected. Rejects with CLOSED, or the last error once all addresses failed. */
+  ready(untilMs?: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      // A worker that began before the placement table came would stay on the first connection.
+      const send = (): void => resolve(this.#leaders.fetched);
+      this.#later({ endMs: this.#endMs(untilMs), send, refuse: reject });
+    });
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#timer?.cancel();
+    this.#refuseUnsent(channelClosed());
+    // It tells an orderly end from a crash.
+    void this.#failover.link?.ask(["QUIT"]);
+    const over = Promise.all([this.#failover.close(), this.#leaders.close()]);
+    this.#subscriptions.end(channelClosed());
+    await over;
+  }
+
+  #ask<Answer>(
+    { signal, untilMs }: CallOptions,
+    exchange: RespExchange,
+    place?: RequestPlace,
+  ): Promise<Answer> {
+    const call = new RespCall(exchange, this.#endMs(untilMs), signal);
+    try {
+      signal?.throwIfAborted();
+      this.#later(call, place);
+    } catch (error) {
+      call.refuse(error as Error);
+    }
+    return call.response as Promise<Answer>;
+  }
+
+  /**
+   * Replies come in order, so a request that blocked at the node would delay all later ones.
+   * Instead it is tried without waiting, and then a subscription brings the first items.
+   */
+  async #wait(
+    { verb, request }: WaitingRequest,
+    { signal, untilMs }: CallOptions,
+  ): Promise<object> {
+    const { clock, timeoutMs } = this.#options;
+    const { waitMs = 0, ...now } = request;
+    const wait = { clock, timeoutMs, signal, waitMs: Math.min(waitMs, limits.waitMaxMs) };
+    if (verb === "workflow.result") {
+      const watch = { words: ["WORKFLOW.WATCH", request.workflow, request.id], credit: 1 };
+      const [ended] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
+      return ended ?? this.call(verb, now as typeof request, { signal, untilMs });
+    }
+    const credit = request.count ?? 1;
+    if (verb === "queue.pop") {
+      const taken = await this.call(verb, now as typeof request, { signal, untilMs });
+      if (taken.tasks.length > 0) return taken;
+      return { tasks: await firstItems((sink) => this.tasks({ ...request, credit }, sink), wait) };
+    }
+    if (verb === "session.take") {
+      const taken = await this.call(verb, now as typeof request, { signal, untilMs });
+      if (taken.sessions.length > 0) return taken;
+      const demand = { ...request, credit };
+      return { sessions: await firstItems((sink) => this.sessions(demand, sink), wait) };
+    }
+    const page = await this.call(verb, now as typeof request, { signal, untilMs });
+    if (page.events.length > 0 || page.missed > 0) return page;
+    const { queue } = request;
+    const watch = { words: ["QUEUE.WATCH", queue, "AFTER", String(page.last)], queue, credit: 1 };
+    const [next] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
+    return next ?? page;
+  }
+
+  #subscribe(parts: RespSubscriptionParts, place?: RequestPlace): RespSubscription {
+    const subscription = this.#subscriptions.add(parts);
+    const { queue } = parts;
+    this.#later(
+      subscription,
+      queue === undefined ? place : { slot: slotOfName(queue), way: "holder" },
+    );
+    return subscription;
+  }
+
+  /** Sends at once, or when there is a connection. Without a place it is not routed. */
+  #later(unsent: Unsent, place?: RequestPlace): void {
+    const { link } = this.#failover;
+    const { clientPendingMaxCount: maxCount, clientPendingMaxBytes: maxBytes } = limits;
+    const count = this.#pendingCount();
+    let bytes = link?.unsentBytes ?? 0;
+    if (this.#router.isActive) for (const other of this.#leaders.links) bytes += other.unsentBytes;
+    this.#startTimer();
+    if (this.#closed) unsent.refuse(channelClosed());
+    else if (count >= maxCount || bytes >= maxBytes) {
+      const text = `the client has ${count} requests without an answer; the limit is ${maxCount}, or ${maxBytes} bytes that have not left`;
+      const retryAfterMs = limits.overloadedRetryAfterMs;
+      unsent.refuse(new TrubaError("OVERLOADED", text, { retryAfterMs }));
+    } else if (place !== undefined && this.#router.isActive) this.#router.send(unsent, place);
+    else if (link === undefined) this.#unsent.push(unsent);
+    else unsent.send(link);
+  }
+
+  #pendingCount(): number {
+    let count = this.#failover.link?.inFlight ?? this.#unsent.length;
+    if (!this.#router.isActive) return count;
+    for (const other of this.#leaders.links) count += other.inFlight;
+    return count + this.#router.waitingCount;
+  }
+
+  /** The deadline of a new request: its own, or else the default timeout. */
+  #endMs(untilMs: number | undefined): number {
+    return untilMs ?? this.#options.clock.monotonicMs() + (this.#options.timeoutMs ?? Infinity);
+  }
+
+  #startTimer(): void {
+    const { clock, timeoutMs } = this.#options;
+    if (this.#timer !== undefined || this.#closed || timeoutMs === undefined) return;
+    // After a stall of the process, received replies are read first.
+    this.#timer = afterSilence(clock, Math.min(1_000, Math.max(5, timeoutMs / 10)), () => {
+      this.#timer = undefined;
+      const nowMs = clock.monotonicMs();
+      const text = `no answer within ${timeoutMs} ms`;
+      const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text);
+      for (const link of [this.#failover.link, ...this.#leaders.links])
+        link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
+      for (const one of this.#unsent.splice(0)) {
+        if ((one.endMs ?? Infinity) > nowMs) this.#unsent.push(one);
+        else one.refuse(notSent());
+      }
+      this.#router.refuse(notSent, nowMs);
+      if (this.#pendingCount() > 0) this.#startTimer();
+    });
+  }
+
+  #pushed(link: RespLink, [kind, id, ...content]: readonly RespReply[]): void {
+    if (typeof id === "number") this.#subscriptions.find(link, id)?.pushed(textIn(kind), content);
+    else if (id instanceof Map && textIn(kind) === "truba.notice")
+      for (const listener of this.#noticeListeners) listener(responseIn(id) as Notice);
+  }
+
+  *#leasedQueues(): Iterable<string> {
+    for (const { leases } of this.#lossListeners) if (leases?.isIdle === false) yield leases.queue;
+    yield* this.#subscriptions.queues();
+  }
+
+  #lose(link: RespLink, reason: string, isFirst: boolean): void {
+    const router = this.#router;
+    router.changed();
+    // Report the loss of held work before any unknown outcome.
+    for (const { listener, leases } of this.#lossListeners)
+      if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst) listener();
+    this.#subscriptions.end(connectionLost(reason), link);
+  }
+
+  #refuseUnsent(error: TrubaError): void {
+    for (const unsent of this.#unsent.splice(0)) unsent.refuse(error);
+    this.#router.refuse(() => error);
+  }
+}
+
+function isBlocking(asked: AnyRequest): asked is WaitingRequest {
+  return waitingVerbs.has(asked.verb) && "waitMs" in asked.request && asked.request.waitMs > 0;
+}

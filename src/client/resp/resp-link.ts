@@ -1,0 +1,384 @@
+/**
+ * One connection to a node, with replies in request order. It does the handshake, tracks the node's
+ * time and detects silence. Its owner handles a lost connection.
+ */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
+import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
+import type { Address, Connection, Network } from "../../base/network/network.ts";
+import type { Heartbeat } from "../../protocol/heartbeat.ts";
+import { RespError, RespPush, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespReplyDecoder } from "../../protocol/resp-reply-decoder.ts";
+import { addressText } from "../addresses.ts";
+import type { LogTime } from "../log-time.ts";
+import { RequestBuffer } from "./request-buffer.ts";
+import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
+
+/** Waits for the reply of one request. */
+export interface ReplySink {
+  /** Deadline, by the monotonic clock. Absent: none. */
+  readonly endMs?: number;
+  /** The reply is overdue. If it still comes, `reply` is called. */
+  refuse?(error: TrubaError): void;
+  reply(value: RespReply): void;
+  /** None will come: the connection is lost. */
+  lost?(): void;
+}
+
+export interface LinkOwner {
+  /** The node sent this unasked. */
+  push?(items: readonly RespReply[]): void;
+  /** A request was answered with an error of this code. */
+  refused(code: string): void;
+  /** Replies have arrived, and their sinks have been told. */
+  answered?(): void;
+  /** {@link RespLink.heartbeat} is new. */
+  beat?(): void;
+  /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
+  lost(reason: string): void;
+}
+
+/** How long a link waits for its node. */
+export interface Patience {
+  /** For the connection and its greeting. */
+  readonly connectMs: number;
+  /** Between two heartbeats; `Infinity`: none after the first. */
+  readonly beatMs: number;
+  /** After so many heartbeats without a byte from the node, the link is lost. */
+  readonly silentBeats: number;
+}
+
+export interface LinkOptions {
+  readonly patience: Patience;
+  readonly network: Network;
+  readonly clock: Clock;
+  /** Receives the node's time stamps. */
+  readonly time: LogTime;
+  readonly address: Address;
+  readonly token: string | undefined;
+  readonly name: string | undefined;
+  readonly owner: LinkOwner;
+  /** Gives up connecting and greeting. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class RespLink {
+  readonly address: Address;
+  /** HOST:PORT as it was dialed, and with the host as a number. */
+  readonly spellings: readonly string[];
+  /** The node's last heartbeat; or else the reason why it gives none. */
+  heartbeat: Heartbeat | undefined;
+  heartbeatError: TrubaError | undefined;
+  /** Where the next request is written; then {@link RespLink.expect}. */
+  readonly out = new RequestBuffer();
+  readonly owner: LinkOwner;
+  /** Requests so far, answered or not. */
+  askedCount = 0;
+  readonly #clock: Clock;
+  readonly #connection: Connection;
+  readonly #decoder = new RespReplyDecoder();
+  /** Sinks in the order of their requests; those before `#answered` have had their reply. */
+  #sinks: ReplySink[] = [];
+  #answered = 0;
+  #sendingSoon = false;
+  #open = true;
+  /** The node has announced that it stops, and has done none of the unanswered requests. */
+  #isClosing = false;
+  /** Heartbeats asked for since the last byte came. */
+  #silentBeats = 0;
+  #watch: Timer | undefined;
+  #onClosed: (() => void) | undefined;
+  /** Why the other end is no node. */
+  #foreign: string | undefined;
+  readonly #time: LogTime;
+  /** Wait for the node's time. */
+  #timeWaiters: (() => void)[] = [];
+
+  private constructor(options: LinkOptions, connection: Connection) {
+    this.address = options.address;
+    this.spellings = [options.address, connection.remote].map(addressText);
+    this.#clock = options.clock;
+    this.#time = options.time;
+    this.owner = options.owner;
+    this.#connection = connection;
+    connection.bind({
+      data: (chunk) => this.#take(chunk),
+      drained() {},
+      ended: () => this.lose("the node closed the connection"),
+      closed: () => {
+        this.#onClosed?.();
+        this.lose("the connection was closed");
+      },
+    });
+  }
+
+  /**
+   * Connects and greets. Rejects with TrubaError: NOCONNECTION, or the node's code (NOAUTH,
+   * WRONGPASS, MAXCONNECTIONS, …).
+   */
+  static async open(options: LinkOptions): Promise<RespLink> {
+    const { clock, address, patience, signal } = options;
+    // A socket that is still connecting would keep the process alive for minutes.
+    const attempt = new AbortController();
+    let timer: Timer | undefined;
+    let link: RespLink | undefined;
+    let giveUp: (() => void) | undefined;
+    const tooLate = new Promise<never>((_, reject) => {
+      giveUp = () => {
+        link?.destroy();
+        reject(noConnection(address, "the client is closed"));
+      };
+      onAbort(signal, giveUp);
+      timer = afterSilence(clock, patience.connectMs, () => {
+        void link?.close();
+        reject(noConnection(address, `no answer within ${patience.connectMs} ms`));
+      });
+    });
+    const connected = options.network.connect(address, attempt.signal).then(
+      (connection) => {
+        link = new RespLink(options, connection);
+        return link.#greet(options).then(() => link as RespLink);
+      },
+      (error: unknown) => {
+        // A retry does not fix a TLS or certificate error.
+        const isTrust = /CERT|^ERR_(?:SSL|TLS)_/.test(systemErrorCode(error) ?? "");
+        throw noConnection(address, errorText(error), !isTrust);
+      },
+    );
+    try {
+      return await Promise.race([connected, tooLate]);
+    } catch (error) {
+      attempt.abort();
+      void link?.close();
+      // A connection that comes later is closed; its greeting then fails unheard.
+      connected.then(
+        (late) => late.close(),
+        () => {},
+      );
+      throw error;
+    } finally {
+      timer?.cancel();
+      if (giveUp !== undefined) offAbort(signal, giveUp);
+    }
+  }
+
+  get isOpen(): boolean {
+    return this.#open;
+  }
+
+  get inFlight(): number {
+    return this.#sinks.length - this.#answered;
+  }
+
+  /** Bytes of requests that have not left this process. */
+  get unsentBytes(): number {
+    return this.out.bytes + this.#connection.bufferedBytes;
+  }
+
+  /** Resolves when the node has told its time, or the connection is lost. */
+  askTime(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#timeWaiters.push(resolve);
+      if (this.#timeWaiters.length === 1) this.#askTime();
+    });
+  }
+
+  /** Awaits the reply to the request just written. Requests of one turn are sent together. */
+  expect(sink: ReplySink): void {
+    this.#sinks.push(sink);
+    this.askedCount++;
+    if (this.#sendingSoon) return;
+    this.#sendingSoon = true;
+    this.#clock.soon(() => this.#send());
+  }
+
+  /** Sends a request as words. Gives its reply, or `undefined` if the link is lost first. */
+  ask(words: readonly (string | Uint8Array)[]): Promise<RespReply | undefined> {
+    if (!this.#open) return Promise.resolve(undefined);
+    this.write(words);
+    return new Promise((resolve) =>
+      this.expect({ reply: resolve, lost: () => resolve(undefined) }),
+    );
+  }
+
+  /** Writes a request as words; then {@link RespLink.expect}. */
+  write(words: readonly (string | Uint8Array)[]): void {
+    this.out.begin(words.length);
+    for (const word of words) {
+      if (typeof word === "string") this.out.text(word);
+      else this.out.raw(word);
+    }
+  }
+
+  /** Breaks the connection, and tells the owner and then the sinks. */
+  lose(reason: string): void {
+    if (!this.#open) return;
+    this.#open = false;
+    this.owner.lost(reason);
+    this.destroy();
+  }
+
+  /** Breaks the connection, and tells the sinks only. */
+  destroy(): void {
+    this.#end();
+    this.#connection.destroy();
+  }
+
+  /** Refuses the requests whose deadline has passed. */
+  refuseOverdue(nowMs: number, error: () => TrubaError): void {
+    for (let i = this.#answered; i < this.#sinks.length; i++) {
+      const sink = this.#sinks[i];
+      if (sink?.endMs !== undefined && sink.endMs <= nowMs) sink.refuse?.(error());
+    }
+  }
+
+  /** Flushes and ends the connection; pending replies are lost. Waits for at most a second. */
+  close(): Promise<void> {
+    if (!this.#open) return Promise.resolve();
+    this.#send();
+    this.#end();
+    return new Promise((resolve) => {
+      const timer = this.#clock.after(1_000, () => {
+        this.#connection.destroy();
+        resolve();
+      });
+      this.#onClosed = () => {
+        timer.cancel();
+        resolve();
+      };
+      this.#connection.end();
+    });
+  }
+
+  #greet({ token, name, patience }: LinkOptions): Promise<void> {
+    const asked = this.#time.moment();
+    const words = ["HELLO", "3"];
+    if (token !== undefined) words.push("AUTH", "default", token);
+    if (name !== undefined) words.push("SETNAME", name);
+    return new Promise((resolve, reject) => {
+      this.write(words);
+      this.expect({
+        reply: (value) => {
+          try {
+            const time: unknown = Reflect.get(responseIn(value), "time_ms");
+            if (typeof time !== "number") throw badAnswer("time_ms, its time,", time);
+            this.#time.stamped(time, asked);
+            if (patience.beatMs !== Infinity) this.#watchOn(patience);
+            resolve(this.askTime());
+          } catch (error) {
+            reject(error);
+          }
+        },
+        lost: () => {
+          const why = this.#foreign ?? "the connection was closed before its greeting";
+          reject(noConnection(this.address, why, this.#foreign === undefined));
+        },
+      });
+    });
+  }
+
+  #send(): void {
+    this.#sendingSoon = false;
+    if (this.#open && this.out.bytes > 0) this.#connection.writeBytes(this.out.take());
+  }
+
+  #take(chunk: Uint8Array): void {
+    this.#silentBeats = 0;
+    const decoder = this.#decoder;
+    decoder.push(chunk);
+    while (this.#open) {
+      const event = decoder.next();
+      if (event === "none") break;
+      if (event === "error") {
+        this.#foreign = `what answers does not speak RESP: ${decoder.errorText}`;
+        this.lose(this.#foreign);
+        return;
+      }
+      const { value } = decoder;
+      if (!(value instanceof RespPush)) this.#answer(value);
+      else if (textIn(value.items[0]) === "truba.closing") this.#isClosing = true;
+      else this.owner.push?.(value.items);
+    }
+    // The sinks of this chunk are done with: room for the next ones.
+    if (this.#answered === this.#sinks.length) this.#sinks = [];
+    else this.#sinks.splice(0, this.#answered);
+    this.#answered = 0;
+    this.owner.answered?.();
+  }
+
+  #answer(value: RespReply): void {
+    const sink = this.#sinks[this.#answered];
+    if (sink === undefined) {
+      // Nothing was asked: the node says why it closes the connection.
+      const why =
+        value instanceof RespError ? `${value.code} ${value.text}` : "an answer to nothing";
+      this.lose(`the node sent ${why}`);
+      return;
+    }
+    this.#answered++;
+    sink.reply(value);
+    if (value instanceof RespError) this.owner.refused(value.code);
+  }
+
+  /** Asks for a heartbeat now and then, and finds out when the node is silent. */
+  #watchOn(patience: Patience): void {
+    this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
+      if (!this.#open) return;
+      if (this.#silentBeats++ === patience.silentBeats) {
+        this.lose(`the node was silent for ${patience.silentBeats * patience.beatMs} ms`);
+        return;
+      }
+      this.#askTime();
+      this.#watchOn(patience);
+    });
+  }
+
+  #askTime(again = false): void {
+    const asked = this.#time.moment();
+    this.write(["HEARTBEAT"]);
+    this.expect({
+      reply: (value) => {
+        const heartbeat = this.#takeHeartbeat(value);
+        // An answer that lay here while the process stood still says nothing of now.
+        if (heartbeat !== undefined && !this.#time.stamped(heartbeat.timeMs, asked, again))
+          this.#askTime(true);
+        else this.#timeTold();
+      },
+      lost: () => this.#timeTold(),
+    });
+  }
+
+  #takeHeartbeat(reply: RespReply): Heartbeat | undefined {
+    try {
+      const response: Partial<Heartbeat> = responseIn(reply);
+      if (typeof response.timeMs !== "number" || !Array.isArray(response.nodes))
+        throw badAnswer("a heartbeat", reply);
+      this.heartbeat = response as Heartbeat;
+    } catch (error) {
+      this.heartbeatError = error as TrubaError;
+      return undefined;
+    }
+    this.owner.beat?.();
+    return this.heartbeat;
+  }
+
+  #timeTold(): void {
+    for (const resolve of this.#timeWaiters.splice(0)) resolve();
+  }
+
+  #end(): void {
+    this.#open = false;
+    this.#watch?.cancel();
+    const sinks = this.#sinks.slice(this.#answered);
+    this.#sinks = [];
+    this.#answered = 0;
+    for (const sink of sinks) {
+      if (this.#isClosing) sink.refuse?.(new TrubaError("SHUTTINGDOWN", "the node has stopped"));
+      sink.lost?.();
+    }
+  }
+}
+
+function noConnection(address: Address, why: string, retryable = true): TrubaError {
+  return new TrubaError("NOCONNECTION", `${addressText(address)}: ${why}`, { retryable });
+}

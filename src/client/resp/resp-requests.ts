@@ -1,0 +1,98 @@
+/** Requests as the words of RESP, by the table of verbs. */
+import { must } from "../../base/assert.ts";
+import type { AnyDocumentRequest } from "../../protocol/document-requests.ts";
+import type { AnyRequest, Lease } from "../../protocol/requests.ts";
+import type { VerbField } from "../../protocol/verb-facts.ts";
+import { verbs, wordVerbs } from "../../protocol/verbs.ts";
+import { fixedWord, type RequestBuffer } from "./request-buffer.ts";
+
+interface FieldPlan {
+  readonly field: VerbField;
+  readonly word: Buffer | undefined;
+}
+
+interface VerbPlan {
+  readonly name: Buffer;
+  readonly fields: readonly FieldPlan[];
+}
+
+const plans: Readonly<Record<string, VerbPlan>> = Object.fromEntries(
+  Object.entries({ ...verbs, ...wordVerbs }).map(([verb, { fields }]) => [
+    verb,
+    planOf(verb, fields),
+  ]),
+);
+
+const requestWord = fixedWord("REQUEST");
+const none = "NONE";
+
+function planOf(verb: string, fields: readonly VerbField[]): VerbPlan {
+  return {
+    name: fixedWord(verb.toUpperCase()),
+    fields: fields.map((field) => ({
+      field,
+      word: field.word === undefined ? undefined : fixedWord(field.word),
+    })),
+  };
+}
+
+/** Writes one request; `requestId` goes last. */
+export function writeRequest(
+  out: RequestBuffer,
+  asked: AnyRequest | AnyDocumentRequest,
+  requestId: string | undefined,
+): void {
+  const request: Readonly<Record<string, unknown>> = asked.request;
+  const { name, fields } = must(plans[asked.verb]);
+  let words = requestId === undefined ? 1 : 3;
+  for (const { field, word } of fields) words += wordsOf(field, word, request[field.name]);
+  out.begin(words);
+  out.fixed(name);
+  for (const { field, word } of fields) {
+    const value = request[field.name];
+    if (value === undefined || value === false) continue;
+    if (word !== undefined) out.fixed(word);
+    if (field.type === "leases") writeLeases(out, value as readonly Lease[]);
+    else if (field.type === "payloads") writePayloads(out, value as readonly Uint8Array[]);
+    else if (field.type !== "flag") writeValue(out, field, value);
+  }
+  if (requestId === undefined) return;
+  out.fixed(requestWord);
+  out.text(requestId);
+}
+
+function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): number {
+  if (value === undefined || value === false) return 0;
+  const own = word === undefined ? 0 : 1;
+  if (field.type === "flag") return own;
+  if (field.type === "leases") return own + (value as readonly Lease[]).length * 2;
+  if (field.type === "payloads") return own + 1 + (value as readonly Uint8Array[]).length;
+  return own + 1;
+}
+
+function writeValue(out: RequestBuffer, field: VerbField, value: unknown): void {
+  if (value === null) out.text(none);
+  else if (field.type === "bytes") out.raw(value as Uint8Array);
+  else if (field.type === "duration" && field.inMs !== true) out.text(secondsText(value as number));
+  else if (field.type === "kinds") out.text((value as readonly string[]).join(","));
+  else out.text((value as string | number | bigint).toString());
+}
+
+function writeLeases(out: RequestBuffer, leases: readonly Lease[]): void {
+  for (const { task, lease } of leases) {
+    out.text(String(task));
+    out.text(String(lease));
+  }
+}
+
+function writePayloads(out: RequestBuffer, payloads: readonly Uint8Array[]): void {
+  out.text(String(payloads.length));
+  for (const payload of payloads) out.raw(payload);
+}
+
+/** Milliseconds as seconds with up to three decimals, never in exponents. */
+export function secondsText(ms: number): string {
+  const whole = Math.floor(ms / 1_000);
+  const rest = ms - whole * 1_000;
+  return rest === 0 ? String(whole) : `${whole}.${String(rest).padStart(3, "0")}`;
+}

@@ -1,0 +1,241 @@
+/** One subscription of a RESP channel: opened by a command, fed by pushes, closed by a command. */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { Subscription, SubscriptionSink } from "../channel.ts";
+import type { Unsent } from "./resp-call.ts";
+import { documentAnswerIn } from "./resp-documents.ts";
+import type { RespLink } from "./resp-link.ts";
+import { badAnswer, codeOf, errorIn, itemsIn, textIn } from "./resp-responses.ts";
+
+export interface RespSubscriptionParts {
+  /** The command that opens it, without the credit. */
+  readonly words: readonly string[];
+  /** Of a subscription to tasks or events. */
+  readonly queue?: string;
+  /** Absent for a document, which needs none. */
+  readonly credit?: number;
+  readonly ahead?: number | undefined;
+  readonly sink: SubscriptionSink<object>;
+  /** Gives back items that arrived after `close`. */
+  tooLate?(items: readonly object[]): void;
+}
+
+/** Keeps subscriptions by the id that their pushes name. */
+interface SubscriptionRegistry {
+  opened(link: RespLink, id: number): void;
+  over(id: number | undefined): void;
+}
+
+export class RespSubscription implements Subscription, Unsent {
+  readonly #parts: RespSubscriptionParts;
+  readonly #registry: SubscriptionRegistry;
+  #link: RespLink | undefined;
+  #id: number | undefined;
+  /** Granted before it could be told. */
+  #credit: number;
+  /** Changed, and not told yet. */
+  #ahead: number | undefined;
+  #state: "open" | "closing" | "over" = "open";
+  #drained: (() => void) | undefined;
+
+  constructor(parts: RespSubscriptionParts, registry: SubscriptionRegistry) {
+    this.#parts = parts;
+    this.#registry = registry;
+    this.#credit = parts.credit ?? 0;
+    this.#ahead = parts.ahead;
+  }
+
+  /** `undefined` until it is sent. */
+  get link(): RespLink | undefined {
+    return this.#link;
+  }
+
+  get queue(): string | undefined {
+    return this.#parts.queue;
+  }
+
+  /** Subscribes over a connection. The channel reports the loss of that connection. */
+  send(link: RespLink): void {
+    if (this.#state !== "open") return;
+    const { words, credit } = this.#parts;
+    this.#link = link;
+    link.write(credit === undefined ? words : [...words, "CREDIT", ...this.#takeCredit()]);
+    link.expect({ reply: (value) => this.#opened(link, value) });
+  }
+
+  credit(count: number, ahead = this.#ahead): void {
+    if (this.#state !== "open") return;
+    this.#ahead = ahead;
+    this.#credit += count;
+    this.#tell();
+  }
+
+  close(): void {
+    if (this.#state !== "open") return;
+    this.#state = "closing";
+    if (this.#link === undefined) this.#end();
+    else this.#tell();
+  }
+
+  /** Closes, but passes late items to the sink. Calls `drained` when no more can come. */
+  closeDrained(drained: () => void): void {
+    this.#drained = drained;
+    if (this.#state === "over") drained();
+    else this.close();
+  }
+
+  /** Takes a push of the node. Throws TrubaError BADANSWER. */
+  pushed(kind: string, [content, text]: readonly RespReply[]): void {
+    if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
+    else if (kind === "truba.document") this.#deliver([documentAnswerIn(content ?? null)]);
+    else if (/^truba\.(tasks|sessions|events|result)$/.test(kind)) this.#deliver(itemsIn(content));
+  }
+
+  /** The node, or the connection, ended it. */
+  refuse(error: Error): void {
+    if (this.#state === "over") return;
+    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.ended(error);
+    this.#end();
+  }
+
+  #deliver(items: readonly object[]): void {
+    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.items(items);
+    else this.#parts.tooLate?.(items);
+  }
+
+  #opened(link: RespLink, value: RespReply): void {
+    if (this.#state === "over") return;
+    if (value instanceof RespError) this.refuse(errorIn(value));
+    else if (typeof value !== "number") this.refuse(badAnswer("a subscription's id", value));
+    else {
+      this.#id = value;
+      this.#registry.opened(link, value);
+      this.#tell();
+    }
+  }
+
+  /** Sends the close or the new credit, once the id is known. */
+  #tell(): void {
+    const link = this.#link;
+    if (link === undefined || this.#id === undefined) return;
+    if (!link.isOpen) {
+      if (this.#state === "closing") this.#end();
+    } else if (this.#state === "closing") {
+      link.write(["SUBSCRIPTION.CLOSE", String(this.#id)]);
+      link.expect({ reply: () => this.#end(), lost: () => this.#end() });
+    } else if (this.#credit > 0 || this.#ahead !== undefined) {
+      // The reply does not matter, even if the subscription has just ended.
+      void link.ask(["SUBSCRIPTION.CREDIT", String(this.#id), ...this.#takeCredit()]);
+    }
+  }
+
+  #takeCredit(): string[] {
+    const words = [String(this.#credit)];
+    if (this.#ahead !== undefined) words.push("AHEAD", String(this.#ahead));
+    this.#credit = 0;
+    this.#ahead = undefined;
+    return words;
+  }
+
+  #end(): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    this.#registry.over(this.#id);
+    this.#drained?.();
+  }
+}
+
+/** The subscriptions of a channel. Each connection numbers its own. */
+export class RespSubscriptions {
+  readonly #all = new Set<RespSubscription>();
+  readonly #byId = new WeakMap<RespLink, Map<number, RespSubscription>>();
+
+  add(parts: RespSubscriptionParts): RespSubscription {
+    let ofLink: Map<number, RespSubscription> | undefined;
+    const subscription = new RespSubscription(parts, {
+      opened: (link, id) => {
+        ofLink = this.#byId.get(link) ?? new Map();
+        this.#byId.set(link, ofLink.set(id, subscription));
+      },
+      over: (id) => {
+        this.#all.delete(subscription);
+        if (id !== undefined && ofLink?.get(id) === subscription) ofLink.delete(id);
+      },
+    });
+    this.#all.add(subscription);
+    return subscription;
+  }
+
+  find(link: RespLink, id: number): RespSubscription | undefined {
+    return this.#byId.get(link)?.get(id);
+  }
+
+  /** Of the subscriptions that have been sent. */
+  *queues(): Iterable<string> {
+    for (const { link, queue } of this.#all)
+      if (link !== undefined && queue !== undefined) yield queue;
+  }
+
+  /** Ends those of one connection, or all. */
+  end(error: TrubaError, link?: RespLink): void {
+    for (const one of this.#all) if (link === undefined || one.link === link) one.refuse(error);
+  }
+}
+
+interface ItemsWait {
+  readonly clock: Clock;
+  readonly waitMs: number;
+  /** How long the node may take to confirm the close. */
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * The first items of a subscription; empty if none come in time. All items that arrive before the
+ * node confirms the close are included, so none is lost.
+ */
+export function firstItems(
+  subscribe: (sink: SubscriptionSink<object>) => RespSubscription,
+  { clock, waitMs, timeoutMs, signal }: ItemsWait,
+): Promise<readonly object[]> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const came: object[] = [];
+    let isClosing = false;
+    const stopWaiting = (): void => {
+      timer.cancel();
+      offAbort(signal, abort);
+    };
+    const finish = (): void => {
+      if (isClosing) return;
+      isClosing = true;
+      stopWaiting();
+      // Hand out the received items even if the node hangs: they are leased already.
+      if (timeoutMs !== undefined) timer = clock.after(timeoutMs, () => resolve(came));
+      subscription.closeDrained(() => {
+        timer.cancel();
+        resolve(came);
+      });
+    };
+    const ended = (error: Error): void => {
+      stopWaiting();
+      reject(error);
+    };
+    const abort = (): void => {
+      // The channel gives back late items.
+      subscription.close();
+      ended(signal?.reason as Error);
+    };
+    let timer = clock.after(waitMs, finish);
+    onAbort(signal, abort);
+    const subscription = subscribe({
+      items: (items) => {
+        came.push(...items);
+        finish();
+      },
+      ended,
+    });
+  });
+}

@@ -1,0 +1,155 @@
+/** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
+import { TrubaError } from "../../base/errors.ts";
+import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { HandlerContext } from "../attempt.ts";
+import type { BackoffOptions } from "../backoff.ts";
+import { isNodeFull } from "../caller.ts";
+import type { Duration } from "../duration.ts";
+import { type HeldSession, repeatsUsedUp } from "./held-session.ts";
+import { type Answer, answerOf, type NextOperation, Unstored } from "./next-operation.ts";
+import type { NamesOf } from "../options.ts";
+import { Session } from "./session.ts";
+import { SessionPool, type SessionPoolParts } from "./session-pool.ts";
+import { processing } from "../traced-caller.ts";
+import type { ValueCodec } from "../values.ts";
+
+/** Options of `handle`. */
+export interface HandleOptions {
+  /** Sessions at one time. Default 1. */
+  readonly concurrency?: number;
+  /**
+   * The time limit for one operation. On timeout the handler's signal aborts and the session is
+   * stored with back-off. Default: none.
+   */
+  readonly timeout?: Duration;
+  /** Delay of a failed session: 1 s, doubled per failure in a row up to 5 min, with jitter. */
+  readonly backoff?: BackoffOptions;
+  /** Stops the handling: running steps finish, and their sessions go back uncounted. */
+  readonly signal?: AbortSignal;
+  /**
+   * Receives handler errors, failed session writes, and the error that ended the handling. Default:
+   * they are logged (`logger` of `open`, else the console).
+   */
+  readonly onError?: (error: unknown, session: Session<never, unknown> | undefined) => void;
+}
+
+export const handleNames: NamesOf<HandleOptions> = {
+  concurrency: true,
+  timeout: true,
+  backoff: true,
+  signal: true,
+  onError: true,
+};
+
+/**
+ * Returns the next operation, or nothing after using the session's own methods. If it throws, or
+ * returns nothing while the session is open, the session is stored with back-off.
+ */
+export type SessionHandler<In, Out> = (
+  session: Session<In, Out>,
+  context: HandlerContext,
+) => NextOperation<In> | undefined | void | Promise<NextOperation<In> | undefined | void>;
+
+export interface HandlingParts<In, Out> extends SessionPoolParts {
+  readonly values: ValueCodec<In, Out>;
+}
+
+/** A running handler. It stops on request, when its signal aborts, or when the database closes. */
+export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
+  readonly #parts: HandlingParts<In, Out>;
+  readonly #handler: SessionHandler<In, Out>;
+
+  constructor(
+    parts: HandlingParts<In, Out>,
+    options: HandleOptions,
+    handler: SessionHandler<In, Out>,
+  ) {
+    super(parts, `sessions of kind "${parts.kind}"`, options);
+    this.#parts = parts;
+    this.#handler = handler;
+    this.begin(async () => {
+      const { kinds } = await parts.keeper.caller.call("session.kinds", {});
+      const named = kinds.filter(({ kind }) => kind === parts.kind);
+      if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
+      throw new TrubaError("NOKIND", `the node knows no kind of sessions "${parts.kind}"`);
+    });
+  }
+
+  protected async handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+    const { keeper } = this.#parts;
+    let session: Session<In, Out> | undefined;
+    const { kind: destination, session: id, repeats: attempt, traceparent } = delivered;
+    const run = async (): Promise<void> => {
+      try {
+        session = await this.#sessionOf(held, delivered);
+        do await this.#step(session, held);
+        while (!session.settled && (this.isTaking || !keeper.caller.hasLevel2));
+        // The handling stops, and another one goes on with the next step.
+        if (!session.settled) await keeper.release(held);
+      } catch (error) {
+        const failure = error instanceof Unstored ? error.cause : error;
+        await this.#putOff(held, delivered, error).catch((last: unknown) => {
+          // The node stores it after its silence.
+          keeper.lose(held, last as Error);
+          this.report(last, session, { session: id });
+        });
+        throw failure;
+      }
+      if (held.isDead) throw repeatsUsedUp(delivered);
+    };
+    const work = { destination, id, attempt, traceparent };
+    await processing(keeper.caller, work, run).catch((error: unknown) =>
+      this.report(error, session, { session: id }),
+    );
+  }
+
+  async #sessionOf(held: HeldSession, delivered: DeliveredSession): Promise<Session<In, Out>> {
+    const { keeper, values } = this.#parts;
+    const { kind, repeats, createdAtMs } = delivered;
+    const records = await Promise.all(delivered.records.map((record) => values.decode(record)));
+    return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
+  }
+
+  /** Calls the handler once and applies its answer. */
+  async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
+    const attempt = this.attempt([held]);
+    try {
+      const next = await attempt.run(() => this.#handler(session, attempt));
+      if (held.lostBy !== undefined) throw held.lostBy;
+      if (session.settled) return;
+      if (typeof next !== "object" || next === null) {
+        const text = `the handler of session ${session.id} returned without deleting or storing it`;
+        throw new TrubaError("BADVALUE", text);
+      }
+      await this.#apply(session, held, answerOf(next));
+    } finally {
+      attempt.end();
+    }
+  }
+
+  async #apply(session: Session<In, Out>, held: HeldSession, answer: Answer<In>): Promise<void> {
+    const { keeper, values } = this.#parts;
+    const { write, end } = answer;
+    const send = async (): Promise<unknown> => {
+      if (end === undefined) return write && session[write.how](write.record);
+      const last = write && { how: write.how, data: await values.encode(write.record) };
+      held.mustBeHeld();
+      return keeper.finish(held, end, last);
+    };
+    const onFull = (error: unknown, tries: number): void => {
+      if (!this.isTaking) throw error;
+      if (tries === 1) this.report(error, session, { session: session.id });
+    };
+    await (write === undefined ? send() : keeper.recordStep(held, send, onFull));
+  }
+
+  async #putOff(held: HeldSession, delivered: DeliveredSession, failure: unknown): Promise<void> {
+    if (held.fate !== "held") return;
+    const { keeper } = this.#parts;
+    const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered));
+    if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
+    // A step that a stop has interrupted has not failed.
+    else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);
+    else await keeper.fail(held, afterMs, failure);
+  }
+}

@@ -1,0 +1,80 @@
+/** Takes due sessions of one kind and keeps them alive, for handlers and workers of workflows. */
+import { TrubaError } from "../../base/errors.ts";
+import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { Running } from "../feed-reader.ts";
+import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
+import { type HeldSession, type SessionKeeper, signsInSilence } from "./held-session.ts";
+import { LastingSubscription } from "../lasting-subscription.ts";
+
+export interface SessionPoolParts {
+  readonly keeper: SessionKeeper;
+  readonly kind: string;
+  readonly running: Set<Running>;
+}
+
+export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
+  readonly #parts: SessionPoolParts;
+  #subscription: LastingSubscription<DeliveredSession> | undefined;
+  readonly #held = new Set<HeldSession>();
+
+  constructor(parts: SessionPoolParts, of: string, options: PoolOptions<Subject>) {
+    super(parts.keeper.caller, parts.running, of, options);
+    this.#parts = parts;
+  }
+
+  /** Sessions that are handled now. */
+  get inHand(): number {
+    return this.#held.size;
+  }
+
+  /** Handles one delivery to its end. It must not reject. */
+  protected abstract handle(held: HeldSession, delivered: DeliveredSession): Promise<void>;
+
+  protected isBusy(): boolean {
+    return this.#held.size > 0;
+  }
+
+  protected unsubscribe(): void {
+    this.#subscription?.close();
+  }
+
+  /** Subscribes once `silenceOf` has given the kind's silence in ms. Its error ends the pool. */
+  protected begin(silenceOf: () => Promise<number>): void {
+    this.start();
+    silenceOf().then(
+      (silenceMs) => this.#subscribe(silenceMs / signsInSilence),
+      (error: unknown) => this.fail(error as Error),
+    );
+  }
+
+  #subscribe(touchEveryMs: number): void {
+    if (!this.isTaking) return;
+    const { keeper, kind } = this.#parts;
+    const { channel } = keeper.caller;
+    this.#subscription = new LastingSubscription({
+      caller: keeper.caller,
+      credit: this.concurrency,
+      subscribe: (credit, sink) => channel.sessions({ kinds: [kind], credit }, sink),
+      items: (sessions) => {
+        for (const one of sessions) this.#take(one, touchEveryMs);
+      },
+      // A session's credit returns only after its last write.
+      settled: () => Promise.resolve(),
+      lost: (error) => {
+        const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
+        for (const held of this.#held) keeper.lose(held, fenced);
+      },
+      ended: (error) => this.fail(error),
+    });
+  }
+
+  #take(delivered: DeliveredSession, touchEveryMs: number): void {
+    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
+    this.#held.add(held);
+    void this.handle(held, delivered).finally(() => {
+      this.#held.delete(held);
+      this.#subscription?.giveBack(1);
+      this.maybeFinish();
+    });
+  }
+}

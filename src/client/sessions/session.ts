@@ -1,0 +1,228 @@
+/** A session as its owner has it. */
+import { TrubaError } from "../../base/errors.ts";
+import { shown } from "../../base/shown-value.ts";
+import type { StoredResponse, WaitingSignal } from "../../protocol/requests.ts";
+import { writeNames, type WriteOptions } from "../caller.ts";
+import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
+import type { HeldSession, SessionKeeper } from "./held-session.ts";
+import { optionsOf } from "../options.ts";
+import { attempted, type ValueCodec, withField } from "../values.ts";
+
+/** A session's data when it is opened or delivered. */
+export interface SessionFacts<Out> {
+  readonly kind: string;
+  /** Deliveries so far, this one included; 0 for a new one. */
+  readonly repeats: number;
+  readonly createdAtMs: number;
+  readonly records: readonly Out[];
+}
+
+/** A signal that was sent while you own the session. */
+export interface SessionSignal<Out> {
+  /** Throws TrubaError BADVALUE if it does not fit the schema. */
+  readonly record: Out;
+  readonly at: Date;
+}
+
+export interface SessionParts<In, Out> {
+  readonly held: HeldSession;
+  readonly keeper: SessionKeeper;
+  readonly values: ValueCodec<In, Out>;
+}
+
+/**
+ * A session that you own. It collects records durably until you delete it. If you store it or
+ * vanish, its kind's handler gets it with all records. With `await using`, leaving the scope stores
+ * it, due at once. Writes reject with TrubaError FENCED once it has another owner.
+ */
+export class Session<In, Out> implements AsyncDisposable {
+  readonly #parts: SessionParts<In, Out>;
+  readonly #facts: SessionFacts<Out>;
+  #records: readonly Out[];
+  /** The records by their place. Parallel appends leave holes until all are answered. */
+  #placed: Out[];
+  #signals: readonly SessionSignal<Out>[] = [];
+  /** Set while an asynchronous schema decodes signals. */
+  #decoding: Promise<void> | undefined;
+  readonly #writes = new Set<Promise<void>>();
+  #replacing: Promise<void> | undefined;
+
+  constructor(parts: SessionParts<In, Out>, facts: SessionFacts<Out>) {
+    this.#parts = parts;
+    this.#facts = facts;
+    this.#records = facts.records;
+    this.#placed = [...facts.records];
+    parts.held.onSignal = (signal) => this.#addSignal(signal);
+    for (const signal of parts.held.signals) this.#addSignal(signal);
+  }
+
+  /** For atomic groups. */
+  static partsOf<In, Out>(session: Session<In, Out>): SessionParts<In, Out> {
+    if (typeof session !== "object" || session === null || !(#parts in session))
+      throw new TrubaError("BADVALUE", `${shown(session)} is no session that you own`);
+    return session.#parts;
+  }
+
+  /** For atomic groups: a record was stored at `place`, from 0. */
+  static remember<Out>(session: Session<never, Out>, place: number, record: Out): void {
+    session.#placed[place] = record;
+    session.#records = session.#placed.filter(() => true);
+  }
+
+  /** For atomic groups: the records were dropped. */
+  static forget(session: Session<never, unknown>): void {
+    session.#placed = [];
+  }
+
+  /** `{tag}` and 16 hexadecimal digits. */
+  get id(): string {
+    return this.#parts.held.session;
+  }
+
+  /** Of this ownership; it grows with each. */
+  get epoch(): number {
+    return this.#parts.held.epoch;
+  }
+
+  get kind(): string {
+    return this.#facts.kind;
+  }
+
+  /** How often it was handed to a handler, this time included; 0 for a new one. */
+  get repeats(): number {
+    return this.#facts.repeats;
+  }
+
+  get createdAt(): Date {
+    return new Date(this.#facts.createdAtMs);
+  }
+
+  /** The records known to this owner, in order. */
+  get records(): readonly Out[] {
+    return this.#records;
+  }
+
+  /**
+   * The signals with a record that have arrived during this delivery, oldest first. When the
+   * session is stored they become records, and it is due at once. `delete` drops them.
+   *
+   * ```ts
+   * if (session.signals.some(({ record }) => record.step === "cancel")) return { delete: true };
+   * ```
+   */
+  get signals(): readonly SessionSignal<Out>[] {
+    return this.#signals;
+  }
+
+  /** Aborted when the session is lost: it was stored, removed or given to somebody else. */
+  get signal(): AbortSignal {
+    return this.#parts.held.signal;
+  }
+
+  /** Whether it was deleted, stored or lost. */
+  get settled(): boolean {
+    return this.#parts.held.fate !== "held";
+  }
+
+  /** Adds a record. Over the kind's limit, rejects with SESSIONTOOLONG and changes nothing. */
+  async append(record: In, options?: WriteOptions): Promise<void> {
+    const limited = optionsOf(options, writeNames, "append");
+    await this.#track(this.#write("append", record, limited, this.#replacing));
+  }
+
+  /** Drops the records so far and keeps this one. */
+  async replace(record: In, options?: WriteOptions): Promise<void> {
+    const limited = optionsOf(options, writeNames, "replace");
+    const earlier = this.#writes.size === 0 ? undefined : Promise.allSettled(this.#writes);
+    this.#replacing = this.#write("replace", record, limited, earlier);
+    await this.#track(this.#replacing);
+  }
+
+  /** Tells that its owner is alive: its silence begins anew. Every other write tells it too. */
+  async touch(options?: WriteOptions): Promise<void> {
+    const { held, keeper } = this.#parts;
+    const limited = optionsOf(options, writeNames, "touch");
+    held.mustBeHeld();
+    await keeper.touch(held, limited);
+    await this.#decoding;
+  }
+
+  /** The session is done; it goes. */
+  async delete(options?: WriteOptions): Promise<void> {
+    const { held, keeper } = this.#parts;
+    const limited = optionsOf(options, writeNames, "delete");
+    held.mustBeHeld();
+    await keeper.delete(held, limited);
+  }
+
+  /**
+   * Hands the session to its handler after this time (default: the kind's delay; 0 = at once). Past
+   * the repeat limit it is dead instead.
+   */
+  async store(after?: Duration, options?: WriteOptions): Promise<StoredResponse> {
+    const { held, keeper } = this.#parts;
+    const limited = optionsOf(options, writeNames, "store");
+    held.mustBeHeld();
+    return keeper.store(held, optionalDelayMs(after, "after"), limited);
+  }
+
+  /**
+   * Hands the session to its handler after this time, or at a signal. Unlike `store`, it resets the
+   * repeats, so a session may sleep any number of times.
+   */
+  async sleep(duration: Duration, options?: WriteOptions): Promise<void> {
+    const { held, keeper } = this.#parts;
+    const limited = optionsOf(options, writeNames, "sleep");
+    held.mustBeHeld();
+    await keeper.sleep(held, { afterMs: delayMsOf(duration, "sleep") }, limited);
+  }
+
+  /** Stores it, due at once, unless it is settled. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.settled) return;
+    const { held, keeper } = this.#parts;
+    await keeper.store(held, 0).catch((error: unknown) => {
+      // Lost: then somebody else has it already.
+      const { fate } = held;
+      if (!(error instanceof TrubaError && fate === "lost")) throw error;
+    });
+  }
+
+  /** Appends run in parallel, since each answer names its place. A replacement runs alone. */
+  async #write(
+    how: "append" | "replace",
+    record: In,
+    options: WriteOptions,
+    earlier: Promise<unknown> | undefined,
+  ): Promise<void> {
+    const { held, keeper, values } = this.#parts;
+    const data = await values.encode(record);
+    if (earlier !== undefined) await earlier.catch(() => {});
+    held.mustBeHeld();
+    const { recordsCount } = await keeper[how](held, data, options);
+    const decoded = await values.decode(data);
+    if (how === "replace") Session.forget(this);
+    Session.remember(this, recordsCount - 1, decoded);
+    await this.#decoding;
+  }
+
+  async #track(write: Promise<void>): Promise<void> {
+    this.#writes.add(write);
+    try {
+      await write;
+    } finally {
+      this.#writes.delete(write);
+      if (this.#replacing === write) this.#replacing = undefined;
+    }
+  }
+
+  #addSignal({ record, atMs }: WaitingSignal): void {
+    const add = (read: () => Out): void => {
+      const signal = { at: new Date(atMs) };
+      this.#signals = [...this.#signals, withField(signal, "record", read)];
+    };
+    const read = attempted(() => this.#parts.values.decode(record));
+    if (this.#decoding === undefined && !(read instanceof Promise)) return add(read);
+    this.#decoding = Promise.all([read, this.#decoding]).then(([settled]) => add(settled));
+  }
+}

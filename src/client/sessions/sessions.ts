@@ -1,0 +1,329 @@
+/** Sessions of one kind as their users see them. */
+import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
+import type {
+  KindInfo,
+  RequestOf,
+  ResponseOf,
+  SessionInfo,
+  SessionState,
+  StoredResponse,
+} from "../../protocol/requests.ts";
+import {
+  type Caller,
+  type CallLimits,
+  limitNames,
+  writeNames,
+  type WriteOptions,
+} from "../caller.ts";
+import type { SessionDefinition } from "../definitions.ts";
+import { type Duration, optionalDelayMs } from "../duration.ts";
+import type { Running } from "../feed-reader.ts";
+import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
+import type { SessionKeeper } from "./held-session.ts";
+import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "../options.ts";
+import { Schedules } from "../schedules.ts";
+import { Session, type SessionSignal } from "./session.ts";
+import {
+  type InboxReceipt,
+  type InTransaction,
+  type ResultIn,
+  type SqlTransaction,
+  transactionOf,
+} from "../queues/transaction.ts";
+import { withValue } from "../values.ts";
+
+/** Options of `new`. */
+export interface NewSessionOptions extends WriteOptions {
+  /**
+   * Puts the session on the partition of this `{tag}`, for atomic groups with keys of the same tag.
+   * 1 to 64 bytes, without braces.
+   */
+  readonly tag?: string;
+  /** It does not end with the connection, only by its kind's silence. */
+  readonly detached?: boolean;
+}
+
+/** Options of `new` in an atomic group. */
+export type SessionPlace = Omit<NewSessionOptions, keyof WriteOptions>;
+
+export const placeNames: NamesOf<SessionPlace> = { tag: true, detached: true };
+const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
+
+/** Options of `start`. */
+export interface StartOptions extends Pick<NewSessionOptions, "tag"> {
+  /** Its handler gets it after this time. Default 0. */
+  readonly after?: Duration;
+}
+
+export const startNames: NamesOf<StartOptions> = { tag: true, after: true };
+
+/** The request of `start`, without its record. */
+export function startRequest(kind: string, { tag, after }: StartOptions): RequestOf<"session.new"> {
+  const afterMs = optionalDelayMs(after, "after") ?? 0;
+  return { kind, afterMs, ...(tag === undefined ? {} : { tag }) };
+}
+
+/** The request of `signal`, without its record. Version 0.4.0 cannot check the kind. */
+export function signalRequest(
+  { hasLevel2 }: Caller,
+  kind: string,
+  id: string,
+): RequestOf<"session.signal"> {
+  return { session: nameGiven(id, "the id of a session"), ...(hasLevel2 ? { kind } : {}) };
+}
+
+/** Options of `create`. */
+export interface CreateKindOptions extends WriteOptions {
+  /** Alters an existing kind to the definition, defaults included. Default false. */
+  readonly alter?: boolean;
+}
+
+/** Options of `list`. */
+export interface SessionListOptions extends CallLimits {
+  /** Default: all. */
+  readonly state?: SessionState;
+  /** Only those with this tag. */
+  readonly tag?: string;
+  /** Only those with a `lastError`. */
+  readonly failed?: boolean;
+  /** Only those opened before this moment. */
+  readonly createdBefore?: Date;
+  /** With their records. A page then ends at 4 MiB, so go on until one is empty. */
+  readonly steps?: boolean;
+  /** Behind the session with this id. */
+  readonly after?: string;
+  /** Sessions at most, 1 to 1,000. Default 100. */
+  readonly count?: number;
+}
+
+const listNames: NamesOf<SessionListOptions> = {
+  state: true,
+  tag: true,
+  failed: true,
+  createdBefore: true,
+  steps: true,
+  after: true,
+  count: true,
+  ...limitNames,
+};
+
+/** A session that was looked at. */
+export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
+  /** Throws TrubaError BADVALUE if one of them does not fit the schema. */
+  readonly records: readonly Out[];
+  /** Of an active session: the signals that wait, if any. */
+  readonly signals?: readonly SessionSignal<Out>[];
+}
+
+/** Sessions of one kind. Records are written as `In` and read as `Out`. */
+export class Sessions<In, Out> {
+  readonly #definition: SessionDefinition<In, Out>;
+  readonly #keeper: SessionKeeper;
+  readonly #running: Set<Running>;
+
+  constructor(
+    definition: SessionDefinition<In, Out>,
+    keeper: SessionKeeper,
+    running: Set<Running>,
+  ) {
+    this.#definition = definition;
+    this.#keeper = keeper;
+    this.#running = running;
+  }
+
+  get kind(): string {
+    return this.#definition.kind;
+  }
+
+  /** The schedules that open sessions of this kind, for its handler. */
+  get schedules(): Schedules<In, Out> {
+    return new Schedules({ kind: this.kind }, this.#definition.values, this.#keeper.caller);
+  }
+
+  /**
+   * Creates the kind unless it exists; true if it was created. A kind in a node's configuration
+   * keeps the settings that it has there. Rejects with EXISTS if another kind has its number.
+   *
+   * ```ts
+   * await db.sessions(checkout).create({ alter: true });   // at each start of the program
+   * ```
+   */
+  async create(options?: CreateKindOptions): Promise<boolean> {
+    const given = optionsOf(options, { alter: true, ...writeNames }, "create");
+    const { kind, settings } = this.#definition;
+    const request = { kind, ...settings, ...present({ alter: given.alter }) };
+    return (await this.#keeper.caller.call("session.createkind", request, given)).created;
+  }
+
+  /**
+   * Opens a session, with an optional first record. Resolves when it is durable; from then on
+   * either you or its kind's handler will finish it.
+   *
+   * ```ts
+   * await using session = await db.sessions(checkout).new({ step: "reserved", sku });
+   * await session.append({ step: "charged", charge: await pay() });
+   * await session.delete();
+   * ```
+   */
+  async new(data?: In, options?: NewSessionOptions): Promise<Session<In, Out>> {
+    const { values } = this.#definition;
+    const given = optionsOf(options, newNames, "new");
+    const { tag, detached = false } = given;
+    const bytes = data === undefined ? undefined : await values.encode(data);
+    const request = {
+      kind: this.kind,
+      ...present({ data: bytes, tag, detached: detached || undefined }),
+    };
+    const { caller } = this.#keeper;
+    const createdAtMs = caller.channel.serverNowMs();
+    const handle = await caller.call("session.new", request, given);
+    const held = this.#keeper.hold(handle, { detached });
+    const records = bytes === undefined ? [] : [await values.decode(bytes)];
+    const facts = { kind: this.kind, repeats: 0, createdAtMs, records };
+    return new Session({ held, keeper: this.#keeper, values }, facts);
+  }
+
+  /** Starts a session when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  start<Tx extends SqlTransaction | undefined>(
+    data: In | undefined,
+    options: StartOptions & WriteOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, string>>;
+  /** Opens a session and hands it to its handler, in one write. Resolves with its id. */
+  start(data?: In, options?: StartOptions & WriteOptions): Promise<string>;
+  async start(
+    data?: In,
+    options?: StartOptions & WriteOptions & Partial<InTransaction>,
+  ): Promise<string | InboxReceipt> {
+    const given = optionsOf(options, { ...startNames, ...writeNames, tx: true }, "start");
+    const tx = transactionOf(given);
+    const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
+    const { caller } = this.#keeper;
+    if (tx !== undefined) return caller.insert(tx, { verb: "session.new", request });
+    return (await caller.call("session.new", request, given)).session;
+  }
+
+  /**
+   * Wakes a stored session, with one more record perhaps. Resolves with false if the session is
+   * active: its owner finds the record in `signals`, and both happen when it stores the session.
+   * Rejects with NOSESSION (also for another kind), REPEATLIMIT (it is dead) or SESSIONTOOLONG.
+   */
+  async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "signal");
+    const { caller } = this.#keeper;
+    const request = { ...signalRequest(caller, this.kind, id), ...(await this.#dataOf(data)) };
+    return (await caller.call("session.signal", request, limited)).woken;
+  }
+
+  /**
+   * Removes a session in any state; says whether it was there. Its owner's signal aborts. Rejects
+   * with NOSESSION if it has another kind.
+   */
+  async remove(id: string, options?: WriteOptions): Promise<boolean> {
+    const request = { session: nameGiven(id, "the id of a session"), kind: this.kind };
+    const limited = optionsOf(options, writeNames, "remove");
+    return (await this.#keeper.caller.call("session.remove", request, limited)).removed;
+  }
+
+  /**
+   * Runs a handler for each due session of this kind: stored, abandoned or silent. The handler gets
+   * all records and returns the next operation, until the session is deleted or stored.
+   *
+   * ```ts
+   * await using handling = db.sessions(checkout).handle({ concurrency: 8 }, async (session, {
+   * signal }) => {
+   *   if (session.records.at(-1)?.step === "reserved") return { append: { step: "charged", charge:
+   *   await pay({ signal }) } }; return { delete: true };
+   * });
+   * ```
+   *
+   * The options may be left out.
+   */
+  handle(handler: SessionHandler<In, Out>): Handling<In, Out>;
+  handle(options: HandleOptions, handler: SessionHandler<In, Out>): Handling<In, Out>;
+  handle(
+    ...given: [SessionHandler<In, Out>] | [HandleOptions, SessionHandler<In, Out>]
+  ): Handling<In, Out> {
+    const [options, handler] = handlerGiven<HandleOptions, SessionHandler<In, Out>>(
+      given,
+      "handle",
+    );
+    const { values } = this.#definition;
+    const parts = { keeper: this.#keeper, kind: this.kind, values, running: this.#running };
+    return new Handling(parts, optionsOf(options, handleNames, "handle"), handler);
+  }
+
+  /** A session with its records, regardless of its owner. Rejects with NOSESSION. */
+  async get(id: string, options?: CallLimits): Promise<SeenSession<Out>> {
+    const { caller } = this.#keeper;
+    const request = { session: nameGiven(id, "the id of a session") };
+    const limited = optionsOf(options, limitNames, "get");
+    return this.#seen(await caller.call("session.get", request, limited));
+  }
+
+  /** Sessions of this kind that pass all given filters, by id behind `after`. */
+  list(options: SessionListOptions & { steps: true }): Promise<readonly SeenSession<Out>[]>;
+  list(options?: SessionListOptions): Promise<readonly SessionInfo[]>;
+  async list(options?: SessionListOptions): Promise<readonly (SessionInfo | SeenSession<Out>)[]> {
+    const given = optionsOf(options, listNames, "list");
+    const { state, tag, failed, createdBefore, steps, after, count } = given;
+    const request = {
+      kind: this.kind,
+      ...present({ state, tag, after, count }),
+      ...(failed === true ? { failed } : {}),
+      ...(createdBefore === undefined ? {} : { createdBeforeMs: createdBeforeMs(createdBefore) }),
+      ...(steps === true ? { steps } : {}),
+    };
+    const { sessions } = await this.#keeper.caller.call("session.list", request, given);
+    return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
+  }
+
+  /** A dead session is stored again, due at once, as if never repeated. */
+  async revive(id: string, options?: WriteOptions): Promise<StoredResponse> {
+    const request = { session: nameGiven(id, "the id of a session") };
+    const limited = optionsOf(options, writeNames, "revive");
+    return this.#keeper.caller.call("session.revive", request, limited);
+  }
+
+  /** All kinds that the node knows, with their settings. */
+  async kinds(options?: CallLimits): Promise<readonly KindInfo[]> {
+    const limited = optionsOf(options, limitNames, "kinds");
+    return (await this.#keeper.caller.call("session.kinds", {}, limited)).kinds;
+  }
+
+  /**
+   * Refuses new sessions of this kind until it is created again, or a node that names it starts.
+   * Existing sessions are still delivered. False if it was closed already. Rejects with NOKIND.
+   */
+  async closeKind(options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "closeKind");
+    return (await this.#keeper.caller.call("session.closekind", { kind: this.kind }, limited))
+      .closed;
+  }
+
+  async #dataOf(record: In | undefined): Promise<{ data?: Uint8Array }> {
+    return record === undefined ? {} : { data: await this.#definition.values.encode(record) };
+  }
+
+  async #seen({ records = [], signals, ...info }: ListedSession): Promise<SeenSession<Out>> {
+    const { values } = this.#definition;
+    const decoded = signals?.map(({ record, atMs }) =>
+      withValue({ at: new Date(atMs) }, "record", () => values.decode(record)),
+    );
+    const facts = decoded === undefined ? info : { ...info, signals: await Promise.all(decoded) };
+    return withValue(facts, "records", () =>
+      Promise.all(records.map((record) => values.decode(record))),
+    );
+  }
+}
+
+type ListedSession = ResponseOf<"session.list">["sessions"][number];
+
+function createdBeforeMs(date: unknown): number {
+  if (date instanceof Date && date.getTime() >= 0) return date.getTime();
+  throw new TrubaError(
+    "BADVALUE",
+    `createdBefore is ${shown(date)}; it must be a Date from 1970 on`,
+  );
+}

@@ -1,8 +1,0 @@
-import { SystemClock } from "../../src/base/system-clock.ts";
-import { clockContract } from "../contract/clock.ts";
-
-clockContract("SystemClock", () => ({
-  clock: new SystemClock(),
-  // Nothing else keeps the process here: a delay does.
-  run: (promise) => promise,
-}));

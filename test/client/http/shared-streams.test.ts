@@ -1,0 +1,58 @@
+/** All subscriptions of a page share one connection. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { SystemClock } from "../../../src/base/time/system-clock.ts";
+import { HttpChannel } from "../../../src/client/http/http-channel.ts";
+import { until } from "../../checks.ts";
+import { HttpWorld } from "../../server/http/http-world.ts";
+
+suite("a page's streams of events", () => {
+  for (const isOlder of [false, true])
+    test(
+      isOlder
+        ? "a node without shared connections is asked for each"
+        : "ten subscriptions have one connection, which ends with the last",
+      async () => {
+        await using world = await HttpWorld.start();
+        const { host, port } = await world.listen();
+        const url = `http://${host}:${port}`;
+        const streams: string[] = [];
+        const clock = new SystemClock({ keepsAlive: true });
+        const channel = new HttpChannel({
+          clock,
+          url,
+          fetch: (address, init) => {
+            const path = address.slice(url.length);
+            const isStream = JSON.stringify(init.headers).includes("text/event-stream");
+            if (isStream) streams.push(path);
+            return fetch(isOlder && path === "/v1/streams" ? `${url}/v1/none` : address, init);
+          },
+        });
+        try {
+          const names = Array.from({ length: 10 }, (_, at) => `d${at}`);
+          const watches: { close(): void }[] = [];
+          const told = names.map(
+            (name) =>
+              new Promise((resolve, reject) => {
+                const sink = { items: resolve, ended: reject };
+                watches.push(channel.watch(name, sink));
+              }),
+          );
+          await Promise.all(told);
+          const shared = streams.filter((path) => path !== "/v1/streams").length;
+          assert.equal(shared, isOlder ? 10 : 0);
+          assert.equal(streams.filter((path) => path === "/v1/streams").length, 1);
+          for (const watch of watches) watch.close();
+          const metrics = async () =>
+            String((await world.ask({ method: "GET", path: "/metrics" })).bytes);
+          await until(
+            async () => /^truba_http_event_streams 0$/m.test(await metrics()),
+            "the streams end",
+            3_000,
+          );
+        } finally {
+          await channel.close();
+        }
+      },
+    );
+});

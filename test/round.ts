@@ -1,0 +1,13 @@
+/**
+ * Every suite has a short round, which `npm test` runs, and a long one for `npm run test:long`.
+ * `TRUBA_TEST_ROUND=long` selects the long round for any command.
+ */
+const isLong = process.env["TRUBA_TEST_ROUND"] === "long";
+
+/** A size that depends on the round, such as a number of seeds or a list of cases. */
+export function byRound<Size>({ short, long }: { short: Size; long: Size }): Size {
+  return isLong ? long : short;
+}
+
+/** The `skip` option of a test that is too slow for the short round. */
+export const longRoundOnly = isLong ? false : "long round only";
