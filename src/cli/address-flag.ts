@@ -1,4 +1,4 @@
-/** `--address`, with the flags for the token and TLS: how every command names a running node. */
+/** The `--address`, token and TLS flags, which every command uses to connect to a running node. */
 import { type Command, Option, type OptionValues } from "@commander-js/extra-typings";
 import {
   addressVariable,
@@ -7,7 +7,7 @@ import {
   withReachFlags,
 } from "./reach-flags.ts";
 
-/** For a command that talks to one node. Of several addresses, it gets the first that answers. */
+/** Adds the flags to a command that uses one node: the first listed address that responds. */
 export function withNodeFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
 ) {
@@ -19,14 +19,14 @@ export function withNodeFlags<Args extends unknown[], Options extends OptionValu
   });
 }
 
-/** For a command that chooses among several addresses by itself. */
+/** Adds the flags to a command that handles a list of addresses itself. */
 export function withClusterFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
 ) {
   const local = "127.0.0.1:8765";
   const address = new Option(
     "-a, --address <HOST:PORT>",
-    "a node's client port, or several with commas",
+    "client address of a node, or a comma-separated list",
   ).default(process.env[addressVariable] || local, `${addressVariable}, or ${local}`);
   return withReachFlags(command.optionsGroup(connectionHeading).addOption(address));
 }

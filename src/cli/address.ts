@@ -1,4 +1,4 @@
-/** Addresses as people write them: `127.0.0.1:8765`, `node-1.example:8765`, `[::1]:8765`. */
+/** Parses addresses such as `127.0.0.1:8765`, `node-1.example:8765` and `[::1]:8765`. */
 import { isIPv4, isIPv6 } from "node:net";
 import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
@@ -22,7 +22,7 @@ export function parseAddress(text: string): Address | undefined {
   return valid ? { host, port: Number(digits) } : undefined;
 }
 
-/** The addresses in a value of `--address`. Throws CommandFailure. */
+/** Parses the comma-separated value of `--address`. Throws CommandFailure if it is invalid. */
 export function addressesOf(given: string): Address[] {
   return given.split(",").map((text) => {
     const address = parseAddress(text.trim());
@@ -31,8 +31,8 @@ export function addressesOf(given: string): Address[] {
   });
 }
 
-/** The refusal of a value of `--address`. */
+/** The error message for an invalid `--address`. */
 export function addressProblem(given: string): string {
   const source = given === process.env[addressVariable] ? addressVariable : "--address";
-  return `${source} is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
+  return `${source} is ${shown(given)}; it must be HOST:PORT, with an IPv6 host in brackets`;
 }

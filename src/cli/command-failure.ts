@@ -1,15 +1,15 @@
-/** A failed command: one line on standard error for people, and an exit code for programs. */
+/** The error that ends a command: a message for standard error, and an exit code. */
 
-/** The exit code of a command that was called in the wrong way. */
+/** The exit code for invalid arguments or options. */
 export const badUsageExitCode = 2;
-/** No node answered, or access was refused. */
+/** The exit code when no node responds or access is denied. */
 export const noConnectionExitCode = 3;
 
 export class CommandFailure extends Error {
   override readonly name = "CommandFailure";
   readonly exitCode: number;
 
-  /** `text` is printed as it stands, behind the program's name. */
+  /** `text` is printed unchanged after the prefix `truba: `. */
   constructor(text: string, exitCode = 1) {
     super(text);
     this.exitCode = exitCode;

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import * as tls from "node:tls";
 import { readCertificates } from "../base/network/pem.ts";
 
-/** In PEM. */
+/** Returns the certificates in PEM format. */
 export function knownAuthorities(): readonly string[] {
   // Node 22.15 and later list them, including those of `--use-system-ca`.
   const { getCACertificates } = tls as { getCACertificates?: () => readonly string[] };
@@ -20,7 +20,7 @@ function extraAuthorities(): readonly string[] {
     const reading = readCertificates(readFileSync(path));
     return "pem" in reading ? [reading.pem] : [];
   } catch {
-    // Node has warned of a file that it cannot read.
+    // Node has already warned about the unreadable file.
     return [];
   }
 }

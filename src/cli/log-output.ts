@@ -5,21 +5,21 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { systemErrorCode } from "../base/errors.ts";
 
-/** A slow pipe reader gets this long, once; then lines are dropped until it reads again. */
-const patienceMs = 20;
+/** How long to wait, once, for a slow pipe reader. Then lines are dropped until it reads again. */
+const slowReaderWaitMs = 20;
 
 export class LogOutput {
   readonly #descriptor: number;
-  /** The last line was written in part. */
-  #cut = false;
+  /** Whether the last line was only partly written. */
+  #isLineIncomplete = false;
   #lost = 0;
 
-  /** Writes to an open file of the process: 2 is standard error. */
+  /** `descriptor` is an open file descriptor, such as 2 for standard error. */
   constructor(descriptor: number) {
-    this.#descriptor = unblocked(descriptor);
+    this.#descriptor = reopenNonBlocking(descriptor);
   }
 
-  /** Writes the line before it returns, or loses it. Never throws. */
+  /** Writes the line synchronously, or drops it. Never throws. */
   write(line: string): void {
     if (this.#lost > 0 && !this.#put(lostLine(this.#lost))) {
       this.#lost++;
@@ -29,30 +29,30 @@ export class LogOutput {
   }
 
   #put(line: string): boolean {
-    const bytes = Buffer.from(this.#cut ? `\n${line}` : line, "utf8");
-    let patient = this.#lost === 0;
+    const bytes = Buffer.from(this.#isLineIncomplete ? `\n${line}` : line, "utf8");
+    let mayWait = this.#lost === 0;
     let at = 0;
     while (at < bytes.length) {
       try {
         at += writeSync(this.#descriptor, bytes, at);
       } catch (error) {
-        if (patient && systemErrorCode(error) === "EAGAIN") {
-          patient = false;
-          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, patienceMs);
+        if (mayWait && systemErrorCode(error) === "EAGAIN") {
+          mayWait = false;
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, slowReaderWaitMs);
           continue;
         }
-        this.#cut ||= at > 0;
+        this.#isLineIncomplete ||= at > 0;
         return false;
       }
     }
-    this.#cut = false;
+    this.#isLineIncomplete = false;
     return true;
   }
 }
 
 function lostLine(lost: number): string {
   const time = new Date().toISOString();
-  const message = "lines of this log could not be written";
+  const message = "dropped log lines that could not be written";
   return `${JSON.stringify({ level: "warn", time, pid: process.pid, lost, message })}\n`;
 }
 
@@ -60,7 +60,7 @@ function lostLine(lost: number): string {
  * Reopens a pipe as non-blocking, since an idle pager would otherwise stall the node. Linux only;
  * files and terminals are unchanged.
  */
-function unblocked(descriptor: number): number {
+function reopenNonBlocking(descriptor: number): number {
   try {
     if (!fstatSync(descriptor).isFIFO()) return descriptor;
     const opened = openSync(
@@ -70,7 +70,7 @@ function unblocked(descriptor: number): number {
     if (fstatSync(opened).isFIFO()) return opened;
     closeSync(opened);
   } catch {
-    // Another system, or a pipe that belongs to another user: it is written as it is.
+    // Not Linux, or the pipe belongs to another user: use the original descriptor.
   }
   return descriptor;
 }

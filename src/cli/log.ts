@@ -1,4 +1,4 @@
-/** Structured log lines of the process: one JSON object per line on standard error, by pino. */
+/** The process's logger: pino, writing one JSON object per line to standard error. */
 import { type DestinationStream, pino } from "pino";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import { LogOutput } from "./log-output.ts";

@@ -26,7 +26,9 @@ const examples = [
 ];
 
 const program = new Command("truba")
-  .description("A durable log for Node.js with the state machines people put on top of one.")
+  .description(
+    "A durable log for Node.js with queues, workflows, sessions, schedules and documents.",
+  )
   .version(version)
   .addHelpText("after", examplesText(examples))
   .configureHelp({ subcommandTerm: (command) => [command.name(), ...command.aliases()].join("|") })
@@ -43,7 +45,7 @@ const serve = program
   .description("run a node")
   .addHelpText(
     "after",
-    "\ntruba.yaml also takes tokens, sessions, queues and documents;\ndocs/configuration.md shows a whole file.",
+    "\ntruba.yaml can also contain the sections tokens, sessions, queues and documents.\nSee docs/reference/configuration.md for a complete example.",
   )
   .allowUnknownOption()
   .allowExcessArguments()
@@ -56,12 +58,12 @@ for (const flag of configurationFlags()) serve.addOption(flag);
 program
   .command("dev")
   .description("run a cluster on this machine until Ctrl-C")
-  .argument("[FLAGS...]", "flags of serve, for every node")
-  .option("--nodes <N>", "how many nodes", "3")
-  .option("--demo", "also run a small shop, with workers and some failures", false)
-  .option("--data <DIR>", "holds a folder for each node (default: ./data-dev, or ./data-demo)")
-  .option("--port <PORT>", "the first node's client port; the others follow", "8765")
-  .option("--http-port <PORT>", "the first node's HTTP port; the others follow", "8080")
+  .argument("[FLAGS...]", "options of serve to pass to every node")
+  .option("--nodes <N>", "number of nodes", "3")
+  .option("--demo", "also run a sample shop application with workers and some failures", false)
+  .option("--data <DIR>", "parent of the data directories (default: ./data-dev, or ./data-demo)")
+  .option("--port <PORT>", "first node's client port; incremented for each further node", "8765")
+  .option("--http-port <PORT>", "first node's HTTP port; incremented for each further node", "8080")
   .allowUnknownOption()
   .action(async (flags, options) => {
     const { runDev } = await import("./commands/dev.ts");
@@ -72,9 +74,9 @@ const config = program.command("config").description("check the configuration");
 config
   .command("check")
   .description(
-    "print its problems, or what holds and where it comes from; exit code 2 if there are problems",
+    "print each effective setting and its source, or list the problems and exit with code 2",
   )
-  .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
+  .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
     const { runConfigCheck } = await import("./commands/config-check.ts");
@@ -83,8 +85,8 @@ config
 
 program
   .command("token")
-  .description("make a token; print its secret once, and what truba.yaml needs of it")
-  .option("--name <NAME>", "the token's name, for logs and AUTH", "app")
+  .description("create an access token; print its secret and its truba.yaml entry")
+  .option("--name <NAME>", "name of the token, used in logs and by AUTH", "app")
   .option("--role <ROLE>", "read, write, admin or peer", "write")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
@@ -98,17 +100,21 @@ addDocCommands(program);
 
 const repl = program
   .command("repl")
-  .description("type commands to a cluster; from a pipe, one command per line")
+  .description("run commands interactively, or one per line from standard input")
   .addOption(
-    new Option("-H, --host <HOST>", "instead of --address: a node's host").conflicts("address"),
+    new Option("-H, --host <HOST>", "host of a node (alternative to --address)").conflicts(
+      "address",
+    ),
   )
   .addOption(
-    new Option("-P, --port <PORT>", "instead of --address: its client port").conflicts("address"),
+    new Option("-P, --port <PORT>", "client port of a node (alternative to --address)").conflicts(
+      "address",
+    ),
   )
-  .option("-c, --command <COMMAND>", "do one command and end")
+  .option("-c, --command <COMMAND>", "run a single command and exit")
   .addHelpText(
     "after",
-    "\nExit codes: 0 all commands succeeded, 1 one failed, 2 wrong usage, 3 no node answered",
+    "\nExit codes: 0 all commands succeeded, 1 a command failed, 2 usage error, 3 no connection to a node",
   );
 withClusterFlags(repl).action(async (options) => {
   const { runRepl } = await import("./repl/run.ts");
@@ -128,8 +134,8 @@ withNodeFlags(status).action(async (options) => {
 
 const where = program
   .command("where")
-  .description("show the nodes of a key, the leader first")
-  .argument("<KEY>", "a record's key, or a queue's name")
+  .description("list the nodes that store a key, leader first")
+  .argument("<KEY>", "record key or queue name")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(where).action(async (key, options) => {
   const { runWhere } = await import("./commands/node-commands.ts");
@@ -138,9 +144,9 @@ withNodeFlags(where).action(async (key, options) => {
 
 const set = program
   .command("set")
-  .description("change a setting of a running node; it stays so after a restart")
+  .description("change a setting at runtime; the change survives restarts")
   .argument("<SETTING>", "replication-factor or placement")
-  .argument("<VALUE>", "its new value");
+  .argument("<VALUE>", "new value");
 withNodeFlags(set).action(async (setting, value, options) => {
   const { runSet } = await import("./commands/node-commands.ts");
   await runSet(setting, value, options);
@@ -152,7 +158,7 @@ const finish = program
   .command("upgrade")
   .description("manage a rolling upgrade")
   .command("finish")
-  .description("enable the new version's features once all nodes run it; this ends rollback")
+  .description("enable the new version's features once all nodes run it; prevents rollback")
   .option("--without <NAME...>", "skip a dead member that was not upgraded");
 withNodeFlags(finish).action(async (options) => {
   const { runFinishUpgrade } = await import("./commands/upgrade.ts");
@@ -161,13 +167,13 @@ withNodeFlags(finish).action(async (options) => {
 
 const bench = program
   .command("bench")
-  .description("put load on a running node and measure it")
-  .option("-c, --connections <N>", "connections", "64")
+  .description("measure the throughput and latency of a running node")
+  .option("-c, --connections <N>", "number of connections", "64")
   .option("-P, --pipeline <N>", "requests in flight on each connection", "1")
-  .option("-n, --requests <N>", "requests in all", "100000")
-  .option("-s, --value-bytes <N>", "size of a value", "128")
-  .option("-k, --keys <N>", "different keys", "100000")
-  .option("-t, --test <WORDS>", "set, get or mixed, separated by commas", "set,get")
+  .option("-n, --requests <N>", "total number of requests per test", "100000")
+  .option("-s, --value-bytes <N>", "size of each value in bytes", "128")
+  .option("-k, --keys <N>", "number of distinct keys", "100000")
+  .option("-t, --test <TESTS>", "comma-separated tests to run: set, get, mixed", "set,get")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(bench).action(async (options) => {
   const { runBench } = await import("./commands/bench.ts");
@@ -179,16 +185,16 @@ addBackupCommands(program);
 
 const log = program
   .command("log")
-  .description("look at the log of a node that is not running, or make one in PostgreSQL");
+  .description("inspect the log of a stopped node, or create a log in PostgreSQL");
 log
   .command("init")
-  .description("make the tables of a log in PostgreSQL")
-  .option("--log <URL>", "postgres://USER@HOST[,HOST]/DATABASE")
-  .option("--log-schema <NAME>", "their schema; without it, truba")
-  .option("--log-password-file <FILE>", "file with the password")
+  .description("create or migrate the tables of a PostgreSQL log")
+  .option("--log <URL>", "database URL: postgres://USER@HOST[,HOST]/DATABASE")
+  .option("--log-schema <NAME>", "PostgreSQL schema of the log (default: truba)")
+  .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
   .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
-  .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
-  .option("--print", "print the SQL, with the rights of USER, and connect to nothing", false)
+  .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
+  .option("--print", "print the SQL, including grants for USER, instead of running it", false)
   .action(async (options) => {
     const { runLogInit } = await import("./commands/log-init.ts");
     await runLogInit(options);
@@ -196,7 +202,7 @@ log
 log
   .command("dump")
   .description("print every batch and record of the log")
-  .option("-d, --data <DIR>", "the data directory", "./data")
+  .option("-d, --data <DIR>", "data directory", "./data")
   .option("--json", "print one JSON object per line", false)
   .action(async (options) => {
     const { runLogDump } = await import("./commands/log-commands.ts");
@@ -204,8 +210,8 @@ log
   });
 log
   .command("verify")
-  .description("check the log and the checkpoints; exit code 1 if anything is damaged")
-  .option("-d, --data <DIR>", "the data directory", "./data")
+  .description("check the log and checkpoints; exit with code 1 if anything is damaged")
+  .option("-d, --data <DIR>", "data directory", "./data")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
     const { runLogVerify } = await import("./commands/log-commands.ts");
@@ -231,7 +237,7 @@ try {
     process.exitCode = error.exitCode === 0 ? 0 : badUsageExitCode;
   } else if (error instanceof CommandFailure) {
     process.stderr.write(`truba: ${error.message}\n`);
-    // A connection that is still being made must not keep the process.
+    // A pending connection attempt must not keep the process alive.
     process.exit(error.exitCode);
   } else throw error;
 }

@@ -1,4 +1,4 @@
-/** The tokens, secrets and certificates of a served node, in the objects that use them. */
+/** Holds a server's tokens, secrets and certificates, and the objects that use them. */
 import type { Network } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
@@ -10,9 +10,9 @@ import type { DocumentDialers } from "../node/document-links.ts";
 import { knownAuthorities } from "./known-authorities.ts";
 
 export class NodeCredentials {
-  /** For clients, on both ports. */
+  /** Authenticates clients on both ports. */
   readonly access: Access;
-  /** For the client port; `undefined`: no TLS. */
+  /** TLS for the client port; `undefined` if TLS is disabled. */
   readonly encryption: NodeTls | undefined;
   /** Dials the other members. */
   readonly network: Network;
@@ -40,13 +40,13 @@ export class NodeCredentials {
     return this.#loaded;
   }
 
-  /** Whether a node that shows this secret may link to this one. */
+  /** Whether a node that presents this secret may connect as a peer. */
   admitsPeer(secret: string): boolean {
     const access = this.#peerAccess;
     return !access.required || access.authenticate(Buffer.from(secret))?.role === "peer";
   }
 
-  /** Applies to new connections. `loaded` must have TLS if and only if the first one had. */
+  /** Replaces the credentials for new connections. `loaded` must not turn TLS on or off. */
   replace(loaded: LoadedConfiguration): void {
     const { peers, members } = dialerParts(loaded);
     if (loaded.tls !== undefined) this.encryption?.replace(loaded.tls);
@@ -71,7 +71,7 @@ function allTokens({ sections, clusterSecrets }: LoadedConfiguration): readonly 
   return [...ofPeers, ...sections.tokens];
 }
 
-/** The cluster's secret is shown to members only. */
+/** The cluster secret is presented only to members, never to other document peers. */
 function dialerParts({
   peerToken: token,
   clusterSecrets: [clusterSecret],
@@ -81,7 +81,7 @@ function dialerParts({
   return { peers: { token, trust }, members: { token: clusterSecret ?? token, trust } };
 }
 
-/** The node shows peers its own certificate, and trusts its client authorities for peers too. */
+/** The node presents its own certificate to peers, and also trusts its client CAs for them. */
 function peerTrust({ certificate, key, clientAuthorities }: TlsFiles): TlsTrust {
   const authorities = clientAuthorities && [...knownAuthorities(), clientAuthorities].join("\n");
   return { authorities, certificate, key };

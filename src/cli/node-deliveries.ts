@@ -1,4 +1,4 @@
-/** The deliveries of a node to the handlers of its configuration. */
+/** Delivers tasks and sessions to the HTTP handlers in a node's configuration. */
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { Deliveries } from "../delivery/deliveries.ts";
@@ -20,7 +20,9 @@ export class NodeDeliveries extends Deliveries {
     this.#endpoints = routes.map(({ endpoint }) => endpoint);
   }
 
-  /** For later requests. `handlers` are those of the constructor, in the same order. */
+  /**
+   * Replaces the secrets for future requests. `handlers` must match the constructor's, in order.
+   */
   replaceSecrets(handlers: readonly ConfiguredHandler[]): void {
     for (const [at, handler] of handlers.entries()) {
       this.replaceKeys(at, handler.keys);

@@ -1,4 +1,4 @@
-/** The reload of a served node: rereads its configuration, and applies all of it or nothing. */
+/** Reloads a running node: rereads its configuration, and applies all of it or nothing. */
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
@@ -11,21 +11,21 @@ export interface ReloadParts {
   readonly node: { readonly name: string; readonly membersCount: number };
   readonly environment: Pick<Environment, "clock" | "logger">;
   readonly credentials: NodeCredentials;
-  /** Loads the configuration with the flags and variables of the start. */
+  /** Loads the configuration with the flags and environment that the node started with. */
   load(files: ConfigurationFiles): LoadedConfiguration;
-  /** Hands the new settings to their other users. They have been checked, so it cannot fail. */
+  /** Passes the new settings to other components. They are already validated, so it cannot fail. */
   apply(next: LoadedConfiguration): void;
 }
 
-/** Problems in one refusal, which is a single line. */
+/** The most problems listed in the error message, which is a single line. */
 const problemsShownMaxCount = 5;
 
-/** Synchronous, so no request sees half of it. Throws TrubaError BADCONFIG before any change. */
+/** Synchronous, so no request sees a partial reload. Throws BADCONFIG before changing anything. */
 export function reloadNode(parts: ReloadParts): ReloadReport {
   const { node, credentials } = parts;
   const { clock, logger } = parts.environment;
   const refuse = (problems: readonly string[]): never => {
-    logger.warn({ problems }, "a reload was refused");
+    logger.warn({ problems }, "rejected a configuration reload");
     throw refusalOf(problems);
   };
   const reread = parts.load(regularFiles);
@@ -40,12 +40,15 @@ export function reloadNode(parts: ReloadParts): ReloadReport {
   if (refusals.length > 0) refuse(refusals);
   credentials.replace(next);
   parts.apply(next);
-  logger.info({ changed, needsRestart }, "reloaded");
+  logger.info({ changed, needsRestart }, "reloaded the configuration");
   return { node: node.name, changed, needsRestart };
 }
 
 function refusalOf(problems: readonly string[]): TrubaError {
   const listed = problems.slice(0, problemsShownMaxCount).join(". ");
   const more = problems.length > problemsShownMaxCount ? ". The node's log lists more" : "";
-  return new TrubaError("BADCONFIG", `not reloaded, and the old settings stay: ${listed}${more}`);
+  return new TrubaError(
+    "BADCONFIG",
+    `reload failed, and the old settings remain in effect: ${listed}${more}`,
+  );
 }

@@ -4,14 +4,14 @@
  */
 import { once } from "node:events";
 
-/** Where text goes; `process.stdout` and `process.stderr` are such. */
+/** A destination for text, such as `process.stdout` or `process.stderr`. */
 export interface TextSink {
   write(text: string): unknown;
   readonly isTTY?: boolean;
   readonly columns?: number;
 }
 
-/** A plain title is a column aligned to the left. */
+/** A table column. A plain string is the title of a left-aligned column. */
 export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
 
 /** Columns aligned to the right. */
@@ -19,7 +19,7 @@ export function numberColumns(...titles: string[]): Column[] {
   return titles.map((title) => ({ title, align: "right" }));
 }
 
-/** Writes to standard output, no faster than its reader takes it. */
+/** Writes to standard output, and waits if the reader applies backpressure. */
 export async function print(text: string | Buffer): Promise<void> {
   if (text !== "" && !process.stdout.write(text)) await once(process.stdout, "drain");
 }
@@ -73,7 +73,7 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
 }
 
-/** The text on one line, safe for a terminal. */
+/** Formats a value on one line, with control characters escaped for a terminal. */
 export function cellText(value: string | number | bigint): string {
   if (typeof value === "number") return value.toLocaleString("en-US", { maximumFractionDigits: 3 });
   if (typeof value === "bigint") return value.toLocaleString("en-US");
@@ -83,14 +83,14 @@ export function cellText(value: string | number | bigint): string {
   });
 }
 
-/** `2026-11-21 06:35:49.123Z`; 0 is none. */
+/** Formats a timestamp as `2026-11-21 06:35:49.123Z`, or `-` for 0. */
 export function momentText(ms: number): string {
   if (ms === 0) return "-";
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace("T", " ");
 }
 
-/** Characters, each counted as one column of the terminal. */
+/** The display width, counting each character as one terminal column. */
 function width(text: string): number {
   return Array.from(text).length;
 }

@@ -1,4 +1,4 @@
-/** The client port of a node that is not open yet, on which it waits for its cluster. */
+/** Listens on the client port before the node is open, while it waits for its cluster. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import type { Connection, Encryption } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
@@ -7,7 +7,7 @@ import type { OwnPort } from "../cluster/cluster-parts.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { OptionValues } from "./config/options.ts";
 
-/** `undefined` while the system has yet to choose the port, or no other node could dial it. */
+/** Returns `undefined` if the port is 0 or the host is a wildcard, which peers cannot dial. */
 export function ownPort(values: OptionValues, tls: TlsFiles | undefined): OwnPort | undefined {
   const { listen, advertise: advertised = listen } = values;
   if (advertised.port === 0 || isWildcard(advertised)) return undefined;
@@ -33,12 +33,14 @@ function decrypt(plain: Connection, tls: Encryption, accept: (secure: Connection
   });
 }
 
-/** The port is taken, the address is none of this machine, or it may not be used. */
+/**
+ * Returns an error handler that adds a hint if the address is in use, not local, or not allowed.
+ */
 export function withAddressHint(option: string): (error: unknown) => never {
   return (error) => {
     const code = systemErrorCode(error) ?? "";
     if (!/^(EADDR\w+|EACCES|ENOTFOUND|EAI_AGAIN)$/.test(code)) throw error;
-    const text = `${errorText(error)}\nAnother address is named by ${option}`;
+    const text = `${errorText(error)}\nChoose another address with ${option}`;
     throw new Error(text, { cause: error });
   };
 }

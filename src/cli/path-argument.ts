@@ -1,9 +1,9 @@
-/** Paths on the command lines of commands that read no configuration. */
+/** Parses path arguments for the commands that read no configuration. */
 import { readPath } from "../base/files/given-path.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 
-/** The path that a flag names. Throws CommandFailure when it names none. */
+/** Returns the path given for a flag. Throws CommandFailure if it is invalid. */
 export function pathArgument(flag: string, given: string): string {
   const reading = readPath(given);
   if ("path" in reading) return reading.path;

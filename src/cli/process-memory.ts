@@ -1,4 +1,4 @@
-/** The memory of a process that runs nothing but a node. */
+/** Measures memory and controls garbage collection in a process that runs only a node. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { OwnProcess } from "../node/memory-budget.ts";
@@ -6,14 +6,15 @@ import type { OwnProcess } from "../node/memory-budget.ts";
 type Collector = (options?: { type: "minor" }) => void;
 
 export class ProcessMemory implements OwnProcess {
-  /** The fewest bytes that were allocated beside the data since the last such collection. */
+  /** The lowest overhead (allocated bytes minus data) since the last collection of each type. */
   #sinceFull = Infinity;
   #sinceMinor = Infinity;
   #collect: Collector | undefined;
 
   /**
-   * Rows live outside the heap, so V8 gives the heap little room to grow. But it counts the buffers
-   * of requests against that room, and under load would collect the whole heap five times a second.
+   * Rows live outside the heap, so the heap is small and V8 allows it little growth. Request
+   * buffers count against that allowance, so under load V8 would run five full collections a
+   * second.
    */
   constructor() {
     if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
@@ -24,7 +25,7 @@ export class ProcessMemory implements OwnProcess {
     return process.memoryUsage.rss();
   }
 
-  /** V8 does not know the limit: it lets over 100 MiB of unused buffers pile up, or keeps them. */
+  /** Forces collections, as V8 is unaware of the limit and lets over 100 MiB of buffers pile up. */
   boundGarbage({ dataBytes, maxBytes }: { dataBytes: number; maxBytes: number }): void {
     const overhead = allocatedBytes() - dataBytes;
     this.#sinceFull = Math.min(this.#sinceFull, overhead);
@@ -45,7 +46,7 @@ function allocatedBytes(): number {
   return heap + external;
 }
 
-/** The flag takes effect in new contexts only. */
+/** Returns V8's `gc` function. `--expose-gc` takes effect only in new contexts. */
 function collector(): Collector {
   setFlagsFromString("--expose-gc");
   return runInNewContext("gc") as Collector;

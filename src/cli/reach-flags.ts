@@ -1,10 +1,10 @@
 /** The connection flags that commands share. reach.ts, loaded on demand, applies them. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 
-/** The default of `--address`. */
+/** The environment variable that provides the default of `--address`. */
 export const addressVariable = "TRUBA_ADDRESS";
 
-/** The flags as commander gives them. */
+/** The unparsed flag values from commander. */
 export interface ReachFlags {
   readonly token?: string | undefined;
   readonly tls: boolean;
@@ -26,10 +26,10 @@ export function withReachFlags<Args extends unknown[], Options extends OptionVal
 ) {
   return command
     .optionsGroup(connectionHeading)
-    .option("--token <TOKEN>", "the secret of a token (better: TRUBA_TOKEN)")
+    .option("--token <TOKEN>", "access token (prefer the TRUBA_TOKEN environment variable)")
     .option("--tls", "connect with TLS", false)
-    .option("--ca <FILE>", "authorities to trust, in PEM; without it those of Node")
-    .option("--cert <FILE>", "your certificate, in PEM, where the node wants one")
-    .option("--key <FILE>", "its key, in PEM")
+    .option("--ca <FILE>", "PEM file with trusted CA certificates (default: those of Node.js)")
+    .option("--cert <FILE>", "PEM file with a client certificate, if the node requires one")
+    .option("--key <FILE>", "PEM file with the private key for --cert")
     .optionsGroup("Options:");
 }

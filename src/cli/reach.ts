@@ -1,4 +1,4 @@
-/** How commands reach a running node: plainly or by TLS, and with which token. */
+/** Applies the connection flags (token and TLS), and explains connection errors. */
 import { readFileSync } from "node:fs";
 import { errorText } from "../base/errors.ts";
 import type { Network } from "../base/network/network.ts";
@@ -11,7 +11,9 @@ import { pathArgument } from "./path-argument.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { readSecret } from "./config/secret.ts";
 
-/** The token for every command. Unlike a flag, it is hidden from other users of the machine. */
+/**
+ * The variable that holds the token. Unlike a flag, it is hidden from other users of the machine.
+ */
 export const tokenVariable = "TRUBA_TOKEN";
 
 /** Throws CommandFailure for a malformed secret, without showing it. */
@@ -26,14 +28,15 @@ export function tokenOf({ token }: ReachFlags): string | undefined {
 
 /** Uses TLS with `--tls`, `--ca` or `--cert`. Throws CommandFailure for unreadable files. */
 export function networkOf({ tls, ca, cert, key }: ReachFlags): Network {
-  if ((cert === undefined) !== (key === undefined)) throw badUsage("--cert and --key go together");
+  if ((cert === undefined) !== (key === undefined))
+    throw badUsage("--cert and --key must be used together");
   if (!tls && ca === undefined && cert === undefined) return new NodeNetwork();
   const secret = pemOf("--key", key, readKey);
   const certificates = pemOf("--cert", cert, readCertificates);
   const chain =
     secret === undefined || certificates === undefined ? undefined : chainOf(certificates, secret);
   if (certificates !== undefined && chain === undefined)
-    throw badUsage("--key is not the key of --cert");
+    throw badUsage("--key does not match the certificate in --cert");
   return new NodeTlsNetwork({
     authorities: pemOf("--ca", ca, readCertificates),
     certificate: chain,
@@ -58,40 +61,43 @@ function pemOf(
   throw badUsage(`${flag} ${shown(path)} ${reading.problem}`);
 }
 
-const started = "Is a node running there? Start one with: truba serve";
+const defaultHint = "Is a node running there? Start one with: truba serve";
 
 /** Messages of OpenSSL and of the RESP decoder, each with a hint. */
 const hints: readonly (readonly [RegExp, string])[] = [
   [
     /no reply starts with "H"/,
-    "That is an HTTP port; give the node's client port, by default 8765",
+    "That is an HTTP port; use the node's client port (8765 by default)",
   ],
   [
     /self.signed certificate|unable to (?:verify|get)|certificate.*(?:issuer|authority)/i,
-    "Its certificate is of an authority that is not trusted here; --ca FILE names one that is",
+    "The node's certificate is signed by an untrusted CA; pass the CA certificate with --ca FILE",
   ],
   [
     /altnames|does not match certificate/i,
-    "Its certificate is for other names; connect to one of them",
+    "The node's certificate does not match this host; connect with a name that it lists",
   ],
-  [/certificate required|bad certificate/i, "The node wants a certificate: --cert and --key"],
-  [/wrong version number|packet length|EPROTO/i, "What is there speaks no TLS; leave --tls out"],
+  [
+    /certificate required|bad certificate/i,
+    "The node requires a client certificate; pass --cert and --key",
+  ],
+  [/wrong version number|packet length|EPROTO/i, "The server does not use TLS; omit --tls"],
   [
     /certificate has expired/i,
-    "The node's certificate has expired, or a clock is wrong. Renew its files, then run on its machine, without TLS flags: truba reload --address 127.0.0.1:PORT",
+    "The node's certificate has expired, or a clock is wrong. Renew the certificate, then run this on the node's machine without TLS flags: truba reload --address 127.0.0.1:PORT",
   ],
 ];
 
-/** For an address where nobody answered, with a hint by the system's or OpenSSL's words. */
+/** The message for a failed connection, with a hint chosen by matching the underlying error. */
 export function silenceText(reason: string): string {
-  const hint = hints.find(([words]) => words.test(reason))?.[1] ?? started;
-  return `no node answers at ${reason}\n${hint}`;
+  const hint = hints.find(([words]) => words.test(reason))?.[1] ?? defaultHint;
+  return `cannot reach a node at ${reason}\n${hint}`;
 }
 
-/** For a refusal with this code: a line of its own, or nothing. */
+/** A hint for an access error code, on a line of its own; empty for other codes. */
 export function refusalHint(code: string): string {
-  if (code === "NOAUTH") return "\nThe node wants a token: set TRUBA_TOKEN, or give --token";
+  if (code === "NOAUTH") return "\nThe node requires a token; set TRUBA_TOKEN or pass --token";
   if (code === "WRONGPASS")
-    return "\nThe node does not know the token that TRUBA_TOKEN or --token gives";
-  return code === "NOPERM" ? "\nThe token in TRUBA_TOKEN or --token has another role" : "";
+    return "\nThe node does not recognize the token in TRUBA_TOKEN or --token";
+  return code === "NOPERM" ? "\nThe token in TRUBA_TOKEN or --token lacks the required role" : "";
 }

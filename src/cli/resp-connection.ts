@@ -1,4 +1,4 @@
-/** The command line's RESP connection to a running node: requests out, replies in, in order. */
+/** The command line's RESP connection to a running node. Replies arrive in request order. */
 import { must } from "../base/assert.ts";
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network/network.ts";
@@ -12,11 +12,11 @@ import { networkOf, silenceText, tokenOf } from "./reach.ts";
 import type { NodeFlags } from "./reach-flags.ts";
 
 export interface ReplyReceiver {
-  /** The next reply, an error reply perhaps. */
+  /** Receives the next reply, which may be an error reply. */
   reply(value: RespReply): void;
   /** All replies of the latest chunk were delivered; follow-up requests can be sent now. */
   arrived(): void;
-  /** The connection is over; told once, and not after {@link RespSocket.close}. */
+  /** Called once when the connection ends, unless {@link RespSocket.close} closed it. */
   closed(reason: string): void;
 }
 
@@ -46,7 +46,7 @@ export class RespSocket {
     return new RespSocket(await network.connect(address), receiver);
   }
 
-  /** Sends encoded requests. The bytes belong to the connection from now on. */
+  /** Sends encoded requests. The connection takes ownership of the bytes. */
   send(requests: Uint8Array): void {
     this.#connection.writeBytes(requests);
   }
@@ -62,7 +62,7 @@ export class RespSocket {
       if (!this.#open) return;
       const event = this.#decoder.next();
       if (event === "error") {
-        this.#end(`what answers does not speak RESP: ${this.#decoder.errorText}`);
+        this.#end(`the server's reply is not valid RESP: ${this.#decoder.errorText}`);
         return;
       }
       if (event === "none") break;
@@ -78,7 +78,7 @@ export class RespSocket {
   }
 }
 
-/** The way to the node that the flags name. Throws CommandFailure for bad flags. */
+/** Derives the network, address and login from the flags. Throws CommandFailure for bad flags. */
 export function reachOf(flags: NodeFlags): {
   network: Network;
   address: Address;
@@ -95,12 +95,12 @@ export function reachOf(flags: NodeFlags): {
   };
 }
 
-/** As long as the REPL waits for a connection. */
+/** Matches the REPL's connection timeout. */
 const probeMaxMs = 2_000;
 
 /**
- * The first of the addresses at which a node answers. The last is not probed, so that the command
- * reports its failure as it does for a single address.
+ * Returns the first address at which a node responds. The last address is not probed, so that the
+ * command reports a failure as it does for a single address.
  */
 export async function firstAnswering(flags: NodeFlags): Promise<string> {
   const addresses = addressesOf(flags.address).map(addressText);
@@ -111,12 +111,14 @@ export async function firstAnswering(flags: NodeFlags): Promise<string> {
   return must(addresses.at(-1));
 }
 
-/** A node answers most commands of {@link askNode} at once, whatever else it does. */
+/**
+ * The default timeout of {@link askNode}. Even a busy node replies to most commands immediately.
+ */
 const usualAnswerMaxMs = 5_000;
 
 /**
  * Sends AUTH, if there is a token, and the commands over a new connection. Resolves with a reply
- * for each of them. Throws CommandFailure for bad flags, and when no node answers.
+ * for each of them. Throws CommandFailure for bad flags, and if no node responds.
  */
 export async function askNode(
   flags: NodeFlags,
@@ -128,7 +130,7 @@ export async function askNode(
   const replies: RespReply[] = [];
   let connection: RespSocket | undefined;
   const failure = await new Promise<unknown>((end) => {
-    setTimeout(end, answerMaxMs, `no answer within ${answerMaxMs / 1_000} s`).unref();
+    setTimeout(end, answerMaxMs, `no reply within ${answerMaxMs / 1_000} s`).unref();
     RespSocket.connect(network, address, {
       reply: (value) => void replies.push(value),
       arrived: () => {

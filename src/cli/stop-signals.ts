@@ -1,5 +1,5 @@
 /**
- * Graceful shutdown on a signal: requests in flight are answered and made durable; exit code 0.
+ * Graceful shutdown on a signal: requests in flight complete durably, and the exit code is 0.
  *
  * One Ctrl-C can arrive twice: the terminal signals all its processes, and npm forwards the signal.
  * systemd is similar. So a repeat within a second is ignored; a later signal forces an exit.
@@ -7,8 +7,8 @@
 import type { Logger } from "../base/logger.ts";
 
 const sameSignalMs = 1_000;
-const tellAgainMs = 1_000;
-const endedEarlyExitCode = 1;
+const progressLogEveryMs = 1_000;
+const forcedExitCode = 1;
 
 /** Stops the node and returns the exit code. Announces each wait through `waitFor`. */
 export type OrderlyStop = (waitFor: (text: string) => void) => Promise<number>;
@@ -20,16 +20,16 @@ export class StopSignals {
   #firstMs: number | undefined;
   #waitsFor = "";
 
-  /** Listens from now on. `timeoutMs`: how long a stop may take. */
+  /** Installs the signal handlers. `timeoutMs` limits how long a shutdown may take. */
   constructor(logger: Logger, timeoutMs: number) {
     this.#logger = logger;
     this.#timeoutMs = timeoutMs;
-    // A container's first process gets signals only if it listens. A closed terminal sends SIGHUP.
+    // PID 1 in a container ignores signals without a handler. A closed terminal sends SIGHUP.
     for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
       process.on(signal, () => void this.#signalled(signal));
   }
 
-  /** How to stop once there is something to be stopped; before that the process just ends. */
+  /** Sets the shutdown procedure. Until it is set, a signal exits the process immediately. */
   stopBy(stop: OrderlyStop): void {
     this.#stop = stop;
   }
@@ -43,8 +43,11 @@ export class StopSignals {
     const nowMs = performance.now();
     if (this.#firstMs !== undefined) {
       if (nowMs - this.#firstMs < sameSignalMs) return;
-      this.#logger.warn({ signal, ...this.#unfinished }, "ended at once by another signal");
-      process.exit(endedEarlyExitCode);
+      this.#logger.warn(
+        { signal, ...this.#unfinished },
+        "received a second signal; exiting immediately",
+      );
+      process.exit(forcedExitCode);
     }
     this.#firstMs = nowMs;
     if (this.#stop === undefined) {
@@ -52,11 +55,11 @@ export class StopSignals {
       process.exit(0);
     }
     this.#logger.info({ signal }, "stopping");
-    setInterval(() => this.#logger.info(this.#unfinished, "still stopping"), tellAgainMs);
+    setInterval(() => this.#logger.info(this.#unfinished, "still stopping"), progressLogEveryMs);
     setTimeout(() => {
       const fields = { timeoutMs: this.#timeoutMs, ...this.#unfinished };
-      this.#logger.error(fields, "the stop took too long");
-      process.exit(endedEarlyExitCode);
+      this.#logger.error(fields, "shutdown timed out");
+      process.exit(forcedExitCode);
     }, this.#timeoutMs);
     process.exit(await this.#stop((text) => (this.#waitsFor = text)));
   }

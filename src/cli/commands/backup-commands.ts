@@ -6,14 +6,14 @@ import { withReachFlags } from "../reach-flags.ts";
 export function addBackupCommands(program: Command): void {
   const backup = program
     .command("backup")
-    .description("write a backup of a running node, a stopped folder or a log in PostgreSQL")
-    .argument("<FILE>", "the file to write; - is standard output")
-    .option("-d, --data <DIR>", "read the data directory of a stopped node instead")
-    .option("--log <URL>", "read postgres://USER@HOST[,HOST]/DATABASE instead")
-    .option("--log-schema <NAME>", "its schema; without it, truba")
-    .option("--log-password-file <FILE>", "file with its password")
+    .description("back up a running node, a stopped node's data directory, or a PostgreSQL log")
+    .argument("<FILE>", "output file, or - for standard output")
+    .option("-d, --data <DIR>", "back up the data directory of a stopped node")
+    .option("--log <URL>", "back up the log at postgres://USER@HOST[,HOST]/DATABASE")
+    .option("--log-schema <NAME>", "PostgreSQL schema of the log (default: truba)")
+    .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
     .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
-    .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists");
+    .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)");
   withClusterFlags(backup).action(async (file, options, command) => {
     const { runBackup } = await import("./backup.ts");
     await runBackup(file, {
@@ -23,8 +23,8 @@ export function addBackupCommands(program: Command): void {
   });
   backup
     .command("verify")
-    .description("load all that a backup holds; exit code 1 if it is damaged")
-    .argument("<FILE>", "the backup; - is standard input")
+    .description("load a whole backup to verify it; exit with code 1 if it is damaged")
+    .argument("<FILE>", "backup file, or - for standard input")
     .option("--json", "print one line of JSON", false)
     .action(async (file, options) => {
       const { runVerify } = await import("./restore.ts");
@@ -33,15 +33,18 @@ export function addBackupCommands(program: Command): void {
 
   const restore = program
     .command("restore")
-    .description("make a new cluster from a backup, in a folder or in PostgreSQL")
-    .argument("<FILE>", "the backup; - is standard input")
-    .option("-d, --data <DIR>", "an empty data directory; without it, that of serve")
-    .option("--log <URL>", "put the log into postgres://USER@HOST[,HOST]/DATABASE")
-    .option("--log-schema <NAME>", "an empty or missing schema; without it, truba")
-    .option("--log-password-file <FILE>", "file with the password")
+    .description("create a new cluster from a backup, in a data directory or in PostgreSQL")
+    .argument("<FILE>", "backup file, or - for standard input")
+    .option("-d, --data <DIR>", "empty data directory to restore into (default: as for serve)")
+    .option("--log <URL>", "restore the log into postgres://USER@HOST[,HOST]/DATABASE")
+    .option(
+      "--log-schema <NAME>",
+      "empty or new PostgreSQL schema to restore into (default: truba)",
+    )
+    .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
     .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
-    .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
-    .option("--without-documents", "leave the documents out", false);
+    .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
+    .option("--without-documents", "do not restore documents", false);
   withShapeFlags(restore).action(async (file, options) => {
     const { runRestore } = await import("./restore.ts");
     await runRestore(file, options);
@@ -49,26 +52,42 @@ export function addBackupCommands(program: Command): void {
 
   const recover = program
     .command("recover")
-    .description("make a new cluster from surviving folders, after the majority is lost for good")
-    .requiredOption("-d, --data <DIR>", "the data directory of a stopped survivor; it is only read")
-    .requiredOption("--to <DIR>", "an empty data directory for a node of the new cluster")
-    .option("--with <FILE...>", "backups or data directories of other survivors")
-    .option("--accept-data-loss", "write the new directory; without it, only show the plan", false)
-    .addHelpText("after", "\nThe token and the TLS options are for asking the old members.");
+    .description("create a new cluster from surviving nodes after permanent loss of the majority")
+    .requiredOption(
+      "-d, --data <DIR>",
+      "data directory of a stopped surviving node; never modified",
+    )
+    .requiredOption("--to <DIR>", "empty data directory for a node of the new cluster")
+    .option("--with <FILE...>", "backups or data directories of other surviving nodes")
+    .option(
+      "--accept-data-loss",
+      "write the new data directory instead of only showing the plan",
+      false,
+    )
+    .addHelpText(
+      "after",
+      "\nThe connection options are used to check whether the old members are still running.",
+    );
   withReachFlags(withShapeFlags(recover)).action(async (options) => {
     const { runRecover } = await import("./recover.ts");
     await runRecover(options);
   });
 }
 
-/** restore-shape.ts reads them. */
+/** Adds the flags that set the layout of the new cluster. restore-shape.ts parses them. */
 function withShapeFlags<Arguments extends unknown[], Options extends OptionValues>(
   command: Command<Arguments, Options>,
 ) {
   return command
-    .option("--partitions <N>", "split into more partitions: a multiple of the old count")
-    .option("--members <LIST>", "spread the data over these nodes: NAME=HOST:PORT,NAME=HOST:PORT")
-    .option("--name <NAME>", "with --members: the one whose share is written here")
-    .option("--cluster-id <ID>", "with --members: any new word, the same on all of them")
+    .option("--partitions <N>", "number of partitions to split into; a multiple of the old number")
+    .option("--members <LIST>", "nodes to spread the data over: NAME=HOST:PORT,NAME=HOST:PORT")
+    .option(
+      "--name <NAME>",
+      "with --members: the member whose replicas are written to this directory",
+    )
+    .option(
+      "--cluster-id <ID>",
+      "with --members: a new id of your choice, identical on all members",
+    )
     .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)");
 }

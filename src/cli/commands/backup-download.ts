@@ -8,12 +8,12 @@ import { failureOf, replyTo } from "./node-commands.ts";
 import type { NodeFlags } from "../reach-flags.ts";
 import { RespSocket, reachOf } from "../resp-connection.ts";
 
-/** Requests in flight, so that a round trip does not limit the speed. */
+/** The number of requests kept in flight, so that round trips do not limit throughput. */
 const windowCount = 8;
 
-/** Throws CommandFailure. */
+/** Streams the backup in chunks. Throws CommandFailure if the node rejects it or disconnects. */
 export async function* backupOfNode(flags: NodeFlags): BackupStream {
-  // Reports a wrong address or token at once. The backup's first bytes may take minutes.
+  // Detect a wrong address or token early, because the backup's first bytes may take minutes.
   await replyTo(["PING"], flags);
   const { network, address, login } = reachOf(flags);
   const replies: RespReply[] = [];
@@ -31,7 +31,7 @@ export async function* backupOfNode(flags: NodeFlags): BackupStream {
   const isWaiting = (): boolean => replies.length === 0 && lost === undefined;
   const take = async (): Promise<RespReply> => {
     const { backupSilenceMaxMs: maxMs } = limits;
-    const silence = setTimeout(lose, maxMs, `nothing arrived for ${maxMs / 1_000} s`);
+    const silence = setTimeout(lose, maxMs, `no data received for ${maxMs / 1_000} s`);
     while (isWaiting()) await new Promise<void>((resolve) => (wake = resolve));
     clearTimeout(silence);
     const reply = replies.shift();

@@ -1,4 +1,4 @@
-/** What the commands for backups share: progress, summary, failure, and cleaning up. */
+/** Shared by the backup commands: progress line, summary, error handling and cleanup. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ export async function withProgress<T>(
   work: (onProgress: (share: number) => void) => Promise<T>,
 ): Promise<T> {
   const line = new ProgressLine(label, process.stderr);
-  // The process ends by `exit`, so that its listeners remove what is unfinished.
+  // Call `process.exit` on a signal, so that the exit listeners remove unfinished files.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
     process.once(signal, () => process.exit(128 + constants.signals[signal]));
   try {
@@ -29,7 +29,7 @@ export async function withProgress<T>(
   }
 }
 
-/** A directory that is removed when the process exits. */
+/** Creates a directory that is removed when the process exits. */
 export function temporaryDirectory(): string {
   const path = mkdtempSync(join(tmpdir(), "truba-backup-"));
   process.once("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));

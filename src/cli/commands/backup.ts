@@ -1,4 +1,6 @@
-/** `truba backup`: from a running node, a stopped folder, or a log in PostgreSQL. */
+/**
+ * `truba backup`: backs up a running node, a stopped node's data directory, or a PostgreSQL log.
+ */
 import { TrubaError } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
 import { limits } from "../../base/limits.ts";
@@ -23,19 +25,19 @@ import { systemEnvironment } from "../system-environment.ts";
 
 interface BackupFlags
   extends NodeFlags, Readonly<Partial<Record<"data" | "log" | "logSchema" | "config", string>>> {
-  /** The address was given by its flag, not by default. */
+  /** Whether `--address` was given explicitly. */
   readonly hasAddress: boolean;
 }
 
 export async function runBackup(file: string, flags: BackupFlags): Promise<void> {
   const isPipe = file === "-";
   if (isPipe && process.stdout.isTTY)
-    throw badUsage("a backup is not written to a terminal; name a file, or redirect the output");
+    throw badUsage("cannot write a backup to a terminal; specify a file or redirect the output");
   const path = isPipe ? undefined : pathArgument("FILE", file);
   const notes: string[] = [];
   const source = await sourceOf(flags, notes);
   const reader = new BackupReader();
-  // A pipe whose reader has gone ends the process at once.
+  // A closed output pipe exits the process immediately, and that must count as a failure.
   process.exitCode = 1;
   await withProgress("Backup", async (onProgress) => {
     const chunks = async function* (): BackupStream {
@@ -56,16 +58,21 @@ async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStre
   const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined)
     return backupOfNode({ ...flags, address: await firstAnswering(flags) });
-  if (hasAddress)
-    throw badUsage("--address names a running node; it does not go with --data or --log");
-  return data === undefined ? backupOfDatabase(flags, notes) : backupOfFolder(data, flags, notes);
+  if (hasAddress) throw badUsage("--address cannot be combined with --data or --log");
+  return data === undefined
+    ? backupOfDatabase(flags, notes)
+    : backupOfDirectory(data, flags, notes);
 }
 
-async function* backupOfFolder(given: string, flags: BackupFlags, notes: string[]): BackupStream {
+async function* backupOfDirectory(
+  given: string,
+  flags: BackupFlags,
+  notes: string[],
+): BackupStream {
   const { path } = findDataDirectory(given);
   const lock = await holdFolder(path).catch((error: unknown) => {
     if (!(error instanceof TrubaError)) throw error;
-    throw new CommandFailure(`${error.message}; stop it, or back it up with --address`);
+    throw new CommandFailure(`${error.message}; stop that node, or back it up with --address`);
   });
   try {
     const { identity } = findDataDirectory(given);
@@ -74,16 +81,18 @@ async function* backupOfFolder(given: string, flags: BackupFlags, notes: string[
       yield* backupOfDatabase(flags, notes, path);
       return;
     }
-    if ((flags.log ?? "own") !== "own") throw badUsage(`${path} has its own log; leave --log out`);
+    if ((flags.log ?? "own") !== "own") throw badUsage(`${path} contains its own log; omit --log`);
     if ((identity.membership?.roster.members.length ?? 1) > 1)
-      notes.push("this is one member of a cluster; writes that it had not received are missing");
+      notes.push(
+        "this node is one member of a cluster; the backup lacks any writes that it had not received",
+      );
     yield* backUpFolder(systemEnvironment(), { path, identity });
   } finally {
     lock.release();
   }
 }
 
-/** Runs an instance for the time of the backup: on an empty folder, or on an overlay of `cache`. */
+/** Opens a temporary node on the database, using an empty directory or an overlay of `cache`. */
 async function* backupOfDatabase(
   flags: BackupFlags,
   notes: string[],
@@ -92,16 +101,18 @@ async function* backupOfDatabase(
   const { values, postgres } = processConfiguration({ ...flags });
   if (values === undefined) process.exit(badConfigurationExitCode);
   if (postgres === undefined)
-    throw badUsage("the log is in PostgreSQL; name it: --log postgres://USER@HOST/DATABASE");
+    throw badUsage("the log is in PostgreSQL; specify it with --log postgres://USER@HOST/DATABASE");
   const system = systemEnvironment();
   const store = new PostgresStore(postgres, system);
-  // An instance would found a cluster there.
+  // Opening a node on an empty schema would create a new cluster there.
   if ((await storedClusterId(postgres, system.clock)) === undefined)
-    throw new CommandFailure(`${store.name} holds no log`);
+    throw new CommandFailure(`${store.name} contains no Truba log`);
   if (cache === undefined)
-    notes.push("documents are not in the database; to include them, use --address or add --data");
+    notes.push(
+      "documents are not stored in the database; to include them, use --address or add --data",
+    );
   const files = cache === undefined ? system.files : new OverlayFileSystem(system.files);
-  // The timers of a node do not keep the process alive.
+  // A node's timers do not keep the process alive.
   const alive = setInterval(() => {}, 2 ** 30);
   const node = await Node.open(
     { ...system, files },

@@ -5,7 +5,7 @@ import { shown } from "../../base/shown-value.ts";
 import { addressProblem, parseAddress } from "../address.ts";
 import { badUsage } from "../command-failure.ts";
 
-/** As commander gives them. */
+/** The unparsed option values from commander. */
 export interface BenchTexts {
   readonly address: string;
   readonly connections: string;
@@ -32,13 +32,13 @@ export interface BenchOptions {
   readonly json: boolean;
 }
 
-/** The limit for all connections together, so that the measuring process stays small. */
+/** Limits the bytes in flight on all connections together, to bound the benchmark's memory use. */
 const inFlightMaxBytes = 268_435_456;
 
-/** Throws CommandFailure with every problem. */
+/** Parses the options. Throws a CommandFailure that lists every problem. */
 export function parseBenchOptions(given: BenchTexts): BenchOptions {
   const problems: string[] = [];
-  const whole = (flag: string, text: string, min: number, max: number): number => {
+  const parseInteger = (flag: string, text: string, min: number, max: number): number => {
     const value = /^(0|[1-9]\d{0,14})$/.test(text) ? Number(text) : NaN;
     if (value >= min && value <= max) return value;
     const range = `${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")}`;
@@ -49,11 +49,11 @@ export function parseBenchOptions(given: BenchTexts): BenchOptions {
   if (address === undefined) problems.push(addressProblem(given.address));
   const options = {
     address: address ?? { host: "127.0.0.1", port: 0 },
-    connections: whole("connections", given.connections, 1, limits.connectionsMaxCount),
-    pipeline: whole("pipeline", given.pipeline, 1, limits.connectionPendingMaxCount),
-    requests: whole("requests", given.requests, 1, 1_000_000_000),
-    valueBytes: whole("value-bytes", given.valueBytes, 1, limits.valueMaxBytes),
-    keys: whole("keys", given.keys, 1, 1_000_000_000),
+    connections: parseInteger("connections", given.connections, 1, limits.connectionsMaxCount),
+    pipeline: parseInteger("pipeline", given.pipeline, 1, limits.connectionPendingMaxCount),
+    requests: parseInteger("requests", given.requests, 1, 1_000_000_000),
+    valueBytes: parseInteger("value-bytes", given.valueBytes, 1, limits.valueMaxBytes),
+    keys: parseInteger("keys", given.keys, 1, 1_000_000_000),
     tests: parseTests(given.test, problems),
     json: given.json,
   };
@@ -75,7 +75,9 @@ function parseTests(text: string, problems: string[]): readonly BenchTest[] {
     if (test !== undefined) tests.push(test);
     else {
       const known = benchTests.join(", ");
-      problems.push(`--test has ${shown(word)}; it must be some of ${known}, separated by commas`);
+      problems.push(
+        `unknown test ${shown(word)} in --test; use one or more of ${known}, separated by commas`,
+      );
     }
   }
   return tests;

@@ -1,4 +1,4 @@
-/** `truba bench`: load on a running node over RESP, and how long each request took. */
+/** `truba bench`: sends load to a running node over RESP and measures throughput and latency. */
 import { errorText, systemErrorCode } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
 import type { Network } from "../../base/network/network.ts";
@@ -20,15 +20,15 @@ import { networkOf, tokenOf } from "../reach.ts";
 import type { ReachFlags } from "../reach-flags.ts";
 import { RespSocket } from "../resp-connection.ts";
 
-/** How the node is reached. */
-interface Reach {
+/** The network and token used to connect to the node. */
+interface ConnectionSettings {
   readonly network: Network;
   readonly token: string | undefined;
 }
 
-/** Without any answer for so long, the node counts as gone. */
+/** The benchmark fails if the node sends no reply for this long. */
 const silenceMaxMs = 30_000;
-const connectAtOnce = 128;
+const connectBatchCount = 128;
 
 interface BenchResult {
   readonly test: BenchTest;
@@ -51,7 +51,7 @@ interface BenchResult {
  */
 export async function runBench(texts: BenchTexts & ReachFlags): Promise<void> {
   const options = parseBenchOptions(texts);
-  const reach: Reach = { network: networkOf(texts), token: tokenOf(texts) };
+  const reach: ConnectionSettings = { network: networkOf(texts), token: tokenOf(texts) };
   const results: BenchResult[] = [];
   for (const test of options.tests) results.push(await new Load(options, test, reach).run());
   if (results.some(({ errors }) => Object.keys(errors).length > 0)) process.exitCode = 1;
@@ -67,19 +67,19 @@ export async function runBench(texts: BenchTexts & ReachFlags): Promise<void> {
 /** One test: each connection keeps up to `pipeline` requests in flight until all are answered. */
 class Load {
   readonly #options: BenchOptions;
-  readonly #reach: Reach;
+  readonly #reach: ConnectionSettings;
   readonly #test: BenchTest;
   readonly #histogram = new LatencyHistogram();
   readonly #requests: RequestMaker;
   readonly #errors = new Map<string, number>();
-  readonly #lanes: BenchConnection[] = [];
+  readonly #connections: BenchConnection[] = [];
   #unsent: number;
   #answered = 0;
   #misses = 0;
-  #heardMs = performance.now();
+  #lastReplyMs = performance.now();
   #finish: (reason?: string) => void = () => {};
 
-  constructor(options: BenchOptions, test: BenchTest, reach: Reach) {
+  constructor(options: BenchOptions, test: BenchTest, reach: ConnectionSettings) {
     this.#options = options;
     this.#reach = reach;
     this.#test = test;
@@ -92,12 +92,12 @@ class Load {
     try {
       await this.#connect();
       const started = performance.now();
-      this.#heardMs = started;
-      await this.#answers(progress);
+      this.#lastReplyMs = started;
+      await this.#awaitReplies(progress);
       return this.#result((performance.now() - started) / 1_000);
     } finally {
       progress.finish();
-      for (const lane of this.#lanes) lane.close();
+      for (const lane of this.#connections) lane.close();
     }
   }
 
@@ -105,40 +105,41 @@ class Load {
     const { connections, address } = this.#options;
     const end = (reason: string): void => this.#finish(reason);
     try {
-      while (this.#lanes.length < connections) {
-        const count = Math.min(connectAtOnce, connections - this.#lanes.length);
+      while (this.#connections.length < connections) {
+        const count = Math.min(connectBatchCount, connections - this.#connections.length);
         const lanes = Array.from({ length: count }, () => new BenchConnection(this, end));
-        this.#lanes.push(...lanes);
+        this.#connections.push(...lanes);
         await Promise.all(lanes.map((lane) => lane.connect(this.#reach, address)));
       }
     } catch (error) {
       const hint =
         systemErrorCode(error) === "EMFILE"
-          ? `; ${connections} connections need a higher limit of open files (ulimit -n)`
+          ? `; ${connections} connections need a higher open file limit (ulimit -n)`
           : "";
       throw new CommandFailure(`${addressText(address)}: ${errorText(error)}${hint}`);
     }
   }
 
-  #answers(progress: ProgressLine): Promise<void> {
+  #awaitReplies(progress: ProgressLine): Promise<void> {
     const { address, requests } = this.#options;
     return new Promise((resolve, reject) => {
       const watch = setInterval(() => {
         progress.update(this.#answered, requests);
-        const silentMs = performance.now() - this.#heardMs;
-        if (silentMs > silenceMaxMs)
-          this.#finish(`no answer for ${Math.round(silentMs / 1_000)} s`);
+        const silentMs = performance.now() - this.#lastReplyMs;
+        if (silentMs > silenceMaxMs) this.#finish(`no reply for ${Math.round(silentMs / 1_000)} s`);
       }, 100);
       this.#finish = (reason) => {
         clearInterval(watch);
         if (reason === undefined) resolve();
         else reject(new CommandFailure(`${addressText(address)}: ${reason}`));
       };
-      for (const lane of this.#lanes) lane.fill(this.#options.pipeline);
+      for (const lane of this.#connections) lane.fill(this.#options.pipeline);
     });
   }
 
-  /** The next `count` requests as bytes, or fewer when few are left. */
+  /**
+   * Encodes the next `count` requests, or fewer near the end; `undefined` when all have been sent.
+   */
   take(count: number): { readonly bytes: Buffer; readonly count: number } | undefined {
     const taken = Math.min(count, this.#unsent);
     if (taken === 0) return undefined;
@@ -155,7 +156,7 @@ class Load {
   }
 
   arrived(nowMs: number): void {
-    this.#heardMs = nowMs;
+    this.#lastReplyMs = nowMs;
     if (this.#answered === this.#options.requests) this.#finish();
   }
 
@@ -190,7 +191,10 @@ class BenchConnection {
     this.#end = end;
   }
 
-  async connect({ network, token }: Reach, address: BenchOptions["address"]): Promise<void> {
+  async connect(
+    { network, token }: ConnectionSettings,
+    address: BenchOptions["address"],
+  ): Promise<void> {
     let nowMs = 0;
     let login: ((answer: RespReply | Error) => void) | undefined;
     this.#connection = await RespSocket.connect(network, address, {
@@ -205,9 +209,9 @@ class BenchConnection {
         this.#answered++;
       },
       arrived: () => {
-        const room = this.#answered;
+        const freeSlots = this.#answered;
         this.#answered = 0;
-        this.fill(room);
+        this.fill(freeSlots);
         this.#load.arrived(nowMs);
       },
       closed: (reason) => {
@@ -223,8 +227,8 @@ class BenchConnection {
     if (answer instanceof Error) throw answer;
   }
 
-  fill(room: number): void {
-    const next = this.#load.take(room);
+  fill(freeSlots: number): void {
+    const next = this.#load.take(freeSlots);
     if (next === undefined) return;
     const nowMs = performance.now();
     for (let i = 0; i < next.count; i++) this.#sent.push(nowMs);

@@ -6,7 +6,7 @@ export function addClusterCommands(program: Command): void {
   const member = program.command("member").description("list and remove the members of a cluster");
   const list = member
     .command("list")
-    .description("show all members; works without a majority")
+    .description("list all members; works even without a majority")
     .option("--json", "print one line of JSON", false);
   withNodeFlags(list).action(async (options) => {
     const { runMemberList } = await import("./member-list.ts");
@@ -15,14 +15,14 @@ export function addClusterCommands(program: Command): void {
 
   const remove = member
     .command("remove")
-    .description("remove a live or dead member for good, and wait until that is complete")
-    .argument("<NAME>", "the member's name")
+    .description("permanently remove a running or dead member, and wait for completion")
+    .argument("<NAME>", "name of the member")
     .option("--force", "allow a removal that leaves fewer voters", false)
-    .option("--timeout <SECONDS>", "stop waiting after this time; the removal goes on")
-    .option("--json", "print one line of JSON, and the steps on standard error", false)
+    .option("--timeout <SECONDS>", "stop waiting after this time; the removal continues")
+    .option("--json", "print one line of JSON; progress goes to standard error", false)
     .addHelpText(
       "after",
-      "\nExit codes: 0 removed, 1 refused or timed out, 2 wrong usage, 130 interrupted",
+      "\nExit codes: 0 removed, 1 rejected or timed out, 2 usage error, 130 interrupted",
     );
   withNodeFlags(remove).action(async (name, options) => {
     const { runMemberRemove } = await import("./member-remove.ts");
@@ -31,7 +31,7 @@ export function addClusterCommands(program: Command): void {
 
   const reload = program
     .command("reload")
-    .description("make one node reread its tokens, certificates and handler secrets")
+    .description("reload the tokens, certificates and handler secrets of one node")
     .option("--json", "print one line of JSON", false);
   withNodeFlags(reload).action(async (options) => {
     const { runReload } = await import("./reload.ts");

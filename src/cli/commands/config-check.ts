@@ -38,7 +38,7 @@ function effective({ values, sources, sections, postgres }: LoadedConfiguration)
   };
 }
 
-/** Without its secrets. */
+/** The handler's settings for display, without secrets. */
 function shownHandler(handler: ConfiguredHandler) {
   const { source, name, shownUrl, keys, headers, trust, timeoutMs, concurrency } = handler;
   const authentication = [
@@ -60,7 +60,7 @@ function handlersText({ sessions, handlers }: Pick<Effective, "sessions" | "hand
   ]);
   const taken = sessions
     .filter((kind) => !handlers.some(({ source, name }) => source === "kind" && name === kind.name))
-    .map(({ name }) => [`kind ${name}`, "taken by programs", "-", "-", "-"]);
+    .map(({ name }) => [`kind ${name}`, "client workers", "-", "-", "-"]);
   return tableText(titles, [...posted, ...taken]);
 }
 
@@ -76,10 +76,10 @@ function valueText(value: OptionValues[keyof OptionValues]): string {
 function effectiveText(loaded: LoadedConfiguration): string {
   const { settings, tokens, sessions, handlers } = effective(loaded);
   const settingRows = settings.map(({ name, value, source }) => [name, value, source]);
-  const parts = [tableText(["Setting", "Value", "From"], settingRows)];
+  const parts = [tableText(["Setting", "Value", "Source"], settingRows)];
   if (loaded.tls !== undefined) {
     const ends = endOfCertificate(loaded.tls.certificate).toISOString();
-    parts.push(`The certificate ends ${ends}.\n`);
+    parts.push(`The certificate expires at ${ends}.\n`);
   }
   const tokenRows = tokens.map(({ name, role }) => [name, role]);
   if (tokens.length > 0) parts.push(tableText(["Token", "Role"], tokenRows));
@@ -99,5 +99,5 @@ function kindsText(kinds: readonly KindSettings[]): string {
     kind.maxBytes,
     kind.silenceMs / 1_000,
   ]);
-  return tableText(["Kind of sessions", ...titles], rows);
+  return tableText(["Session kind", ...titles], rows);
 }

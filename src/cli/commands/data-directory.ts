@@ -1,4 +1,4 @@
-/** A data directory at rest, for the commands that look at it and change nothing. */
+/** Read-only access to a data directory, for the commands that inspect one. */
 import { errorText, TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { userOfFolder } from "../../base/files/folder-lock.ts";
@@ -14,21 +14,21 @@ export interface DataDirectory {
   readonly path: string;
   /** `DIR/wal` */
   readonly wal: string;
-  /** Or why it cannot be read. */
+  /** The stored identity, or the error that prevented reading it. */
   readonly identity: StoredIdentity | TrubaError;
   partition(id: number): string;
 }
 
 /**
  * Opens the directory. Warns if a node is using it, since writes in progress look incomplete.
- * Throws CommandFailure if it is missing or holds no node.
+ * Throws CommandFailure if it is missing or contains no node data.
  */
 export async function openDataDirectory(given: string): Promise<DataDirectory> {
   const directory = findDataDirectory(given);
   const user = await userOfFolder(directory.path);
   if (user !== undefined)
     process.stderr.write(
-      `truba: warning: ${user}; what it writes meanwhile may look unfinished or damaged\n`,
+      `truba: warning: ${user}; writes in progress may appear incomplete or damaged\n`,
     );
   return directory;
 }
@@ -38,14 +38,18 @@ export function findDataDirectory(given: string): DataDirectory {
   const path = pathArgument("--data", given);
   const files = new NodeFileSystem();
   const wal = `${path}/wal`;
-  if (!files.existsSync(path)) throw new CommandFailure(`there is no data directory ${path}`);
+  if (!files.existsSync(path)) throw new CommandFailure(`data directory ${path} does not exist`);
   if (files.existsSync(`${path}/${restoringName}`))
-    throw new CommandFailure(`the restore into ${path} is running, or was interrupted`);
+    throw new CommandFailure(`the restore into ${path} is still running or was interrupted`);
   const known = [`${path}/node.json`, wal, `${path}/partitions`];
   if (!known.some((part) => files.existsSync(part)))
-    throw new CommandFailure(`${path} holds no node: there is no node.json, no wal, no partitions`);
+    throw new CommandFailure(
+      `${path} is not a Truba data directory: it has no node.json, wal or partitions`,
+    );
   if (!files.existsSync(`${path}/node.json`) && files.existsSync(`${path}/node.json.new`))
-    throw new CommandFailure(`${path}: the first start was cut off; the next one goes on with it`);
+    throw new CommandFailure(
+      `${path}: initialization was interrupted; start the node to complete it`,
+    );
   return {
     files,
     path,
@@ -57,7 +61,7 @@ export function findDataDirectory(given: string): DataDirectory {
 
 function readIdentity(files: FileSystem, path: string): StoredIdentity | TrubaError {
   const file = `${path}/node.json`;
-  // `readOrMakeIdentity` would create it.
+  // Check first, because `readOrMakeIdentity` would create a missing file.
   if (!files.existsSync(file)) return new TrubaError("DATADAMAGED", `${file} is missing`);
   try {
     return readOrMakeIdentity(systemEnvironment(), path, {});

@@ -9,7 +9,7 @@ const accessCodes = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
 
 /** Resolves with the function that stops the shop. */
 export async function startDemo(addresses: readonly string[]): Promise<() => Promise<void>> {
-  // The shop goes on after any error, so each kind is printed once.
+  // The shop keeps running after errors, so print each error code only once.
   const printed = new Set<string>();
   const onError = (error: unknown): void => {
     const kind = error instanceof TrubaError ? error.code : "other";
@@ -21,7 +21,7 @@ export async function startDemo(addresses: readonly string[]): Promise<() => Pro
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
     const cause = accessCodes.has(error.code)
-      ? `the nodes refused it (${error.code}); set TRUBA_TOKEN to a token with the role admin`
+      ? `access denied (${error.code}); set TRUBA_TOKEN to a token with the admin role`
       : error.message;
     throw new CommandFailure(`the demo did not start: ${cause}`);
   }

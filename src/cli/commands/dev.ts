@@ -1,7 +1,7 @@
 /**
- * `truba dev`: a cluster on this machine, each node a `truba serve` of its own. A node that is
- * killed stays dead, so that failover can be watched; the command that brings it back is printed.
- * With `--demo` this process also runs a shop on the cluster.
+ * `truba dev`: runs a local cluster with one `truba serve` process per node. A killed node is not
+ * restarted, so that the user can watch a failover; its restart command is printed instead. With
+ * `--demo`, this process also runs a sample shop on the cluster.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -25,7 +25,7 @@ const demoLines = [
   '  send the signal "approved" to an order that waits for it',
 ];
 /** Flags of `serve` that differ from node to node. */
-const ownFlags = /^--(?:data|listen|http|advertise|name|join)(?==|$)/;
+const perNodeFlags = /^--(?:data|listen|http|advertise|name|join)(?==|$)/;
 
 interface DevOptions {
   readonly nodes: string;
@@ -38,24 +38,24 @@ interface DevOptions {
 interface DevNode {
   readonly name: string;
   readonly address: string;
-  /** It has no folder yet. */
+  /** Whether the node has no data directory yet. */
   readonly isNew: boolean;
-  /** The arguments of `truba`. */
+  /** The command-line arguments of the node's process. */
   readonly words: readonly string[];
 }
 
-interface Started extends DevNode {
+interface RunningNode extends DevNode {
   readonly child: ChildProcess;
-  /** The address of its console; `undefined`: it ended before it was ready. */
+  /** Resolves with the console's URL, or `undefined` if the node exited before it was ready. */
   readonly ready: Promise<string | undefined>;
   readonly ended: Promise<unknown>;
 }
 
-/** Runs until a signal comes or all nodes have ended. Every node gets `flags`. */
+/** Runs until a signal arrives or all nodes have exited. Passes `flags` to every node. */
 export async function runDev(options: DevOptions, flags: readonly string[]): Promise<void> {
   const data = options.data ?? (options.demo ? "./data-demo" : "./data-dev");
   const planned = plan(options, data, flags);
-  const nodes: Started[] = [];
+  const nodes: RunningNode[] = [];
   let isStopping = false;
   let shop: Promise<() => Promise<void>> | undefined;
   const stopNodes = (): void => {
@@ -63,20 +63,20 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
   };
   const stop = async (): Promise<void> => {
     isStopping = true;
-    // The workers give their work back first, unless the nodes cannot take it.
+    // Let the workers release their tasks first, with a timeout in case the nodes are down.
     const closed = shop?.then((close) => close()).catch(() => {});
     await Promise.race([closed, sleep(shopCloseMaxMs, undefined, { ref: false })]);
     stopNodes();
     await Promise.all(nodes.map(({ ended }) => ended));
   };
-  // A shop that is still starting would wait for the nodes, so the process does not end by itself.
+  // Exit explicitly, because a shop that is still starting would keep waiting for the nodes.
   const exit = (): never =>
     process.exit(nodes.map(({ child }) => child.exitCode).find(Boolean) ?? 0);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"])
     process.on(signal, () => void stop().then(exit));
   process.on("exit", stopNodes);
   for (const node of planned) {
-    // New nodes join in the order of their names. Members start together: they need a majority.
+    // New nodes join one by one. Existing members start together, because they need a majority.
     const before = node.isNew ? await Promise.all(nodes.map(({ ready }) => ready)) : [];
     if (isStopping || before.includes(undefined)) break;
     nodes.push(start(node, options.demo));
@@ -87,7 +87,7 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
     if (isStopping) break;
     if (page === undefined) {
       await stop();
-      const text = `${node.name} did not start; --port, --http-port and --data move the whole cluster`;
+      const text = `${node.name} did not start; use --port, --http-port or --data to run the cluster elsewhere`;
       throw new CommandFailure(text, node.child.exitCode ?? 1);
     }
     pages.push(page);
@@ -106,25 +106,25 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
     nodes.map(async ({ name, words, child, ended }) => {
       await ended;
       if (isStopping) return;
-      const again = `npx truba ${words.map(shellWord).join(" ")}`;
-      const how = child.signalCode ?? `exit code ${child.exitCode}`;
-      process.stdout.write(`${name} ended with ${how}. To bring it back:\n  ${again}\n`);
+      const restartCommand = `npx truba ${words.map(shellWord).join(" ")}`;
+      const how = child.signalCode ?? `code ${child.exitCode}`;
+      process.stdout.write(`${name} exited with ${how}. To restart it:\n  ${restartCommand}\n`);
     }),
   );
   if (isStopping) return;
   await stop();
-  throw new CommandFailure("all nodes have ended");
+  throw new CommandFailure("all nodes have exited");
 }
 
 function plan(options: DevOptions, given: string, flags: readonly string[]): readonly DevNode[] {
-  const count = whole("--nodes", options.nodes, nodesMaxCount);
-  const port = whole("--port", options.port, 65_536 - count);
-  const httpPort = whole("--http-port", options.httpPort, 65_536 - count);
+  const count = parseInteger("--nodes", options.nodes, nodesMaxCount);
+  const port = parseInteger("--port", options.port, 65_536 - count);
+  const httpPort = parseInteger("--http-port", options.httpPort, 65_536 - count);
   const data = pathArgument("--data", given);
-  const own = flags.find((flag) => ownFlags.test(flag));
+  const own = flags.find((flag) => perNodeFlags.test(flag));
   if (own !== undefined)
-    throw badUsage(`${shown(own)} differs from node to node, so truba dev sets it`);
-  // The log fills several segments before it reuses one.
+    throw badUsage(`${shown(own)} is not allowed here; truba dev sets it separately for each node`);
+  // Keep the demo's disk use low: the WAL fills several segments before it reuses one.
   const small = options.demo ? ["--wal-segment-bytes", "16MiB"] : [];
   return Array.from({ length: count }, (_, at) => {
     const name = `node-${at + 1}`;
@@ -137,14 +137,14 @@ function plan(options: DevOptions, given: string, flags: readonly string[]): rea
   });
 }
 
-function whole(flag: string, text: string, max: number): number {
+function parseInteger(flag: string, text: string, max: number): number {
   if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
   const problem = `${flag} is ${shown(text)}; it must be a whole number from 1 to ${max}`;
   throw badUsage(problem);
 }
 
 /** Ctrl-C in the terminal does not reach a `detached` node, so the shop can stop before it. */
-function start(node: DevNode, detached: boolean): Started {
+function start(node: DevNode, detached: boolean): RunningNode {
   const child = spawn(
     process.execPath,
     [...process.execArgv, must(process.argv[1]), ...node.words],
@@ -156,7 +156,7 @@ function start(node: DevNode, detached: boolean): Started {
     },
   );
   createInterface(child.stderr).on("line", (line) => {
-    // Nodes that stop together miss each other.
+    // Nodes that stop together report each other as unreachable, which is only noise.
     if (child.killed && line.includes('"a node is not reached"')) return;
     process.stderr.write(`${node.name} | ${line}\n`);
   });
@@ -171,7 +171,7 @@ function start(node: DevNode, detached: boolean): Started {
 }
 
 function readyText(
-  nodes: readonly Started[],
+  nodes: readonly RunningNode[],
   pages: readonly string[],
   data: string,
   isDemo: boolean,
@@ -192,7 +192,7 @@ function readyText(
     ...(isDemo ? [`  npx truba queue list --address ${first}`] : []),
     `  npx truba repl -H ${first.replace(":", " -P ")}`,
     `  npx truba status --address ${first}`,
-    // The last node, so that the addresses above keep working.
+    // Suggest killing the last node, so that the addresses above keep working.
     ...(nodes.length >= 3 ? [`  kill -9 ${must(nodes.at(-1)).child.pid}`] : []),
     "Stop it with Ctrl-C.",
     "",

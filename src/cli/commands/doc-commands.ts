@@ -1,4 +1,4 @@
-/** The `truba doc` commands. Each is a client of one node while it runs. */
+/** The `truba doc` commands. Each connects to one node as a client. */
 import { readFile } from "node:fs/promises";
 import { buffer as bytesOfStream } from "node:stream/consumers";
 import { errorText, TrubaError } from "../../base/errors.ts";
@@ -41,7 +41,9 @@ export async function runGet(
   const { at } = flags;
   await withNode(flags, async (db) => {
     const state = await db.document(name).get(at === undefined ? {} : { at });
-    await print(flags.json ? jsonLine({ name, ...state }) : documentText(state.value, isWatched()));
+    await print(
+      flags.json ? jsonLine({ name, ...state }) : documentText(state.value, isTerminalOutput()),
+    );
   });
 }
 
@@ -64,7 +66,7 @@ export async function runChange(
   { name, text }: { readonly name: string; readonly text: string | undefined },
   flags: ChangeFlags,
 ): Promise<void> {
-  const json = await jsonGiven(kind, text, flags.file);
+  const json = await readJsonInput(kind, text, flags.file);
   const options: DocumentChangeOptions = {
     until: flags.final ? "final" : "durable",
     ...(flags.ifHash === undefined ? {} : { ifHash: flags.ifHash }),
@@ -78,7 +80,7 @@ export async function runChange(
         : await document.put(exactValue(json), options);
     if (flags.json) await print(jsonLine(accepted));
     else if (accepted.text !== undefined)
-      await print(documentText(parseJson(accepted.text, "the document"), isWatched()));
+      await print(documentText(parseJson(accepted.text, "the document"), isTerminalOutput()));
     else await print(acceptedText(accepted));
     if (accepted.verdict.kind === "rejected") process.exitCode = 1;
   });
@@ -127,11 +129,11 @@ export async function runEvict(name: string, source: string, flags: NodeFlags): 
     const cut = await interruptible((signal) => db.document(name).evict(source, { signal }));
     if (cut === undefined) {
       process.stderr.write(
-        "truba: interrupted; the eviction is asked for, and holds when the members agree\n",
+        "truba: interrupted; the eviction was requested and takes effect once the members agree\n",
       );
       return;
     }
-    const text = `${cellText(source)} is evicted from ${cellText(name)}; ${cut} of its transactions stay\n`;
+    const text = `evicted ${cellText(source)} from ${cellText(name)}; ${cut} of its transactions are kept\n`;
     await print(flags.json ? jsonLine({ name, source, cut }) : text);
   });
 }
@@ -141,14 +143,14 @@ export async function runWatch(name: string, flags: NodeFlags): Promise<void> {
     interruptible(async (signal) => {
       for await (const update of db.document(name).subscribe({ signal })) {
         const { value, ...rest } = update;
-        const told = update.kind === "snapshot" ? { ...rest, value } : rest;
-        await print(flags.json ? jsonLine(told) : updateText(update));
+        const printed = update.kind === "snapshot" ? { ...rest, value } : rest;
+        await print(flags.json ? jsonLine(printed) : updateText(update));
       }
     }),
   );
 }
 
-/** Until Ctrl-C; `undefined` then. */
+/** Runs `work` until it finishes. Returns `undefined` if SIGINT or SIGTERM interrupts it. */
 async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> {
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort();
@@ -165,7 +167,7 @@ async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Prom
   }
 }
 
-/** Throws CommandFailure for whatever goes wrong. */
+/** Runs `work` with a connected client, and converts a TrubaError into a CommandFailure. */
 async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
   const address = parseAddress(flags.address);
   if (address === undefined || address.port === 0) throw badUsage(addressProblem(flags.address));
@@ -190,28 +192,32 @@ async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>)
   }
 }
 
-const unwanted: ReadonlySet<string> = new Set(["NOAUTH", "WRONGPASS", "MAXCONNECTIONS"]);
+const connectionRefusedCodes: ReadonlySet<string> = new Set([
+  "NOAUTH",
+  "WRONGPASS",
+  "MAXCONNECTIONS",
+]);
 
 function failureOf(error: unknown, address: string): Error {
   if (!(error instanceof TrubaError)) return error as Error;
   const text = cellText(errorText(error));
   if (error.code === "NOCONNECTION")
     return new CommandFailure(silenceText(text), noConnectionExitCode);
-  if (unwanted.has(error.code))
+  if (connectionRefusedCodes.has(error.code))
     return new CommandFailure(
-      `the node at ${address} refuses: ${text}${refusalHint(error.code)}`,
+      `the node at ${address} refused the connection: ${text}${refusalHint(error.code)}`,
       noConnectionExitCode,
     );
   return new CommandFailure(`${error.code} ${text}${refusalHint(error.code)}`);
 }
 
-async function jsonGiven(
+async function readJsonInput(
   kind: string,
   text: string | undefined,
   file: string | undefined,
 ): Promise<string> {
   if (text !== undefined && file !== undefined)
-    throw badUsage("JSON is given twice: as an argument and by --file");
+    throw badUsage("give the JSON either as an argument or with --file, not both");
   if (text !== undefined) return text;
   if (file !== undefined && file !== "-") {
     const path = pathArgument("--file", file);
@@ -221,7 +227,7 @@ async function jsonGiven(
     return textOf(`--file ${shown(file)}`, bytes);
   }
   if (process.stdin.isTTY && file === undefined)
-    throw badUsage(`doc ${kind} needs JSON: as an argument, by --file, or on standard input`);
+    throw badUsage(`doc ${kind} requires JSON as an argument, with --file, or on standard input`);
   return textOf("standard input", await bytesOfStream(process.stdin));
 }
 
@@ -241,7 +247,6 @@ function exactValue(text: string): Json {
   }
 }
 
-/** Whether the output goes to a terminal. */
-function isWatched(): boolean {
+function isTerminalOutput(): boolean {
   return process.stdout.isTTY;
 }

@@ -1,4 +1,4 @@
-/** Documents as people read them at a terminal: aligned tables, one line per change. */
+/** Formats documents for a terminal: aligned tables, and one line per change. */
 import type { Json } from "../../base/json.ts";
 import type { DocumentUpdate } from "../../client/documents/document-subscription.ts";
 import { canonicalText } from "../../patch/canonical.ts";
@@ -13,10 +13,10 @@ import type {
 } from "../../protocol/documents.ts";
 import { cellText, pairsText, tableText } from "../output.ts";
 
-/** Longest JSON in a table. */
+/** JSON in a table cell is truncated to this length. */
 const cellMaxLength = 100;
 
-/** Indented for a person; as it is, in its canonical form, for a program. */
+/** Formats a value as indented JSON for people, or as canonical JSON for programs. */
 export function documentText(value: Json, forPeople: boolean): string {
   if (!forPeople) return `${canonicalText(value)}\n`;
   const lines = JSON.stringify(value, null, 2).split("\n");
@@ -32,9 +32,16 @@ export function acceptedText({ source, id, verdict, final, hash }: Accepted): st
 }
 
 export function historyText({ transactions, total, final, next }: HistoryPage): string {
-  if (transactions.length === 0) return `No transactions; ${total} in all\n`;
+  if (transactions.length === 0) return `No matching transactions; ${total} in total\n`;
   const table = tableText(
-    [{ title: "Place", align: "right" }, "Transaction", "Time", "State", "Verdict", "Operations"],
+    [
+      { title: "Position", align: "right" },
+      "Transaction",
+      "Time",
+      "State",
+      "Verdict",
+      "Operations",
+    ],
     transactions.map((one) => [
       one.position,
       `${one.source}:${one.id}`,
@@ -44,14 +51,14 @@ export function historyText({ transactions, total, final, next }: HistoryPage): 
       operationsOf(one),
     ]),
   );
-  const more = next === undefined ? "" : `; more from ${next}`;
-  return `${table}${total} in all, ${final} final${more}\n`;
+  const more = next === undefined ? "" : `; continue with --from ${next}`;
+  return `${table}${total} in total, ${final} final${more}\n`;
 }
 
 export function conflictsText(conflicts: readonly Conflict[]): string {
   if (conflicts.length === 0) return "No conflicts\n";
   return tableText(
-    ["Kind", "Path", "Loser", "Winner", "What"],
+    ["Kind", "Path", "Loser", "Winner", "Description"],
     conflicts.map(({ kind, path, loser, winner, text }) => [
       kind,
       JSON.stringify(path),
@@ -66,41 +73,41 @@ export function documentStatusText(status: DocumentStatus): string {
   const { name, source, view, agreement, frontier, members } = status;
   const { transactions, final, rejected, hash } = view;
   const pairs = pairsText([
-    ["Document", `${name}, written here as ${source}`],
+    ["Document", `${name} (this node writes as ${source})`],
     ["Members", agreement],
     ["Transactions", `${transactions}, ${final} final, ${rejected} rejected`],
     ["Final until", stampText(frontier)],
     ["Hash", hash],
     ["Memory", `${status.stateBytes} bytes; history ${status.historyBytes} bytes on disk`],
-    ["Redone", `${status.redone}, the longest run ${status.redoneLongest}`],
+    ["Redone", `${status.redone}, at most ${status.redoneLongest} at a time`],
     [
       "Refused",
       `${status.refused.forged} forged, ${status.refused.evicted} evicted, ${status.refused.malformed} malformed`,
     ],
   ]);
   const table = tableText(
-    ["Member", "Kind", "Holds", "Hash", "Heard"],
+    ["Member", "Kind", "Vector clock", "Hash", "Last contact"],
     members.map(({ source: member, kind, vclock, hash: held, heardMs }) => [
       member,
       kind,
       vclock === null ? "unknown" : shortened(JSON.stringify(vclock)),
       held === null ? "unknown" : held.slice(0, 12),
-      heardMs === null ? "not since the start" : timeText(heardMs),
+      heardMs === null ? "none since startup" : timeText(heardMs),
     ]),
   );
   return `${pairs}\n${table}`;
 }
 
-/** One line: counts, new verdicts and operations. */
+/** Formats an update as one line with its counts, new verdicts and operations. */
 export function updateText(update: DocumentUpdate<Json>): string {
   const { kind, transactions, final, rejected, operations, verdicts, value } = update;
   const counts = `${transactions} transactions, ${final} final, ${rejected} rejected`;
   if (kind === "snapshot") return `snapshot  ${counts}  ${cellText(canonicalText(value))}\n`;
-  const told = verdicts.map(
+  const verdictTexts = verdicts.map(
     (one) =>
       `${one.source}:${one.id} ${verdictText(one.verdict)}${one.final ? ", final" : ", tentative"}`,
   );
-  return `change  ${counts}  ${cellText(told.join("; "))}  ${cellText(JSON.stringify(operations))}\n`;
+  return `change  ${counts}  ${cellText(verdictTexts.join("; "))}  ${cellText(JSON.stringify(operations))}\n`;
 }
 
 function verdictText(verdict: Verdict): string {
@@ -108,7 +115,7 @@ function verdictText(verdict: Verdict): string {
 }
 
 function operationsOf({ kind, operations }: PlacedTransaction): string {
-  return kind === "record" ? "(between nodes)" : shortened(JSON.stringify(operations));
+  return kind === "record" ? "(internal record)" : shortened(JSON.stringify(operations));
 }
 
 function shortened(text: string): string {

@@ -1,12 +1,12 @@
 /**
- * A latency histogram of fixed size. Buckets are 1 µs wide up to 2 ms; above that, at most a
- * thousandth of their value.
+ * A latency histogram of fixed size. Buckets are 1 µs wide up to 2 ms. Above that, a bucket's width
+ * is at most a thousandth of its value.
  */
 import { assert } from "../../base/assert.ts";
 
 const exactBuckets = 2_048;
 const bucketsPerDoubling = 1_024;
-/** 2^31 µs, 36 minutes: longer ones are counted as that. */
+/** About 36 minutes. Longer latencies are clamped to this value. */
 const longestUs = 2 ** 31 - 1;
 
 export class LatencyHistogram {
@@ -32,8 +32,8 @@ export class LatencyHistogram {
 
   /** The latency at `fraction` (above 0, at most 1), by nearest rank; 0 without samples. */
   percentileMs(fraction: number): number {
-    assert(fraction > 0, "a percentile is above 0");
-    assert(fraction <= 1, "a percentile is at most 1");
+    assert(fraction > 0, "the percentile fraction must be above 0");
+    assert(fraction <= 1, "the percentile fraction must be at most 1");
     const rank = Math.ceil(this.#count * fraction);
     let seen = 0;
     for (const [bucket, count] of this.#counts.entries()) {

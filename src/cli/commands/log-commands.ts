@@ -23,7 +23,7 @@ interface LogOptions {
 
 const damagedExitCode = 1;
 
-/** Prints every segment, batch and record; exit code 1 when the log ends in damage. */
+/** Prints every segment, batch and record. Sets exit code 1 if the log is damaged. */
 export async function runLogDump({ data, json }: LogOptions): Promise<void> {
   const directory = await openDataDirectory(data);
   const { identity } = directory;
@@ -43,7 +43,7 @@ export async function runLogDump({ data, json }: LogOptions): Promise<void> {
   await print(unwritten);
 }
 
-/** Checks log, manifests and runs; exit code 1 when anything is damaged. */
+/** Checks the log, manifests and runs. Sets exit code 1 if anything is damaged. */
 export async function runLogVerify({ data, json }: LogOptions): Promise<void> {
   const verification = await verifyData(await openDataDirectory(data), process.stderr);
   if (verification.damage.length > 0) process.exitCode = damagedExitCode;
@@ -55,7 +55,7 @@ function isDamage(event: ScanEvent): boolean {
   return event.row.decision === "damaged" || event.row.decision === "refuse";
 }
 
-/** One line of JSON for a segment or a finding; for a batch, one for it and one for each record. */
+/** Formats an event as JSON lines. A batch produces one line, plus one for each of its records. */
 function eventLines(event: ScanEvent): string[] {
   if (event.type === "segment")
     return [jsonLine({ type: "segment", file: event.file, ...event.header })];
@@ -90,7 +90,7 @@ function recordJson(record: ScannedRecord): object {
 function eventTexts(event: ScanEvent): string[] {
   if (event.type === "segment") {
     const { id, length, sequence } = event.header;
-    const about = `segment ${id}, ${length} bytes, batch ${sequence} was synced before it`;
+    const about = `segment ${id}, ${length} bytes, starts after synced batch ${sequence}`;
     return [`${event.file}  ${about}\n`];
   }
   if (event.type === "finding") return [`${event.row.decision}  ${cellText(event.text)}\n`];
@@ -110,7 +110,7 @@ function recordTexts(record: ScannedRecord): string[] {
   if (content === undefined) return [line];
   if (typeof content === "string") return [line, `      not readable: ${cellText(content)}\n`];
   if ("changes" in content)
-    return [line, `      changes the members (${content.transition}): ${content.changes}\n`];
+    return [line, `      membership change (${content.transition}): ${content.changes}\n`];
   const { writer, sequence, timestamp, seed, operations } = content;
   const time = new Date(timestamp).toISOString();
   return [
@@ -148,12 +148,12 @@ function verificationText(verification: Verification): string {
       ],
       [
         "Documents",
-        `${documents.count}, ${documents.history} transactions in their files, ${documents.bytes} bytes`,
+        `${documents.count}, ${documents.history} transactions in history files, ${documents.bytes} bytes`,
       ],
     ]),
     ...notes.map((note) => `note: ${cellText(note)}\n`),
   ];
-  if (damage.length === 0) texts.push("Nothing is damaged.\n");
+  if (damage.length === 0) texts.push("No damage found.\n");
   for (const { text, lost } of damage)
     texts.push(`DAMAGED: ${cellText(text)}\n  lost: ${cellText(lost)}\n`);
   return texts.join("");

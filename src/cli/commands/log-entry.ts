@@ -5,11 +5,13 @@ import { type BatchHeader, batchHeaderBytes, readBatchHeader } from "../../parti
 import { changeKinds, decodeChange } from "../../raft/membership-change.ts";
 
 export interface EntryOperation {
-  /** `recordSet`, `group`, …; `code 99` for one of a newer version. */
+  /**
+   * The operation's name, such as `recordSet`; `code 99` if this version does not know the code.
+   */
   readonly name: string;
   readonly key?: string;
   readonly requestId?: string;
-  /** Of a group. */
+  /** The nested operations of an atomic group. */
   readonly operations?: readonly EntryOperation[];
 }
 
@@ -17,10 +19,10 @@ export interface EntryContent extends BatchHeader {
   readonly operations: readonly EntryOperation[];
 }
 
-/** A change of a group's members. */
+/** A membership change of a Raft group. */
 export interface MembersContent {
   readonly transition: string;
-  /** `addLearner 4, remove 2`; `leave the joint configuration` */
+  /** For example `addLearner 4, remove 2`, or `leave the joint configuration`. */
   readonly changes: string;
 }
 
@@ -47,7 +49,7 @@ export function entryContent(body: Buffer): EntryContent | undefined {
   return { ...header, operations: readOperations(body, batchHeaderBytes, header.count) };
 }
 
-/** Throws when the bytes make no sense to this version. */
+/** Decodes a membership change. Throws if this version cannot decode it. */
 export function membersContent(data: Buffer): MembersContent {
   const { transition, changes } = decodeChange(data);
   const texts = changes.map(({ kind, replica }) => `${changeNames.get(kind)} ${replica}`);

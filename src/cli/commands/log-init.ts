@@ -8,7 +8,11 @@ import { checkWholeSchema } from "../../postgres/whole-schema.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "../config/configuration.ts";
 
-const results = { created: "is made", migrated: "is migrated", current: "was there already" };
+const results = {
+  created: "was created",
+  migrated: "was migrated",
+  current: "is already up to date",
+};
 
 export async function runLogInit(flags: { readonly print: boolean }): Promise<void> {
   const { values, postgres } = processConfiguration(flags);
@@ -18,7 +22,7 @@ export async function runLogInit(flags: { readonly print: boolean }): Promise<vo
       migrationScript({ schema: values.logSchema, role: postgres?.address.role ?? "" }),
     );
   } else if (postgres === undefined) {
-    throw badUsage("name the database: --log postgres://USER@HOST/DATABASE");
+    throw badUsage("specify the database with --log postgres://USER@HOST/DATABASE");
   } else {
     await create(postgres).catch((error: unknown) => {
       const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
@@ -34,7 +38,7 @@ async function create(options: PostgresOptions): Promise<void> {
     const result = await ensureSchema(primary, options.schema);
     const name = `schema ${options.schema} of ${options.address.text}`;
     if (result === "outdated") {
-      const text = `role ${primary.facts.role} may not add the inbox to ${name}; ${ownerRemedy}`;
+      const text = `role ${primary.facts.role} lacks permission to add the inbox to ${name}; ${ownerRemedy}`;
       throw new TrubaError("BADCONFIG", text);
     }
     process.stdout.write(`${name} ${results[result]}\n`);

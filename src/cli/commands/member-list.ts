@@ -7,7 +7,7 @@ import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../reach-flags.ts";
 import { askNode } from "../resp-connection.ts";
 
-/** Needs no majority: the node answers from memory. */
+/** Works without a majority, because the node replies from memory. */
 export async function runMemberList(flags: NodeFlags): Promise<void> {
   const commands = [["PING"], ["HELLO", "3"], ["TRUBA.NODES"], ["TRUBA.MEMBERS"]];
   const replies = await askNode(flags, commands);

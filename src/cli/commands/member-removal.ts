@@ -1,8 +1,9 @@
 /**
- * Begins a member's removal and follows it to its end, at whichever member answers.
+ * Starts the removal of a member and polls any reachable member until it is complete.
  *
- * The member is followed by its id. A wiped node may take over the name meanwhile, so the request,
- * which goes by name, is repeated only while that id is listed and not yet marked as leaving.
+ * The member is tracked by id, because a wiped node may take over its name in the meantime. The
+ * request identifies it by name, so it is retried only while that id is listed and not yet marked
+ * as leaving.
  */
 import { errorText, errorTable } from "../../base/errors.ts";
 import { codeOf, itemsIn, responseIn } from "../../client/resp/resp-responses.ts";
@@ -13,9 +14,9 @@ import { CommandFailure } from "../command-failure.ts";
 import { failureOf } from "./node-commands.ts";
 
 export interface RemovalParts {
-  /** The client port to ask first. */
+  /** The client address to try first. */
   readonly address: string;
-  /** As `askNode`, at the given client port. */
+  /** Sends commands to the given address, like `askNode`. */
   ask(address: string, commands: readonly (readonly string[])[]): Promise<readonly RespReply[]>;
   /** Waits between two checks. */
   pause(): Promise<void>;
@@ -23,13 +24,15 @@ export interface RemovalParts {
   report(step: string): void;
 }
 
-/** One node's answer. */
+/** The member list as reported by one node. */
 interface MemberView {
   readonly address: string;
   readonly members: readonly ClusterMemberStatus[];
 }
 
-/** Requests to begin. Each may wait for an election, so a change of leader needs only a few. */
+/**
+ * Attempts to start the removal. Each may wait for an election, so a few outlast a leader change.
+ */
 const attemptsMaxCount = 4;
 
 export class MemberRemoval {
@@ -37,9 +40,11 @@ export class MemberRemoval {
   id: number | undefined;
   /** Whether the cluster has confirmed that the member is leaving. */
   hasBegun = false;
-  /** Whether another member has its name now. A second run could remove that one. */
+  /**
+   * Whether a newer member has taken the name. Running the command again could remove that member.
+   */
   hasSuccessor = false;
-  /** The client ports to ask, in this order. */
+  /** The client addresses to try, in order. */
   addresses: readonly string[];
   readonly #removal: Removal;
   readonly #parts: RemovalParts;
@@ -58,7 +63,7 @@ export class MemberRemoval {
     const first = await this.#viewAt(this.#parts.address);
     const named = first.members.filter(({ name }) => name === this.#removal.name);
     this.id = (named.find(({ removal }) => removal !== undefined) ?? named[0])?.id;
-    this.#learn(first);
+    this.#learnAddresses(first);
     while (!(await this.#check())) await this.#parts.pause();
   }
 
@@ -90,19 +95,19 @@ export class MemberRemoval {
       this.hasBegun = true;
       return;
     }
-    const mayPass = reply.code === "UNKNOWNOUTCOME" || errorTable[codeOf(reply.code)].retryable;
-    if (!mayPass) throw failureOf(reply, { address });
+    const isRetryable = reply.code === "UNKNOWNOUTCOME" || errorTable[codeOf(reply.code)].retryable;
+    if (!isRetryable) throw failureOf(reply, { address });
     this.#failed(reply.text);
     this.#askLast(address);
   }
 
-  /** The answer of the first member that gives one. */
+  /** Fetches the member list from the first member that responds. */
   async #view(): Promise<MemberView | undefined> {
     let reason = "";
     for (const address of this.addresses) {
       try {
         const view = await this.#viewAt(address);
-        this.#learn(view);
+        this.#learnAddresses(view);
         return view;
       } catch (error) {
         if (!(error instanceof CommandFailure)) throw error;
@@ -110,12 +115,12 @@ export class MemberRemoval {
         this.#askLast(address);
       }
     }
-    if (this.hasBegun) this.#report("waiting for any member to answer");
+    if (this.hasBegun) this.#report("waiting for any member to respond");
     else this.#failed(reason);
     return undefined;
   }
 
-  /** Throws CommandFailure. */
+  /** Fetches the member list from one address. Throws CommandFailure. */
   async #viewAt(address: string): Promise<MemberView> {
     const commands = [["PING"], ["HELLO", "3"], ["HEARTBEAT"], ["TRUBA.MEMBERS"]];
     const replies = await this.#parts.ask(address, commands);
@@ -123,14 +128,16 @@ export class MemberRemoval {
     if (refusal !== undefined) throw failureOf(refusal, { address });
     const { clusterId } = responseIn(replies.at(-2) ?? null) as Heartbeat;
     this.#clusterId ??= clusterId;
-    // Another cluster does not list the member either, which would look like success.
+    // A different cluster would not list the member either, which would look like success.
     if (clusterId !== this.#clusterId)
       throw new CommandFailure(`the node at ${address} belongs to another cluster`);
     return { address, members: itemsIn(replies.at(-1)) as ClusterMemberStatus[] };
   }
 
-  /** Adds the members that are up. The leaving one is asked last, because it closes its clients. */
-  #learn({ address, members }: MemberView): void {
+  /**
+   * Adds the addresses of running members. The leaving one goes last, as it disconnects clients.
+   */
+  #learnAddresses({ address, members }: MemberView): void {
     const isLeaving = ({ id }: ClusterMemberStatus): boolean => id === this.id;
     const others = members.filter((each) => each.up && !each.self && !isLeaving(each));
     const learned = others.map((each) => each.address).filter((each) => each !== "");
@@ -143,9 +150,9 @@ export class MemberRemoval {
   }
 
   #failed(reason: string): void {
-    if (++this.#attempts < attemptsMaxCount) return this.#report(`trying again: ${reason}`);
+    if (++this.#attempts < attemptsMaxCount) return this.#report(`retrying: ${reason}`);
     throw new CommandFailure(
-      `the cluster has not confirmed the removal of ${this.#removal.name}: ${reason}\n"truba member list" shows whether it has begun, and which members are down`,
+      `the cluster has not confirmed the removal of ${this.#removal.name}: ${reason}\nRun "truba member list" to see whether it has started and which members are down`,
     );
   }
 

@@ -1,4 +1,4 @@
-/** `truba member remove`: its flags, its output, and the ways in which the waiting ends. */
+/** `truba member remove`: flags, output, and handling of timeouts and interrupts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { unitsMs } from "../../base/time/duration.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -15,15 +15,15 @@ interface RemoveFlags extends NodeFlags {
 }
 
 const checkEveryMs = 200;
-/** Longer than a node waits for a majority, so that its own refusal arrives. */
+/** Longer than a node waits for a majority, so that the node's own error arrives first. */
 const requestMaxMs = 10_000;
-/** As a shell reports SIGINT. */
+/** The exit code that shells use for SIGINT. */
 const interruptedExitCode = 130;
 
-/** Throws CommandFailure if the removal is refused, or the waiting ends before it is complete. */
+/** Throws CommandFailure if the removal is rejected, or the wait times out or is interrupted. */
 export async function runMemberRemove(name: string, flags: RemoveFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
-  // With --json, standard output has the result only.
+  // With --json, standard output is reserved for the result.
   const progress = flags.json ? process.stderr : process.stdout;
   const removal = new MemberRemoval(
     { name, force: flags.force },
@@ -37,14 +37,14 @@ export async function runMemberRemove(name: string, flags: RemoveFlags): Promise
   );
   await new Promise<void>((resolve, reject) => {
     const stop = (why: string, exitCode: number): void =>
-      reject(new CommandFailure(`${why}; ${sequelText(name, removal)}`, exitCode));
+      reject(new CommandFailure(`${why}; ${nextStepsText(name, removal)}`, exitCode));
     process.once("SIGINT", () => stop("interrupted", interruptedExitCode));
-    if (timeoutMs !== undefined) setTimeout(stop, timeoutMs, "--timeout is over", 1).unref();
+    if (timeoutMs !== undefined) setTimeout(stop, timeoutMs, "timed out", 1).unref();
     removal.run().then(resolve, reject);
   });
   const result = { name, id: removal.id, removed: true };
-  const successor = removal.hasSuccessor ? "; the newer member of that name stays" : "";
-  const text = `${cellText(name)} is removed${successor}\n`;
+  const successor = removal.hasSuccessor ? "; the newer member with the same name remains" : "";
+  const text = `${cellText(name)} was removed${successor}\n`;
   process.stdout.write(flags.json ? jsonLine(result) : text);
 }
 
@@ -56,11 +56,11 @@ function timeoutOf({ timeout }: RemoveFlags): number | undefined {
   throw badUsage(`--timeout is ${shown(timeout)}; it ${refusalOf(kind, timeout, timeout)}`);
 }
 
-function sequelText(name: string, removal: MemberRemoval): string {
+function nextStepsText(name: string, removal: MemberRemoval): string {
   if (!removal.hasBegun)
-    return `the removal of ${name} may have begun\n"truba member list" shows whether it has`;
+    return `the removal of ${name} may have started\nRun "truba member list" to check`;
   const next = removal.hasSuccessor
-    ? `A newer member has the same name, so follow the id ${removal.id} with: truba member list`
-    : `Keep its data until that is complete. To wait again: truba member remove ${name}`;
-  return `only the waiting has ended, and the removal of ${name} goes on\n${next} --address ${removal.addresses[0]}`;
+    ? `A newer member has the same name, so watch for id ${removal.id} with: truba member list`
+    : `Keep its data until the removal is complete. To resume waiting: truba member remove ${name}`;
+  return `the removal of ${name} continues in the background\n${next} --address ${removal.addresses[0]}`;
 }

@@ -1,4 +1,4 @@
-/** `truba where` and `truba set`: one command each for a running node. */
+/** `truba where` and `truba set`, and helpers for sending a single command to a running node. */
 import { shown } from "../../base/shown-value.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
@@ -10,7 +10,7 @@ import { refusalHint } from "../reach.ts";
 import type { NodeFlags } from "../reach-flags.ts";
 import { askNode } from "../resp-connection.ts";
 
-/** The reply, in RESP3. Throws CommandFailure when no node answers, or when it refuses. */
+/** Sends a command and returns its RESP3 reply. Throws CommandFailure for an error or no reply. */
 export async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
   const replies = await askNode(flags, [["PING"], ["HELLO", "3"], command]);
   const refusal = replies.find((reply) => reply instanceof RespError);
@@ -18,14 +18,14 @@ export async function replyTo(command: readonly string[], flags: NodeFlags): Pro
   return replies.at(-1) ?? null;
 }
 
-/** A node's refusal, with the remedy. */
+/** Converts an error reply into a CommandFailure that includes a hint. */
 export function failureOf(
   { code, text }: RespError,
   { address }: Pick<NodeFlags, "address">,
 ): CommandFailure {
   if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
   return new CommandFailure(
-    `the node at ${address} runs a version without this command; upgrade it first`,
+    `the node at ${address} does not support this command; upgrade it first`,
   );
 }
 
@@ -34,7 +34,7 @@ export async function runWhere(key: string, options: NodeFlags): Promise<void> {
   process.stdout.write(options.json ? jsonLine(responseIn(reply)) : `${placeText(reply)}\n`);
 }
 
-/** The answer of TRUBA.WHERE, with a line for each node. */
+/** Formats the reply to TRUBA.WHERE, with one line for each node. */
 export function placeText(reply: RespReply): string {
   const { slot, partition, nodes } = responseIn(reply) as KeyPlace;
   const lines = nodes.map(({ address, name, role }) =>
@@ -43,10 +43,10 @@ export function placeText(reply: RespReply): string {
   return [`Slot ${slot} of partition ${partition} is on:`, ...lines].join("\n");
 }
 
-/** All that can be changed while a node runs. */
+/** The settings that can be changed at runtime. */
 const changeable = ["replication-factor", "placement"] as const;
 
-/** Changes a setting from now on, and for later starts. */
+/** Changes a setting. The change persists across restarts. */
 export async function runSet(setting: string, value: string, options: NodeFlags): Promise<void> {
   if (!changeable.some((name) => name === setting)) {
     const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
@@ -60,19 +60,19 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     ["TRUBA.NODES"],
   ];
   const replies = await askNode(options, commands);
-  // Version 0.3.0 does not know the last one.
+  // Version 0.3.0 does not support TRUBA.NODES, so an error in the last reply is ignored.
   const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
-  // Earlier versions refuse an unknown setting as one that is read at the start.
+  // Older versions reject an unknown setting by claiming that it is only read at startup.
   if (setting === "placement" && refusal?.text.startsWith("the configuration is read") === true)
     throw new CommandFailure(
-      `the node at ${options.address} runs a version without this setting; upgrade it first`,
+      `the node at ${options.address} does not support this setting; upgrade it first`,
     );
   if (refusal !== undefined) throw failureOf(refusal, options);
-  process.stdout.write(`${setting} is ${value} now\n`);
+  process.stdout.write(`${setting} is now ${value}\n`);
   const [heartbeat = null, members] = replies.slice(-2);
   const { replicationFactor, placement } = responseIn(heartbeat) as Heartbeat;
   const membersCount = Array.isArray(members) ? members.length : 1;
-  // The heartbeat of a node without the first partition may not show the change yet.
+  // The heartbeat of a node with no replica of partition 0 may not show the change yet.
   const factor = setting === "placement" ? replicationFactor : Number(value);
   const isSpread = setting === "placement" ? value === "spread" : placement !== undefined;
   const warning = factorWarning(factor, membersCount, isSpread ? "spread" : "full");

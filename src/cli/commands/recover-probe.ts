@@ -1,4 +1,4 @@
-/** Before a recovery: asks the old members whether their cluster still serves. */
+/** Checks, before a recovery, whether the old members are still serving their cluster. */
 import { errorText, systemErrorCode } from "../../base/errors.ts";
 import { addressText } from "../../client/addresses.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
@@ -15,28 +15,31 @@ import { RespSocket, reachOf } from "../resp-connection.ts";
 export interface OldMember {
   readonly name: string;
   readonly address: string;
-  /** `absent`: nothing answers there, or something that is not a member of the old cluster. */
+  /**
+   * `absent` means that nothing responds, or that the server is not a member of the old cluster.
+   */
   readonly state: "absent" | "not ready" | "ready";
 }
 
-/** Failures that show that no node serves there. A proxy without a backend cuts a TLS handshake. */
-const silence =
+/** Errors that indicate no running node. A proxy without a backend aborts the TLS handshake. */
+const unreachableErrors =
   /\bE(CONNREFUSED|HOSTUNREACH|HOSTDOWN|NETUNREACH|NOTFOUND|AI_AGAIN|ADDRNOTAVAIL|TIMEDOUT|CONNRESET)\b|before secure TLS/;
-/** Refusals of a node that may well serve others. */
-const refusals = ["NOAUTH", "WRONGPASS", "NOPERM", "MAXCONNECTIONS", "NOTSUPPORTED"];
+/** Error codes from a node that may still be serving other clients. */
+const accessErrorCodes = ["NOAUTH", "WRONGPASS", "NOPERM", "MAXCONNECTIONS", "NOTSUPPORTED"];
 const answerMaxMs = 5_000;
 
 interface Answer {
   readonly replies: readonly RespReply[];
-  /** The other side hung up. */
+  /** Whether the server closed the connection. */
   readonly isClosed: boolean;
 }
 
 const noAnswer: Answer = { replies: [], isClosed: false };
 
 /**
- * Asks at the folder's own address too: the folder may be a copy of a running node's. Throws
- * CommandFailure if a member is ready, or if one may be there and cannot be asked.
+ * Probes every old member, including this one, because the directory may be a copy of a running
+ * node's. Throws CommandFailure if a member is ready, or if one may be running but cannot be
+ * probed.
  */
 export async function askOldMembers(
   { clusterId, membership }: StoredIdentity,
@@ -51,34 +54,38 @@ export async function askOldMembers(
   const ready = members.find(({ state }) => state === "ready");
   if (ready === undefined) return members;
   const subject = `the member ${cellText(ready.name)} at ${ready.address} is ready`;
-  // It is ready if any partition has a majority, and its folder may hold the last replica of one.
+  // A node is ready if any partition has a majority, yet it may hold another one's last replica.
   if (membership?.roster.placement !== undefined)
     throw new CommandFailure(
-      `${subject}, so some partitions still serve\nIf "truba status" shows one whose majority is lost for good, stop all nodes and keep their folders`,
+      `${subject}, so some partitions are still available\nIf "truba status" shows a partition that has permanently lost its majority, stop all nodes and keep their data directories`,
     );
   const text = `${subject}, so the cluster has a majority and needs no recovery`;
-  throw new CommandFailure(`${text}\nStart this node again, or let it join with an empty folder`);
+  throw new CommandFailure(
+    `${text}\nRestart this node, or let it rejoin with an empty data directory`,
+  );
 }
 
 async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["state"]> {
   const inDoubt = (reason: string): CommandFailure =>
-    new CommandFailure(`an old member may still serve at ${flags.address}: ${reason}`);
+    new CommandFailure(`an old member may still be running at ${flags.address}: ${reason}`);
   const { replies, isClosed } = await ask(flags).catch((error: unknown) => {
     if (error instanceof CommandFailure) throw error;
     const reason = errorText(error);
-    if (silence.test(`${systemErrorCode(error)} ${reason}`)) return noAnswer;
-    throw inDoubt(`${reason}\nGive the --ca, --cert and --key that a client of it needs`);
+    if (unreachableErrors.test(`${systemErrorCode(error)} ${reason}`)) return noAnswer;
+    throw inDoubt(`${reason}\nPass the --ca, --cert and --key that its clients use`);
   });
   const refusal = replies
     .filter((reply) => reply instanceof RespError)
-    .find(({ code }) => refusals.includes(code));
+    .find(({ code }) => accessErrorCodes.includes(code));
   if (refusal !== undefined) {
     const hint = refusal.text.includes("TLS") ? "\nAdd --tls, or --ca FILE" : "";
     throw inDoubt(`${refusal.code} ${cellText(refusal.text)}${refusalHint(refusal.code)}${hint}`);
   }
   const usesTls = flags.tls || (flags.ca ?? flags.cert) !== undefined;
   if (usesTls && isClosed && replies.length === 0)
-    throw inDoubt("it closed the connection\nIt may want a certificate: --cert and --key");
+    throw inDoubt(
+      "it closed the connection\nIt may require a client certificate; pass --cert and --key",
+    );
   const last = replies.at(-1);
   if (!(last instanceof Map)) return "absent";
   const heartbeat = responseIn(last) as Partial<Heartbeat>;
@@ -87,8 +94,8 @@ async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["
 }
 
 /**
- * The replies up to that to HEARTBEAT. Unlike `askNode` it keeps those that came before the
- * connection ended. Rejects with the reason why no connection was made.
+ * Collects the replies up to and including HEARTBEAT's. Unlike `askNode`, it keeps the replies
+ * received before a disconnect. Rejects if the connection cannot be established.
  */
 function ask(flags: NodeFlags): Promise<Answer> {
   return new Promise((resolve, reject) => {
@@ -106,7 +113,7 @@ function ask(flags: NodeFlags): Promise<Answer> {
       arrived: () => {
         if (replies.length >= commands.length) end(false);
       },
-      // Another program may have the port now.
+      // An unrelated program, which does not speak RESP, may have taken over the port.
       closed: (reason) => end(!reason.includes("RESP")),
     }).then((made) => {
       socket = made;

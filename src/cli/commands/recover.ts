@@ -1,4 +1,4 @@
-/** `truba recover`: a new cluster from the survivors of one that has lost its majority. */
+/** `truba recover`: creates a new cluster from the survivors of one that has lost its majority. */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { TrubaError } from "../../base/errors.ts";
@@ -37,9 +37,9 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
     mustBeOutside({ flag: "--data", path, to });
     for (const other of paths) mustBeOutside({ flag: "--with", path: other, to });
     mustBeEmpty(to);
-    const folder = await holdSurvivor(path);
+    const folder = await lockSurvivor(path);
     const folders: StoppedFolder[] = [];
-    for (const other of paths) folders.push(await holdSurvivor(other));
+    for (const other of paths) folders.push(await lockSurvivor(other));
     const members = await askOldMembers(newestIdentity([folder, ...folders]), flags);
     if (flags.acceptDataLoss) (await Target.take(environment, to)).begin();
     const directory = flags.acceptDataLoss ? to : undefined;
@@ -50,12 +50,12 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
     const next = flags.acceptDataLoss ? doneText(to, recovery, shape.members) : dryRunText(to);
     return `${planText(recovery, members)}\n${next}`;
   });
-  // A connection to a machine that is off must not keep the process.
+  // A pending connection to an unreachable machine must not keep the process alive.
   process.stdout.write(text, () => process.exit());
 }
 
-/** Keeps nodes away from the folder until the process ends. */
-async function holdSurvivor(given: string): Promise<StoppedFolder> {
+/** Locks the data directory until the process exits, so that no node can start on it. */
+async function lockSurvivor(given: string): Promise<StoppedFolder> {
   const { path } = findDataDirectory(given);
   const lock = await holdFolder(path).catch((error: unknown) => {
     if (!(error instanceof TrubaError)) throw error;
@@ -69,26 +69,28 @@ async function holdSurvivor(given: string): Promise<StoppedFolder> {
 
 function backupPath(path: string): string {
   if (statSync(path).isFile()) return path;
-  throw badUsage(`--with ${path} is not a file or a folder`);
+  throw badUsage(`--with ${path} is not a file or a directory`);
 }
 
 function mustDiffer(paths: readonly string[]): void {
   const real = paths.map((path) => realpathSync(path));
   const repeated = paths.find((path, at) => real.indexOf(realpathSync(path)) < at);
-  if (repeated !== undefined) throw badUsage(`the folder ${repeated} is named twice`);
+  if (repeated !== undefined) throw badUsage(`directory ${repeated} is given twice`);
 }
 
 function mustBeOutside({ flag, path, to }: Record<"flag" | "path" | "to", string>): void {
   let existing = resolve(to);
   while (!existsSync(existing)) existing = dirname(existing);
   if (!`${realpathSync(existing)}${sep}`.startsWith(`${realpathSync(path)}${sep}`)) return;
-  throw badUsage(`--to ${to} is within ${flag} ${path}, which must not change; name another place`);
+  throw badUsage(
+    `--to ${to} is inside ${flag} ${path}, which must not be modified; choose another directory`,
+  );
 }
 
 function warningsOf({ name, address, state }: OldMember): string[] {
   if (state === "absent") return [];
   return [
-    `the member ${name} still runs at ${address}, and may hold later writes. If it and this node are a majority, start this node instead. Otherwise stop it, and pass its folder or backup with --with`,
+    `member ${name} is still running at ${address} and may have newer writes. If it forms a majority with this node, start this node instead. Otherwise stop it, and pass its data directory or backup with --with`,
   ];
 }
 
@@ -108,21 +110,21 @@ function planText(recovery: Recovery, members: readonly OldMember[]): string {
 }
 
 function dryRunText(to: string): string {
-  return `This was a dry run: nothing was written. Writes that no source above has received will be lost.
+  return `This was a dry run: nothing was written. Writes missing from the sources above will be lost.
 If a majority of the old nodes can start again, start them instead: that loses nothing.
-Otherwise stop all old nodes, and add each other survivor's folder or backup with --with.
+Otherwise stop all old nodes, and add each other survivor's data directory or backup with --with.
 Then repeat the command with --accept-data-loss to write ${cellText(to)}.
 `;
 }
 
 function doneText(to: string, { share }: Recovery, members: NewMembers | undefined): string {
   if (share !== undefined)
-    return `Recovered into ${cellText(to)}: ${shareText(share)}Keep all old nodes stopped, and move their folders aside: an old majority would serve again.
+    return `Recovered into ${cellText(to)}: ${shareText(share)}Keep all old nodes stopped and move their data directories aside, or the old cluster could resume.
 Start this node with its usual options: truba serve --data ${cellText(to)}${listenText(members)}
 `;
   return `Recovered into ${cellText(to)}, as a new cluster of one node. Next:
-1. Keep all old nodes stopped, and move their folders aside: an old majority would serve again.
+1. Keep all old nodes stopped and move their data directories aside, or the old cluster could resume.
 2. Start the first node: truba serve --data ${cellText(to)}, with its usual options.
-3. Start the others with empty folders and --join.
+3. Start the other nodes with empty data directories and --join.
 `;
 }

@@ -16,7 +16,7 @@ function reportText({ node, changed, needsRestart }: ReloadReport): string {
   const lines = [
     `${node} has reloaded${changed.length === 0 ? "; no token, certificate or secret has changed" : ":"}`,
     ...indented(changed),
-    ...(needsRestart.length === 0 ? [] : ["These settings have changed, and need a restart:"]),
+    ...(needsRestart.length === 0 ? [] : ["These changed settings require a restart:"]),
     ...indented(needsRestart),
   ];
   return lines.map((line) => `${cellText(line)}\n`).join("");

@@ -1,4 +1,4 @@
-/** The flags that `truba restore` and `truba recover` share: the shape of the new cluster. */
+/** The flags shared by `truba restore` and `truba recover` that set the new cluster's layout. */
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { readWhole } from "../../base/size.ts";
@@ -15,7 +15,7 @@ export type ShapeFlags = Readonly<
 >;
 
 /**
- * Only flags count: the configuration of the old cluster must not change a restore. Throws
+ * Reads flags only, so that the old cluster's configuration cannot affect a restore. Throws
  * CommandFailure, or TrubaError BADVALUE.
  */
 export function shapeOf(
@@ -30,16 +30,16 @@ export function shapeOf(
   };
 }
 
-/** What a node of `--members` has got, and how to compare that with the others. */
+/** Describes the partitions restored for one of `--members`, and the next steps. */
 export function shareText({ identity, kept }: Restored): string {
   const { name, partitions, clusterId } = identity;
   return `${cellText(name)} holds ${kept} of ${counted(partitions, "partition")} of the new cluster ${clusterId}
 Repeat the command on the other members, each with its own --name. All must print this cluster id.
-The cluster accepts writes once all members run, and each partition has its replicas.
+The cluster accepts writes once all members are running and every partition has its replicas.
 `;
 }
 
-/** The flag of `truba serve` by which the other members find this one. */
+/** The `--listen` flag that this member needs so that the others can reach it. */
 export function listenText(members: NewMembers | undefined): string {
   const own = members?.list.find(({ name }) => name === members.name);
   return own === undefined ? "" : ` --listen ${addressText(own.address)}`;
@@ -55,10 +55,11 @@ function bumpOf(given: string | undefined): number | undefined {
 function membersOf({ members, name, clusterId }: ShapeFlags): NewMembers | undefined {
   if ((members ?? name ?? clusterId) === undefined) return undefined;
   if (members === undefined || name === undefined || clusterId === undefined)
-    throw badUsage("--members, --name and --cluster-id go together; give all three, or none");
+    throw badUsage("--members, --name and --cluster-id must be used together");
   const list = members.split(",").map((item) => {
     const at = item.lastIndexOf("=");
-    if (at < 0) throw badUsage(`one of --members is ${shown(item)}; it must be NAME=HOST:PORT`);
+    if (at < 0)
+      throw badUsage(`an entry of --members is ${shown(item)}; it must be NAME=HOST:PORT`);
     return {
       name: read("a name in --members", item.slice(0, at), machineName()),
       address: read("an address in --members", item.slice(at + 1), address({ portMin: 1 })),

@@ -27,7 +27,9 @@ import { systemEnvironment } from "../system-environment.ts";
 
 type RestoreFlags = ShapeFlags & { readonly withoutDocuments: boolean };
 
-/** What a restore writes, with the mark of an unfinished one last. */
+/**
+ * The files that a restore writes. The in-progress marker is listed last, so it is removed last.
+ */
 const restoredNames = [
   "partitions",
   "documents",
@@ -37,7 +39,7 @@ const restoredNames = [
   "node.json.tmp",
   restoringName,
 ];
-/** A volume's own entry, and what a refused start and an interrupted write of the mark leave. */
+/** Names that an "empty" directory may contain: from the file system, a failed start or a crash. */
 const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
 
 export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
@@ -67,7 +69,9 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const shape = shapeOf(flags);
   const { partitions, members } = shape;
   if (members !== undefined && postgres !== undefined)
-    throw badUsage("--members is for the own log; in PostgreSQL every node has all partitions");
+    throw badUsage(
+      "--members cannot be used with a PostgreSQL log, where every node has all partitions",
+    );
   const directory = values.data;
   const environment = systemEnvironment();
   let warning = "";
@@ -80,7 +84,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     }
     target.begin();
     const store = postgres && new PostgresImport(postgres, environment.clock);
-    // From the commit on the database may hold the restore, and the directory has its documents.
+    // Once the commit starts, the database may hold the restore, so keep the restored documents.
     store?.onCommit(() => target.keep());
     const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
@@ -103,13 +107,13 @@ function refusalsText({ refusals }: Restored, directory: string): string {
   const count = [...refusals.values()].reduce((sum, each) => sum + each);
   const reasons = [...refusals].map(([code, each]) => `${cellText(each)} ${code}`).join(", ");
   const path = cellText(join(directory, refusedPushesName));
-  return `truba: warning: NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were refused, and the own log has no inbox to retry them. They are in ${path}: remove the causes, and push them again\n`;
+  return `truba: warning: NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were rejected, and the built-in log has no inbox to retry them from. They were saved to ${path}; fix the causes and push them again\n`;
 }
 
-/** Throws at once if the file cannot be opened. */
+/** Opens the backup for reading. Throws immediately if the file cannot be opened. */
 function inputOf(file: string): AsyncIterable<Buffer> {
   if (file === "-" && process.stdin.isTTY)
-    throw badUsage("a backup is not read from a terminal; name a file, or redirect the input");
+    throw badUsage("cannot read a backup from a terminal; specify a file or redirect the input");
   if (file === "-") return process.stdin;
   const path = pathArgument("FILE", file);
   return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
@@ -127,7 +131,7 @@ async function isCommitted(
   throw notEmpty(postgres);
 }
 
-/** The locked data directory. Unless the restore finishes, the exit leaves it as it was. */
+/** The locked target directory. If the restore does not finish, its files are removed on exit. */
 export class Target {
   readonly #path: string;
   #isWritten = false;
@@ -136,7 +140,9 @@ export class Target {
     this.#path = path;
   }
 
-  /** Throws CommandFailure if it is not empty, or TrubaError DATALOCKED. */
+  /**
+   * Creates and locks the directory. Throws CommandFailure if not empty, or TrubaError DATALOCKED.
+   */
   static async take({ files }: Environment, path: string): Promise<Target> {
     const target = new Target(path);
     mustBeEmpty(path);
@@ -154,7 +160,7 @@ export class Target {
     return target;
   }
 
-  /** Removes what an interrupted restore has left. */
+  /** Marks the start of writing, and removes the leftovers of an interrupted restore. */
   begin(): void {
     this.#isWritten = true;
     this.#clear();
@@ -170,12 +176,14 @@ export class Target {
   }
 }
 
-/** What an interrupted restore has left counts as empty. Throws CommandFailure. */
+/**
+ * Throws CommandFailure unless the directory is empty, apart from an interrupted restore's files.
+ */
 export function mustBeEmpty(path: string): void {
   const names = existsSync(path) ? readdirSync(path) : [];
   const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
   const other = names.find((name) => !allowed.includes(name));
   if (other === undefined) return;
-  const text = `${path} is not empty: it holds ${shown(other)}`;
+  const text = `${path} is not empty: it contains ${shown(other)}`;
   throw new CommandFailure(`${text}; restore into an empty or new directory`);
 }

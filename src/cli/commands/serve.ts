@@ -1,9 +1,9 @@
 /**
- * `truba serve`: a node with its two ports, from configuration to exit code.
+ * `truba serve`: runs a node with its client port and HTTP port. Exit codes:
  *
- *     0   stopped by SIGTERM, SIGINT, SIGHUP or its removal, everything durable
- *     1   could not start, or a stop took longer than it may
- *     2   configuration refused, by this node or by its cluster
+ *     0   stopped by SIGTERM, SIGINT, SIGHUP or removal from the cluster; all writes are durable
+ *     1   startup failed, or shutdown timed out
+ *     2   the configuration was rejected by this node or by its cluster
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -63,13 +63,13 @@ interface ServeArguments {
 interface ServingNode {
   readonly node: Node;
   readonly port: ClientPort;
-  /** `undefined`: switched off. */
+  /** `undefined` if HTTP is disabled. */
   readonly http: HttpPort | undefined;
   readonly links: Links;
   readonly deliveries: Deliveries;
-  /** The part of a stop that handlers and workers get to finish their work. */
+  /** How long handlers and workers may take to finish their work during shutdown. */
   readonly graceMs: number;
-  /** Writes can no longer be made durable: however the process ends, its exit code must say so. */
+  /** Set when writes can no longer be made durable, so that every exit path reports a failure. */
   failed: boolean;
 }
 
@@ -78,7 +78,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   const { values, sources } = loaded;
   if (values === undefined) return;
   const logger = createLogger(values.logLevel);
-  // Other commands end when nobody reads them; a node goes on.
+  // Other commands exit when their output is closed, but a node must keep running.
   process.stdout.removeAllListeners("error").on("error", () => {});
   stopOnBugs(logger);
   const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
@@ -111,7 +111,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       log: loaded.postgres && {
         store: new PostgresStore(loaded.postgres, environment),
         deadAfterMs: values.deadAfter,
-        // Half of the time is for requests, and the node's stop takes up to four seconds more.
+        // Half of the timeout is reserved for requests, and stopping the node takes up to 4 s.
         finishMaxMs: (values.shutdownSeconds * 1_000) / 2 - 4_000,
         keepsDocuments: values.documentKeep === "disk",
       },
@@ -138,8 +138,8 @@ interface ServeParts extends Pick<ReloadParts, "credentials" | "load"> {
   readonly signals: StopSignals;
 }
 
-/** Makes the ports and their companions. Nothing listens, dials or delivers yet. */
-function surfacesOf(parts: ServeParts, advertised: Address) {
+/** Creates the ports, document links and deliveries, without starting any of them. */
+function createSurfaces(parts: ServeParts, advertised: Address) {
   const { node, environment, values, credentials, version } = parts;
   const { clock, logger } = environment;
   const { access, loaded } = credentials;
@@ -156,7 +156,10 @@ function surfacesOf(parts: ServeParts, advertised: Address) {
   const filesMax = openFilesMax();
   const bounds = connectionBounds(filesMax);
   if (bounds.clients < limits.connectionsMaxCount)
-    logger.info({ filesMax, ...bounds }, "the connections are bounded by ulimit -n");
+    logger.info(
+      { filesMax, ...bounds },
+      "the open file limit (ulimit -n) reduces the maximum connections",
+    );
   const connectionsMaxCount = bounds.clients;
   const context = new ServerContext({ ...shared, processFacts, connectionsMaxCount });
   const port = new ClientPort(context, new CommandIndex(commandTable()), credentials.encryption);
@@ -186,15 +189,15 @@ async function serve(parts: ServeParts): Promise<void> {
   const { access, loaded } = credentials;
   const { tls } = loaded;
   const advertised = { ...(values.advertise ?? values.listen) };
-  const { context, port, http, links, deliveries } = surfacesOf(parts, advertised);
+  const { context, port, http, links, deliveries } = createSurfaces(parts, advertised);
   warnOfPlainPeers(values, credentials, logger);
   warnOfExposure(logger, values, loaded);
-  warnOfPlace(logger, values.data);
+  warnOfLiteralPath(logger, values.data);
   let address: Address;
   let httpAddress: Address | undefined;
   const graceMs = (values.shutdownSeconds * 1_000) / 2;
   const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
-  signals.stopBy((waitFor) => stopInOrder(running, logger, waitFor));
+  signals.stopBy((waitFor) => stopGracefully(running, logger, waitFor));
   node.peers.own.departure = {
     finishWork: () => finishWork(running),
     removed: () => signals.stop(),
@@ -208,9 +211,9 @@ async function serve(parts: ServeParts): Promise<void> {
     if (values.http !== "off")
       httpAddress = await http
         ?.listen(values.http)
-        .catch(withAddressHint("--http HOST:PORT, or --http off for none"));
+        .catch(withAddressHint("--http HOST:PORT, or disable HTTP with --http off"));
     const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
-    await meetOthers(node, { address: advertised, http: reached });
+    await contactPeers(node, { address: advertised, http: reached });
   } catch (error) {
     links.stop();
     await port.close();
@@ -227,7 +230,7 @@ async function serve(parts: ServeParts): Promise<void> {
       `truba: ${isRefused ? error.code : "emergency stop"}: ${errorText(error)}\n`,
     );
     const exitCode = isRefused ? badConfigurationExitCode : emergencyExitCode;
-    // Pending HTTP answers are only refusals, so they are not awaited.
+    // Pending HTTP responses can only be errors, so they are not awaited.
     void port.stop().finally(() => process.exit(exitCode));
   });
   const url =
@@ -242,7 +245,7 @@ async function serve(parts: ServeParts): Promise<void> {
   );
 }
 
-async function meetOthers(
+async function contactPeers(
   node: Node,
   own: { address: Address; http: Address | undefined },
 ): Promise<void> {
@@ -252,21 +255,21 @@ async function meetOthers(
   } else if (!isWildcard(own.address)) await node.store.advertise(own);
 }
 
-/** Names the option behind an error about the folder's stored identity. */
+/** A hint for an error caused by an option that conflicts with the stored identity. */
 function optionHint(error: unknown): string {
   const fact = /^(clusterName|name|partitions) is /.exec(errorText(error))?.[1];
   const option = optionNames.find((name) => name === fact);
   if (option === undefined) return "";
-  return `\nLeave --${keyOf(option)} out (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or name another folder by --data`;
+  return `\nOmit --${keyOf(option)} (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or choose another directory with --data`;
 }
 
-/** Options for PostgreSQL without an address suggest that TRUBA_LOG was forgotten. */
+/** Warns of PostgreSQL options without an address, which suggest that TRUBA_LOG was forgotten. */
 function warnOfOwnLog(logger: Logger, { sources }: LoadedConfiguration): void {
   if (sources.get("log") !== "default") return;
   for (const name of ["logSchema", "logPasswordFile", "logDurableStorage"] as const) {
     const source = sources.get(name) ?? "default";
     if (source === "default") continue;
-    const text = `${keyOf(name)} is set, but no database is, so this node has a log of its own; set --log to the address of the database, or to own`;
+    const text = `${keyOf(name)} is set without a database, so this node uses the built-in log; set --log to the database URL, or to "own"`;
     logger.warn({ source }, text);
   }
 }
@@ -294,12 +297,12 @@ function hints(parts: {
   ].join("\n");
 }
 
-/** Earlier versions took quotes, `~` and the like literally. A folder named so stays in use. */
-function warnOfPlace(logger: Logger, data: string): void {
+/** Earlier versions took quotes and `~` in paths literally. Such a directory is still used. */
+function warnOfLiteralPath(logger: Logger, data: string): void {
   const meant = meantPath(data);
   if ("path" in meant && meant.path === data) return;
   const text =
-    "the data lies in a folder of this very name; stop the node, move it, and name it plainly";
+    "the data directory's path is used literally; stop the node and move the data to a plain path";
   logger.warn({ data }, text);
 }
 
@@ -313,25 +316,29 @@ function warnOfExposure(
     .filter((address) => address !== "off" && !isLoopback(address.host))
     .map((address) => (address === "off" ? address : addressText(address)));
   if (exposed.length > 0 && sections.tokens.length === 0) {
-    logger.warn({ exposed }, "whoever reaches the node may read and write everything");
+    logger.warn(
+      { exposed },
+      "authentication is off; anyone who can connect can read and write all data",
+    );
   } else if (exposed.length > 0 && tls === undefined) {
-    logger.warn({ exposed }, "tokens and data cross the network in the clear: there is no TLS");
+    logger.warn({ exposed }, "TLS is off; tokens and data are sent unencrypted");
   }
   if (tls === undefined) return;
   const ends = endOfCertificate(tls.certificate);
   const daysLeft = Math.floor((ends.getTime() - Date.now()) / 86_400_000);
-  if (daysLeft < 30) logger.warn({ ends, daysLeft }, "the certificate ends soon, or has ended");
+  if (daysLeft < 30)
+    logger.warn({ ends, daysLeft }, "the TLS certificate expires soon or has expired");
 }
 
-/** Stops accepting requests, answers those in flight, and makes their writes durable. */
-async function stopInOrder(
+/** Stops accepting requests, completes those in flight, and makes their writes durable. */
+async function stopGracefully(
   running: ServingNode,
   logger: Logger,
   waitFor: (text: string) => void,
 ): Promise<number> {
   const { node, port, http, links } = running;
   try {
-    waitFor("the transfer of leadership");
+    waitFor("leadership transfer");
     await node.peers.transferLeadership();
     // The ports stay open meanwhile, because a handler may be a client too.
     waitFor("handlers and workers");
@@ -347,17 +354,17 @@ async function stopInOrder(
     }
     links.stop();
     await port.close();
-    // HTTP stops accepting too; its last answers finish while the node drains.
-    waitFor("requests in hand");
+    // Close the HTTP port too. Its last responses are sent while the node drains.
+    waitFor("requests in flight");
     await Promise.all([http?.close(), node.drain()]);
-    waitFor("clients that have not taken their answers");
+    waitFor("clients to read their replies");
     await port.stop();
     waitFor("the disk");
     await node.stop();
     logger.info({}, "stopped");
     return running.failed ? emergencyExitCode : 0;
   } catch (error) {
-    logger.error({ error: errorText(error) }, "the stop failed");
+    logger.error({ error: errorText(error) }, "shutdown failed");
     return emergencyExitCode;
   }
 }
@@ -366,12 +373,14 @@ async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<v
   await Promise.all([deliveries.stop(graceMs), node.finishWork(graceMs)]);
 }
 
-/** A process that has met a bug of its own must not acknowledge anything more. */
+/**
+ * Exits on any uncaught error, because a process that hit a bug must not acknowledge more writes.
+ */
 function stopOnBugs(logger: Logger): void {
   const stop = (error: unknown): void => {
     logger.error(
       { error: error instanceof Error ? (error.stack ?? error.message) : String(error) },
-      "bug: the node stops",
+      "stopping the node after an internal error",
     );
     process.exit(emergencyExitCode);
   };

@@ -3,7 +3,7 @@ import { sizeText } from "../../base/size.ts";
 import type { PlacedPartition, PlacementStatus } from "../../protocol/cluster-status.ts";
 import { numberColumns } from "../output.ts";
 
-/** The rest is in `--json`. */
+/** Further moves are shown only with `--json`. */
 const movesShownMaxCount = 10;
 
 export const shareColumns = numberColumns("replicas", "leaders", "data");

@@ -23,9 +23,9 @@ interface NodeReport {
   readonly info: Readonly<Record<string, string | number>>;
   readonly heartbeat: Readonly<Record<string, unknown>>;
   readonly nodes: readonly ClusterMemberStatus[];
-  /** Those with a replica on this node. */
+  /** The partitions that have a replica on this node. */
   readonly partitions: readonly PartitionStatus[];
-  /** Only if the cluster has ever been spread, or there is advice. */
+  /** Present only if the cluster has ever used spread placement, or if there is advice. */
   readonly cluster: ClusterStatus | undefined;
 }
 
@@ -33,11 +33,11 @@ interface PartitionStatus {
   readonly partition: number;
   readonly position: number;
   readonly number: number;
-  /** Unsigned, 32 bits, in 8 hex digits: equal state has an equal digest. */
+  /** An unsigned 32-bit hash as 8 hex digits. Equal states have equal digests. */
   readonly digest: string;
 }
 
-/** Throws CommandFailure if no server answers, or if the server is not Truba. */
+/** Throws CommandFailure if no server responds, or if the server is not Truba. */
 export async function runStatus(options: NodeFlags): Promise<void> {
   const status = await readStatus(options);
   process.stdout.write(options.json ? jsonLine(status) : statusText(status));
@@ -54,9 +54,12 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
     const hint = refusalHint(reply.code);
-    if (hint !== "") throw new CommandFailure(`the node at ${given} refuses: ${answer}${hint}`);
+    if (hint !== "")
+      throw new CommandFailure(`the node at ${given} denied access: ${answer}${hint}`);
     const [command] = commands.at(at - replies.length) ?? ["AUTH"];
-    throw new CommandFailure(`${given} answers ${command} with ${answer}: it is no node`);
+    throw new CommandFailure(
+      `the server at ${given} is not a Truba node: it replied to ${command} with ${answer}`,
+    );
   }
   const [info = null, heartbeat = null, digests = null, ...lists] = replies.slice(-commands.length);
   const nodes = lists.slice(0, 2).findLast(Array.isArray);
@@ -71,11 +74,11 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     cluster: (cluster?.placement ?? cluster?.advice) === undefined ? undefined : cluster,
   };
   if (status.info["truba_version"] === undefined)
-    throw new CommandFailure(`${given} is a server of another kind, no node of Truba`);
+    throw new CommandFailure(`the server at ${given} is not a Truba node`);
   return status;
 }
 
-/** `name:value` lines; numbers as numbers. */
+/** Parses the `name:value` lines of INFO, converting numeric values to numbers. */
 function infoOf(reply: RespReply): NodeReport["info"] {
   const info: Record<string, string | number> = {};
   for (const line of textOf(reply).split("\r\n")) {
@@ -92,7 +95,7 @@ function infoOf(reply: RespReply): NodeReport["info"] {
 /** RESP2 sends these booleans as numbers. */
 const flagNames = ["ready", "self", "up", "votes"];
 
-/** A map, which RESP2 sends as a flat array, as an object; so are the maps in it. */
+/** Converts a map, which RESP2 sends as a flat array, into an object. Converts nested maps too. */
 function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
   const pairs = new Map<string, unknown>();
   if (Array.isArray(reply)) {
@@ -105,7 +108,7 @@ function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
 
 function plainOf(reply: RespReply): unknown {
   if (Buffer.isBuffer(reply)) return reply.toString("utf8");
-  // The only list of a heartbeat is that of its nodes, each a map.
+  // The only list in a heartbeat is its list of nodes, and each node is a map.
   if (Array.isArray(reply)) return reply.map((item) => recordOf(item));
   return reply;
 }
@@ -159,7 +162,7 @@ function statusText(report: NodeReport): string {
     ["Checkpoints", `${bytes("truba_checkpoint_bytes")} on disk`],
     [
       "Memory",
-      `${bytes("used_memory_rss")} of the process, ${bytes("truba_state_memory_bytes")} of it state`,
+      `${bytes("used_memory_rss")} resident, including ${bytes("truba_state_memory_bytes")} of state`,
     ],
     ...limitPairs(info),
     ...deliveryPairs(cluster ? withClusterBacklog(info, cluster) : info),
@@ -207,7 +210,7 @@ function limitPairs(info: NodeReport["info"]): [string, string][] {
   const limitBytes = Number(info["maxmemory"] ?? 0);
   if (limitBytes === 0) return [];
   const percent = Math.floor(100 * Number(info["truba_memory_fill_ratio"]));
-  const refusal = Number(info["truba_memory_full"]) === 1 ? "; new data is refused" : "";
+  const refusal = Number(info["truba_memory_full"]) === 1 ? "; new data is rejected" : "";
   return [["Max memory", `${sizeText(limitBytes)}, ${percent} % full${refusal}`]];
 }
 
@@ -250,7 +253,7 @@ function runsText(line: string): string {
 }
 
 function roleText(led: number, all: number): string {
-  if (all === 0) return "it has no replica, and forwards all requests";
+  if (all === 0) return "gateway: has no replicas and forwards all requests";
   if (led === 0) return `follower of ${all} partitions`;
   return `leader of ${led} partitions${led === all ? "" : `, follower of ${all - led}`}`;
 }
@@ -280,8 +283,8 @@ function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementS
 }
 
 function conditionText(condition: string, isReady: boolean): string {
-  if (condition === "serving" && !isReady) return "not ready: it has no leader, or is catching up";
-  if (condition === "diskfull") return "disk full: writes are refused, reads go on";
+  if (condition === "serving" && !isReady) return "not ready: no leader, or still catching up";
+  if (condition === "diskfull") return "disk full: writes are rejected, reads still work";
   if (condition === "serving") return "serving, disk has space";
   return condition;
 }

@@ -1,4 +1,4 @@
-/** `truba token`: makes a secret and prints it once, with its entry for truba.yaml. */
+/** `truba token`: generates a secret and prints it once, with its entry for truba.yaml. */
 import { randomBytes } from "node:crypto";
 import { stringify } from "yaml";
 import { limits } from "../../base/limits.ts";
@@ -15,10 +15,10 @@ interface TokenOptions {
   readonly json: boolean;
 }
 
-/** 256 bits: no one guesses them, so that a plain hash is enough to keep. */
+/** 256 random bits cannot be guessed, so storing an unsalted hash is safe. */
 const secretBytes = 32;
 
-/** Throws CommandFailure for a name or a role that the configuration would refuse. */
+/** Throws CommandFailure for a name or role that is not valid in the configuration. */
 export function runToken(options: TokenOptions): void {
   const name = valueOf("name", options.name, listedName({ maxBytes: limits.nameMaxBytes }));
   const role = valueOf("role", options.role, choice(roles));
@@ -36,11 +36,11 @@ function valueOf<Value>(option: string, given: string, kind: ValueKind<Value>): 
 
 function tokenText(token: TokenSettings, secret: string): string {
   return [
-    "The token, to be given to whoever may use it. It is shown this once and kept nowhere:",
+    "Give this token to the client. It is shown only once and is not stored:",
     "",
     `  ${secret}`,
     "",
-    "What truba.yaml needs of it; further tokens stand in the same list:",
+    "Add this entry to truba.yaml (all tokens go in the same list):",
     "",
     stringify({ tokens: [token] }).trimEnd(),
     "",

@@ -1,7 +1,7 @@
 /**
- * Checks the documents of a data directory as startup and use would. Checkpoints named by the log
- * must exist, every record must be readable, and files and log must leave no gap. Repairable faults
- * become notes.
+ * Verifies the documents in a data directory. Checkpoints named by the log must exist, every record
+ * must be readable, and there must be no gap between files and log. Repairable faults are reported
+ * as notes.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { type Logger, silentLogger } from "../../base/logger.ts";
@@ -16,19 +16,19 @@ import type { ScannedRecord } from "../../wal/batch-reader.ts";
 import { kinds } from "../../wal/format.ts";
 import type { DataDirectory } from "./data-directory.ts";
 
-/** The part of a verification report that documents add to. */
+/** The document-related part of a verification report. */
 export interface DocumentsReport {
-  /** `history`: transactions in their files. */
+  /** `history` is the number of transactions in history files. */
   readonly documents: { count: number; history: number; bytes: number };
-  /** Faults that the next start repairs by itself. */
+  /** Faults that the next start repairs automatically. */
   readonly notes: string[];
   readonly damage: { readonly code: string; readonly text: string; readonly lost: string }[];
 }
 
 interface FoundDocument {
-  /** By source: how many transactions there are without a gap. */
+  /** The number of consecutive transactions found for each source. */
   readonly counts: Map<string, number>;
-  /** The last entry of the log that its files have. */
+  /** The index of the last log entry that the document's files include. */
   readonly index: number;
   isDamaged: boolean;
 }
@@ -41,7 +41,7 @@ export class DocumentsVerification {
   readonly #stores = new Map<string, DocumentStore>();
   /** Errors for missing history, by document. */
   readonly #missing = new Map<string, TrubaError>();
-  /** Of each document the newest checkpoint, as the log has it. */
+  /** The newest checkpoint of each document, according to the log. */
   readonly #checkpoints = new Map<string, number>();
 
   constructor(data: DataDirectory, result: DocumentsReport) {
@@ -56,28 +56,29 @@ export class DocumentsVerification {
     }
   }
 
-  /** To be given the records of the whole log, in order, with their bodies. */
+  /** Checks log records. Must be called with all records, in order and with their bodies. */
   take(records: readonly ScannedRecord[]): void {
     for (const { kind, group, index, body } of records) {
       if (group !== documentsGroup || kind !== kinds.entry || body === undefined) continue;
       try {
         this.#entry(index, body);
       } catch (error) {
-        this.#damaged(error, `what entry ${index} of the documents' journal holds`);
+        this.#damaged(error, `the contents of entry ${index} of the document journal`);
       }
     }
   }
 
-  /** When all of the log was given. */
+  /** Completes the verification after the whole log has been passed in. */
   async finish(): Promise<void> {
     const { files } = this.#data;
     for (const [document, checkpoint] of this.#checkpoints) {
       const missing = missingCheckpoint(files, this.#directory, { document, checkpoint });
       if (missing === undefined) continue;
       const own = `${this.#directory}/${directoryOf(document)}`;
-      if (isGivenUp(files, own)) this.#result.notes.push(`document ${document} was given up`);
+      if (isGivenUp(files, own))
+        this.#result.notes.push(`document ${document} is marked as given up`);
       else this.#damaged(missing, `transactions of document ${document}`);
-      // An older checkpoint may name history that was given up since.
+      // An older checkpoint may refer to history that has since been discarded.
       this.#missing.delete(document);
     }
     for (const [document, error] of this.#missing) this.#damaged(error, `document ${document}`);
@@ -108,7 +109,7 @@ export class DocumentsVerification {
   }
 
   #entry(index: number, body: Buffer): void {
-    for (const record of decodeBatch(body, `entry ${index} of the documents' journal`)) {
+    for (const record of decodeBatch(body, `entry ${index} of the document journal`)) {
       if (record.kind === "files") {
         this.#checkpoints.set(record.document, record.checkpoint);
         if (record.checkpoint === 0) this.#documents.delete(record.document);
@@ -119,7 +120,7 @@ export class DocumentsVerification {
     }
   }
 
-  /** As `Document.recoverTransaction` takes it. */
+  /** Checks a transaction by the same rules as `Document.recoverTransaction`. */
   #transaction(
     name: string,
     index: number,
@@ -139,11 +140,11 @@ export class DocumentsVerification {
     }
     found.isDamaged = true;
     const lost = `transactions ${last + 1} to ${id - 1} of ${source}`;
-    const text = `document ${name}: neither its files nor the log have ${lost}`;
+    const text = `document ${name}: ${lost} are missing from both its files and the log`;
     this.#damaged(new TrubaError("DOCUMENTDAMAGED", text), lost);
   }
 
-  /** Every record, with its checksum. */
+  /** Reads every record of the document's files, which verifies its checksum. */
   async #read(name: string, store: DocumentStore): Promise<void> {
     const { documents, notes } = this.#result;
     documents.bytes += store.bytes;
@@ -158,8 +159,9 @@ export class DocumentsVerification {
       for await (const piece of store.settled(store.order.first)) void piece;
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
-      if (store.history.first > 1) this.#damaged(error, `places and verdicts in document ${name}`);
-      else notes.push(`document ${name}: ${error.message}; it is made again from history`);
+      if (store.history.first > 1)
+        this.#damaged(error, `positions and verdicts in document ${name}`);
+      else notes.push(`document ${name}: ${error.message}; it will be rebuilt from the history`);
     }
   }
 

@@ -22,15 +22,15 @@ export interface Verification extends DocumentsReport {
     bytes: number;
     batches: number;
     records: number;
-    /** Of the last whole batch. */
+    /** The sequence number of the last intact batch. */
     sequence: number;
-    /** Why the log ends, in words. */
+    /** A description of why the scan of the log ended. */
     ending: string;
   };
   readonly checkpoints: { partitions: number; runs: number; rows: number; bytes: number };
 }
 
-/** Throws file system errors. Progress goes to `watcher`, if that is a terminal. */
+/** Throws file system errors. Progress is written to `watcher` if it is a terminal. */
 export async function verifyData(
   directory: DataDirectory,
   watcher: TextSink,
@@ -47,21 +47,21 @@ export async function verifyData(
     damage: [],
   };
   if (identity instanceof TrubaError) {
-    const lost = "the names of cluster and node, and how many partitions there are";
+    const lost = "the cluster name, the node name and the number of partitions";
     result.damage.push({ code: identity.code, text: identity.message, lost });
   }
   const replay = new Replay();
   const progress = new ProgressLine("Log", watcher);
   const documents = new DocumentsVerification(directory, result);
-  const whole = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
+  const isLogIntact = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
   progress.finish();
   await documents.finish();
   const positions = await verifyCheckpoints(directory, partitionsOf(directory), result, watcher);
-  if (whole) verifyMeeting(directory, replay, positions, result);
+  if (isLogIntact) verifyContinuity(directory, replay, positions, result);
   return result;
 }
 
-/** Returns whether the log is whole. */
+/** Scans the log and returns whether it is intact. */
 function verifyLog(
   { files, wal }: DataDirectory,
   nodeId: number | undefined,
@@ -95,18 +95,18 @@ function verifyLog(
       if (decision === "torn" || decision === "unused") result.notes.push(event.text);
     }
   }
-  log.ending = last?.text ?? `${wal} holds no segment`;
+  log.ending = last?.text ?? `${wal} contains no segments`;
   const code = last?.row.decision === "refuse" ? "DATAVERSION" : "DATADAMAGED";
   if (last === undefined) return true;
   if (last.row.decision !== "damaged" && last.row.decision !== "refuse") return true;
   const lost =
-    `what the log holds from there on; before it, ${log.batches} batches with ${log.records} records, ` +
-    `up to batch ${log.sequence}, are whole`;
+    `the rest of the log; the preceding ${log.batches} batches with ${log.records} records, ` +
+    `up to batch ${log.sequence}, are intact`;
   result.damage.push({ code, text: last.text, lost });
   return false;
 }
 
-/** The partitions that the identity gives this node, or, without one, those with a directory. */
+/** The partitions assigned to this node or, if its identity is unreadable, those found on disk. */
 function partitionsOf({ files, path, identity }: DataDirectory): number[] {
   if (!(identity instanceof TrubaError))
     return Array.from({ length: identity.partitions }, (_, id) => id).filter((id) =>
@@ -145,7 +145,7 @@ async function verifyCheckpoints(
     checkpoints.runs += report.manifest?.runs.length ?? 0;
     checkpoints.rows += report.rows;
     checkpoints.bytes += report.bytes;
-    for (const name of report.leftovers) notes.push(`${path}/${name}: nothing names it`);
+    for (const name of report.leftovers) notes.push(`${path}/${name}: unreferenced file`);
     for (const { error, lost } of report.damage)
       damage.push({ code: error.code, text: error.message, lost });
     const position = report.manifest?.state?.["position"];
@@ -155,7 +155,7 @@ async function verifyCheckpoints(
   return positions;
 }
 
-/** The total size of the files with this ending, for the progress bar. */
+/** The total size of the files with this extension, for the progress bar. */
 function bytesIn(files: FileSystem, directory: string, ending: string): number {
   let bytes = 0;
   for (const name of files.existsSync(directory) ? files.listSync(directory) : []) {
@@ -167,28 +167,28 @@ function bytesIn(files: FileSystem, directory: string, ending: string): number {
   return bytes;
 }
 
-/** Whether each partition's log goes on where its checkpoint ends. */
-function verifyMeeting(
+/** Checks that each partition's log continues where its checkpoint ends. */
+function verifyContinuity(
   { wal, identity }: DataDirectory,
   replay: Replay,
   positions: ReadonlyMap<number, number>,
   { log, damage }: Verification,
 ): void {
   if (log.segments === 0) {
-    // The identity gets its name when the log has begun.
-    const text = `${wal} holds no segment, although the directory was in use (row 13)`;
+    // node.json is put in place only after the log is created, so a segment must exist.
+    const text = `${wal} contains no segments, although the directory was in use (row 13)`;
     damage.push({ code: "DATADAMAGED", text, lost: "everything after the checkpoints" });
     return;
   }
   for (const { id, firstIndex, lastIndex } of replay.groups.values()) {
-    // Documents have files of their own.
+    // Documents have their own files and are verified separately.
     if (id === documentsGroup) continue;
-    // A start removes the remains of a replica that has moved away.
+    // The next start removes the leftovers of a replica that has moved to another node.
     if (!(identity instanceof TrubaError) && !isAssigned(identity, id)) continue;
     const position = positions.get(id) ?? 0;
     // The node makes the same check before it applies anything.
     if (firstIndex <= position + 1 && lastIndex >= position) continue;
-    const text = `the log of partition ${id} holds entries ${firstIndex} to ${lastIndex}, its checkpoint ends at ${position}`;
+    const text = `the log of partition ${id} holds entries ${firstIndex} to ${lastIndex}, but its checkpoint ends at ${position}`;
     const lost = `entries ${Math.min(position, lastIndex) + 1} to ${Math.max(firstIndex - 1, position)}`;
     damage.push({ code: "DATADAMAGED", text, lost });
   }

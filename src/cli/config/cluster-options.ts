@@ -1,4 +1,4 @@
-/** The configuration's part for other nodes: how they are reached, and how they are recognised. */
+/** Derives the cluster options from the configuration: how to reach and authenticate peers. */
 import type { Logger } from "../../base/logger.ts";
 import type { Address } from "../../base/network/network.ts";
 import { addressText } from "../../client/addresses.ts";
@@ -22,7 +22,7 @@ export function clusterOptions(
     rebalanceAfterMs: values.rebalanceAfter,
     network: credentials.network,
     port: ownPort(values, credentials.loaded.tls),
-    // Read at each dial, because a reload may change it.
+    // Read for each new connection, because a reload may change it.
     get secret() {
       return credentials.loaded.clusterSecrets[0];
     },
@@ -30,7 +30,7 @@ export function clusterOptions(
   };
 }
 
-/** The HTTP port as others reach it, if they do. */
+/** The HTTP address to advertise to other nodes; `undefined` if they cannot reach it. */
 export function advertisedHttp(
   { address, http }: { readonly address: Address; readonly http: Address | undefined },
   logger: Logger,
@@ -38,12 +38,12 @@ export function advertisedHttp(
   if (http === undefined) return undefined;
   if (isWildcard(http)) return { host: address.host, port: http.port };
   if (!isLoopback(http.host) || isLoopback(address.host) || isWildcard(address)) return http;
-  const text = "other machines cannot reach this HTTP port, over which nodes exchange documents";
+  const text = "other machines cannot reach this HTTP port, which is used to exchange documents";
   logger.info({ http: addressText(http) }, text);
   return undefined;
 }
 
-/** Warns of document peers that get this node's token without TLS. */
+/** Warns if the token would be sent to a document peer without TLS. */
 export function warnOfPlainPeers(
   { documentPeers: peers = [] }: OptionValues,
   { loaded }: NodeCredentials,
@@ -52,5 +52,5 @@ export function warnOfPlainPeers(
   const exposed = peers.filter((peer) => !peer.tls && !isLoopback(peer.host));
   if (loaded.peerToken === undefined || exposed.length === 0) return;
   const names = exposed.map(({ text }) => text);
-  logger.warn({ peers: names }, "the token for peers crosses the network in the clear");
+  logger.warn({ peers: names }, "the document peer token is sent unencrypted");
 }

@@ -20,13 +20,13 @@ import { shown } from "../../base/shown-value.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
 import type { Variables } from "./variables.ts";
 
-/** Reads configuration files. Tests bring their own. */
+/** Reads configuration files. Tests substitute their own implementation. */
 export interface ConfigurationFiles {
   /** Returns `undefined` for a missing file. Throws any other error of the operating system. */
   read(path: string): Uint8Array | undefined;
 }
 
-/** The files of the machine. */
+/** Reads from the real file system. */
 export const systemConfigurationFiles: ConfigurationFiles = {
   read(path) {
     try {
@@ -38,7 +38,7 @@ export const systemConfigurationFiles: ConfigurationFiles = {
   },
 };
 
-/** For reading again. A pipe was emptied at the start, and could now block the node for ever. */
+/** Reads regular files only, for reloads. A pipe was drained at startup and could block forever. */
 export const regularFiles: ConfigurationFiles = {
   read(path) {
     if (statSync(path, { throwIfNoEntry: false })?.isFile() === false)
@@ -47,26 +47,26 @@ export const regularFiles: ConfigurationFiles = {
   },
 };
 
-/** A value of the file. */
+/** A value in the configuration file. */
 export type FileNode =
   | {
       readonly kind: "plain";
-      /** Without quotes, and with its variables filled in. */
+      /** The text without quotes, after variable substitution. */
       readonly text: string;
-      /** Before they were filled in. Messages show this, since a variable may hold a secret. */
+      /** The text before substitution. Messages show this, as a variable may hold a secret. */
       readonly written: string;
       readonly source: string;
     }
   | { readonly kind: "list"; readonly items: readonly FileNode[]; readonly source: string }
   | { readonly kind: "map"; readonly settings: readonly FileSetting[]; readonly source: string }
-  /** An alias: its line would not identify a single setting. */
+  /** A YAML alias. Aliases are rejected, because a line would not identify a single setting. */
   | { readonly kind: "other"; readonly source: string };
 
-/** A name of the file with its value. */
+/** A key of the file and its value. */
 export interface FileSetting {
   readonly key: string;
   readonly value: FileNode;
-  /** `truba.yaml:12` */
+  /** The location, such as `truba.yaml:12`. */
   readonly source: string;
 }
 
@@ -75,7 +75,7 @@ interface FileContent {
   readonly problems: readonly ConfigurationProblem[];
 }
 
-/** Reads the file; never throws. A missing file is a problem only if it was asked for. */
+/** Reads the file; never throws. A missing file is a problem only if it is `required`. */
 export function readConfigurationFile(
   files: ConfigurationFiles,
   path: string,
@@ -92,16 +92,17 @@ export function readConfigurationFile(
     return failed(`cannot be read: ${errorText(error)}`);
   }
   if (bytes === undefined)
-    return required ? failed("there is no such file") : { settings: [], problems: [] };
+    return required ? failed("does not exist") : { settings: [], problems: [] };
   if (bytes.length > limits.configurationMaxBytes) {
     const max = limits.configurationMaxBytes.toLocaleString("en-US");
-    return failed(`has ${bytes.length.toLocaleString("en-US")} bytes; at most ${max} are read`);
+    return failed(`is ${bytes.length.toLocaleString("en-US")} bytes; the limit is ${max}`);
   }
   const reading = readText(bytes);
   if ("problem" in reading) return failed(reading.problem);
-  // Old Macs end lines by CR alone, which YAML takes for a blank in a comment.
+  // Old Macs end lines with a lone CR, which YAML treats as white space inside a comment.
   const text = reading.text.replaceAll(/\r\n?/g, "\n");
-  if (isDeep(text)) return failed("is nested too deep; it must be lines of NAME: VALUE");
+  if (isNestedTooDeeply(text))
+    return failed("is nested too deeply; it must consist of NAME: VALUE lines");
   return parseSettings(path, text, variables);
 }
 
@@ -110,14 +111,14 @@ export function readConfigurationFile(
  * if it must compile a regular expression near the end of the stack. Brackets and markers on one
  * line (`- - -`) nest cheaply, so both are limited. The file size limits nesting by indentation.
  */
-function isDeep(text: string): boolean {
+function isNestedTooDeeply(text: string): boolean {
   let depth = 0;
   let onThisLine = 0;
   for (const token of new Lexer().lex(text)) {
     if (token === "\n" || token === "\r\n") onThisLine = 0;
     else if (token === "[" || token === "{") depth++;
     else if (token === "]" || token === "}") depth = Math.max(0, depth - 1);
-    // Inside brackets a colon stands between a name and its value and nests nothing.
+    // Inside brackets, a colon only separates a key from its value and adds no nesting.
     else if (token === "-" || token === "?" || (token === ":" && depth === 0)) onThisLine++;
     if (depth > 16 || onThisLine > 8) return true;
   }
@@ -137,8 +138,8 @@ function parseSettings(path: string, text: string, variables: Variables): FileCo
       source: sourceAt(error.pos[0]),
       text:
         error.code === "DUPLICATE_KEY"
-          ? "the name stands here a second time"
-          : `is not proper YAML: ${error.message}${quotesWanted(lineAt(text, error.pos[0]))}`,
+          ? "duplicate key"
+          : `is not valid YAML: ${error.message}${quotingHint(lineAt(text, error.pos[0]))}`,
     }),
   );
   // After a syntax error the rest is guesswork and would only add noise.
@@ -149,12 +150,12 @@ function parseSettings(path: string, text: string, variables: Variables): FileCo
   if (root === null || (isScalar(root) && root.value === null)) return { settings, problems };
   if (!isMap(root)) {
     const source = sourceAt(root.range?.[0] ?? 0);
-    problems.push({ source, text: "must be lines of NAME: VALUE" });
+    problems.push({ source, text: "must consist of NAME: VALUE lines" });
     return { settings, problems };
   }
   const reader = new NodeReader(sourceAt, problems, variables);
   settings.push(...reader.settingsOf(root));
-  // The same holds for values that lack a variable.
+  // Likewise, return no settings if a variable could not be substituted.
   return { settings: reader.isFilled ? settings : [], problems };
 }
 
@@ -165,14 +166,12 @@ function lineAt(text: string, offset: number): string {
 }
 
 /** A hint for text that starts with a YAML indicator: `listen: [::1]:8765`. */
-function quotesWanted(line: string): string {
+function quotingHint(line: string): string {
   const value = /^\s*(?:- +|[\w-]+: +)([[{*&!%@`].*)$/.exec(line)?.[1];
-  return value === undefined
-    ? ""
-    : `; a value that begins with ${value[0] ?? ""} must stand in quotes`;
+  return value === undefined ? "" : `; a value that begins with ${value[0] ?? ""} must be quoted`;
 }
 
-/** Turns the parser's nodes into ours. */
+/** Converts the YAML parser's nodes into {@link FileNode} values. */
 class NodeReader {
   isFilled = true;
   readonly #variables: Variables;
@@ -197,7 +196,7 @@ class NodeReader {
       if (keyText === undefined) {
         this.#problems.push({ source, text: "the name of an option must be plain text" });
       } else if (/(?<!\$)\$\{/.test(keyText)) {
-        const text = `the name ${shown(keyText)} has a variable, but only values are filled in; write $$ if the $ is meant literally`;
+        const text = `key ${shown(keyText)} contains a variable, but variables are substituted only in values; write $$ for a literal $`;
         this.#problems.push({ source, text });
       } else {
         const name = keyText.replaceAll(/\$(?=\$\{)/g, "");
@@ -210,7 +209,7 @@ class NodeReader {
   /** `source` is the location to report, even for an empty value. */
   #node(value: unknown, source: string, key: string): FileNode {
     const written = value === null ? "" : plainText(value);
-    // A plain value is known by the line of its name, also where it begins on the next.
+    // A plain value is reported at the line of its key, even if it starts on the next line.
     if (written !== undefined)
       return { kind: "plain", text: this.#filled(written, source, key), written, source };
     if (isMap(value)) return { kind: "map", settings: this.settingsOf(value), source };

@@ -1,27 +1,27 @@
-/** The options of the table as flags of the command line. */
+/** Turns the option table into command-line flags. */
 import { Option as Flag } from "@commander-js/extra-typings";
 import { type ConfigurationProblem, meantOption } from "./configuration-problem.ts";
 import { environmentNameOf, keyOf, type OptionName, optionNames, options } from "./options.ts";
 
-/** One commander flag per option. Defaults are only in the help, so they override no source. */
+/** One flag per option. Defaults appear only in the help, so they cannot override other sources. */
 export function configurationFlags(): Flag[] {
   return optionNames.map((name) => {
     const { argument, default: standard, help, advanced } = options[name];
     const form = argument === undefined ? `--${keyOf(name)}` : `--${keyOf(name)} <${argument}>`;
     const shownDefault =
-      standard === undefined || argument === undefined ? "" : `default ${standard}; `;
+      standard === undefined || argument === undefined ? "" : `default: ${standard}; `;
     const flag = new Flag(form, `${help} (${shownDefault}${environmentNameOf(name)})`);
     return advanced ? flag.helpGroup("Advanced options:") : flag;
   });
 }
 
-/** Commander's `opts()` as text by option. Flags outside the table (`--json`) are ignored. */
+/** Converts commander's `opts()` to text by option name. Ignores other flags, such as `--json`. */
 export function flagTexts(given: Readonly<Record<string, unknown>>): Map<OptionName, string> {
   const texts = new Map<OptionName, string>();
   for (const name of optionNames) {
     const value = Object.hasOwn(given, name) ? given[name] : undefined;
     if (value === undefined) continue;
-    // Anything but text and switches is no value of ours; as empty text it is refused.
+    // Only strings and booleans are valid. Anything else becomes empty text, which is rejected.
     texts.set(name, typeof value === "string" || typeof value === "boolean" ? String(value) : "");
   }
   return texts;
@@ -35,9 +35,9 @@ export function unplacedProblems(unplaced: readonly string[]): ConfigurationProb
   for (const argument of unplaced) {
     const flag = argument.startsWith("-") && argument !== "-";
     const name = argument.replace(/=.*/s, "");
-    if (flag) problems.push({ source: name, text: `is not an option${meantOption(name, known)}` });
+    if (flag) problems.push({ source: name, text: `unknown option${meantOption(name, known)}` });
     // The argument after an unknown option is most likely its value.
-    else if (!afterUnknown) problems.push({ source: argument, text: "is not expected here" });
+    else if (!afterUnknown) problems.push({ source: argument, text: "unexpected argument" });
     afterUnknown = flag && name === argument;
   }
   return problems;

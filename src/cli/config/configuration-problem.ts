@@ -7,7 +7,7 @@ export interface ConfigurationProblem {
   readonly text: string;
 }
 
-/** All problems as lines for a person. */
+/** Formats the problems for display, one per line. */
 export function problemsText(problems: readonly ConfigurationProblem[]): string {
   const head =
     problems.length === 1

@@ -28,7 +28,7 @@ export interface Sections {
   readonly tokens: readonly TokenSettings[];
   /** `undefined`: the section is absent, and the cluster's kinds stay unchanged. */
   readonly sessions: readonly KindSettings[] | undefined;
-  /** Of kinds and of queues. */
+  /** The HTTP handlers of session kinds and queues. */
   readonly handlers: readonly ConfiguredHandler[];
 }
 
@@ -37,9 +37,9 @@ export const sectionNames = ["tokens", "sessions", "queues"] as const;
 
 /** One setting of an entry: its allowed values and its default. */
 interface Part<Value> extends ValueKind<Value> {
-  /** `undefined`: it must be there. */
+  /** `undefined` if the setting is required. */
   readonly default?: Value;
-  /** The value is not to be shown. */
+  /** Whether error messages must omit the value. */
   readonly hidden?: boolean;
 }
 
@@ -98,8 +98,8 @@ export function readSections(settings: readonly FileSetting[], files: NamedFiles
 
 class SectionReader {
   readonly handlers: ConfiguredHandler[] = [];
-  /** The sources of values that must be unique. */
-  readonly #claimed = new Map<string, string>();
+  /** The location where each unique value was first used, for reporting duplicates. */
+  readonly #firstUses = new Map<string, string>();
   readonly #handlerReader: HandlerReader;
   readonly #problems: ConfigurationProblem[];
 
@@ -111,21 +111,21 @@ class SectionReader {
   tokens(section: FileNode): readonly TokenSettings[] {
     if (isEmpty(section)) return [];
     if (section.kind !== "list") {
-      this.#refuse(section, "tokens must be a list of entries with name, role and sha256");
+      this.#reject(section, "tokens must be a list of entries with name, role and sha256");
       return [];
     }
     this.#checkCount(section, section.items, "tokens", limits.tokensMaxCount);
     const tokens: TokenSettings[] = [];
-    this.#claimed.clear();
+    this.#firstUses.clear();
     for (const item of section.items) {
       if (item.kind !== "map") {
-        this.#refuse(item, "a token must have a name, a role and a sha256");
+        this.#reject(item, "a token must have a name, a role and a sha256");
         continue;
       }
       const token = this.#entry("the token", item, tokenParts);
       if (token === undefined) continue;
-      this.#claim(item.source, `the name ${token.name}`, "token");
-      this.#claim(item.source, `the sha256 of ${token.name}`, "token", token.sha256);
+      this.#checkUnique(item.source, `the name ${token.name}`, "token");
+      this.#checkUnique(item.source, `the sha256 of ${token.name}`, "token", token.sha256);
       tokens.push(token);
     }
     return tokens;
@@ -134,12 +134,12 @@ class SectionReader {
   sessions(section: FileNode): readonly KindSettings[] {
     if (isEmpty(section)) return [];
     if (section.kind !== "map") {
-      this.#refuse(section, "sessions must be lines of KIND: and under each its settings");
+      this.#reject(section, "sessions must map each kind's name to its settings");
       return [];
     }
-    this.#checkCount(section, section.settings, "kinds of sessions", limits.kindsMaxCount);
+    this.#checkCount(section, section.settings, "session kinds", limits.kindsMaxCount);
     const kinds: KindSettings[] = [];
-    this.#claimed.clear();
+    this.#firstUses.clear();
     for (const { key, value, source } of section.settings) {
       const title = `the kind ${shown(key)}`;
       // Parsing trims values, but a name must be valid exactly as written.
@@ -147,12 +147,12 @@ class SectionReader {
         this.#problems.push({ source, text: `${title} must have a name of ${kindName.range}` });
       }
       if (value.kind !== "map") {
-        this.#refuse(value, `${title} must have settings, a number at least`);
+        this.#reject(value, `${title} must have settings, including at least "number"`);
         continue;
       }
       const kind = this.#entry(title, value, kindParts);
       if (kind === undefined) continue;
-      this.#claim(source, `the number ${kind.number}`, "kind");
+      this.#checkUnique(source, `the number ${kind.number}`, "kind");
       kinds.push({
         name: key,
         number: kind.number,
@@ -172,7 +172,7 @@ class SectionReader {
   queues(section: FileNode): void {
     if (isEmpty(section)) return;
     if (section.kind !== "map") {
-      this.#refuse(section, "queues must be lines of QUEUE: and under each its handler");
+      this.#reject(section, "queues must map each queue's name to its handler settings");
       return;
     }
     for (const { key, value, source } of section.settings) {
@@ -183,7 +183,7 @@ class SectionReader {
         this.#problems.push({ source, text: errorText(error) });
       }
       if (value.kind !== "map" || !value.settings.some((setting) => setting.key === "handler")) {
-        this.#refuse(value, `${title} must have handler: URL`);
+        this.#reject(value, `${title} must have handler: URL`);
         continue;
       }
       const values = this.#entry(title, value, queueParts);
@@ -193,7 +193,7 @@ class SectionReader {
     }
   }
 
-  /** One entry of a section; `undefined` if something is wrong with it. */
+  /** Parses one entry of a section. Returns `undefined` if it has any problem. */
   #entry<P extends Parts>(
     title: string,
     map: FileNode & { kind: "map" },
@@ -209,14 +209,14 @@ class SectionReader {
         continue;
       }
       const parsed = value.kind === "plain" ? part.parse(value.text) : undefined;
-      if (parsed === undefined) this.#refuse(value, `${key} of ${title} ${whatIs(value, part)}`);
+      if (parsed === undefined) this.#reject(value, `${key} of ${title} ${whatIs(value, part)}`);
       // An invalid setting is not also reported as missing.
       values.set(key, parsed);
     }
     for (const [name, part] of Object.entries(parts)) {
       if (values.has(name)) continue;
       if (part.default === undefined)
-        this.#refuse(map, `${title} has no ${name}; it must be ${part.range}`);
+        this.#reject(map, `${title} has no ${name}; it must be ${part.range}`);
       values.set(name, part.default);
     }
     return this.#problems.length === before
@@ -225,17 +225,21 @@ class SectionReader {
   }
 
   #checkCount(section: FileNode, { length }: readonly unknown[], of: string, max: number): void {
-    if (length > max) this.#refuse(section, `there are ${length} ${of}; at most ${max} may be`);
+    if (length > max) this.#reject(section, `there are ${length} ${of}; the limit is ${max}`);
   }
 
-  #refuse({ source }: FileNode, text: string): void {
+  #reject({ source }: FileNode, text: string): void {
     this.#problems.push({ source, text });
   }
 
-  #claim(source: string, title: string, whose: string, what = title): void {
-    const other = this.#claimed.get(what);
-    if (other === undefined) this.#claimed.set(what, source);
-    else this.#problems.push({ source, text: `${title} is that of another ${whose}, at ${other}` });
+  #checkUnique(source: string, title: string, whose: string, what = title): void {
+    const other = this.#firstUses.get(what);
+    if (other === undefined) this.#firstUses.set(what, source);
+    else
+      this.#problems.push({
+        source,
+        text: `${title} is already used by another ${whose}, at ${other}`,
+      });
   }
 }
 
@@ -243,11 +247,11 @@ function isEmpty(section: FileNode): boolean {
   return section.kind === "plain" && section.text === "";
 }
 
-/** `is "x"; it must be …`, with nothing of the value if it is hidden. */
+/** Builds `is "x"; it must be …`, omitting the value if it is hidden. */
 export function whatIs(value: FileNode, part: Part<unknown>): string {
   if (value.kind !== "plain")
-    return `is a ${value.kind === "other" ? "alias" : value.kind}; it must be ${part.range}`;
+    return `is ${value.kind === "other" ? "an alias" : `a ${value.kind}`}; it must be ${part.range}`;
   const why = refusalOf(part, value.text, value.written);
   if (value.text === "") return `is empty; it ${why}`;
-  return part.hidden === true ? `is not right; it ${why}` : `is ${shown(value.written)}; it ${why}`;
+  return part.hidden === true ? `is invalid; it ${why}` : `is ${shown(value.written)}; it ${why}`;
 }

@@ -1,7 +1,7 @@
 /**
- * A node's configuration: defaults, file, environment and flags, in rising precedence, checked
- * against the option table. One pass finds all problems and their locations; bad input never
- * throws.
+ * Loads a node's configuration from defaults, file, environment and flags, in increasing order of
+ * precedence, and checks it against the option table. One pass finds all problems and their
+ * locations; invalid input never throws.
  */
 import { bareText } from "../../base/files/given-text.ts";
 import type { TlsFiles } from "../../base/network/node-tls.ts";
@@ -38,7 +38,7 @@ import { readSecrets } from "./secret.ts";
 import { type ValueKind, refusalOf } from "./value-kinds.ts";
 import { Variables } from "./variables.ts";
 
-/** The exit code of a process that refuses its configuration. */
+/** The exit code for an invalid configuration. */
 export const badConfigurationExitCode = 2;
 
 const defaultFile = "truba.yaml";
@@ -50,7 +50,7 @@ const defaultFile = "truba.yaml";
 const serviceVariable =
   /^TRUBA_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
 
-function isOfService(variable: string, text: string): boolean {
+function isServiceVariable(variable: string, text: string): boolean {
   const isLink = variable.endsWith("PORT") && !/_(SERVICE|TCP|UDP|SCTP)_PORT$/.test(variable);
   // A TRUBA_PORT set by hand is a number, not a URL.
   return serviceVariable.test(variable) && (!isLink || text.includes("://"));
@@ -66,17 +66,17 @@ export interface ConfigurationSources {
 }
 
 export interface LoadedConfiguration {
-  /** Only if there is no problem. */
+  /** `undefined` if there are any problems. */
   readonly values: OptionValues | undefined;
   /** Settings that only the file can hold. */
   readonly sections: Sections;
-  /** `undefined`: no TLS. */
+  /** `undefined` if TLS is disabled. */
   readonly tls: TlsFiles | undefined;
-  /** The secret shown to document peers, if any. */
+  /** The secret presented to document peers, if any. */
   readonly peerToken: string | undefined;
-  /** The secrets of `--peer-token-file`. The first is shown to peers, and all are accepted. */
+  /** The secrets of `--peer-token-file`. The first is presented to peers, and all are accepted. */
   readonly clusterSecrets: readonly string[];
-  /** `undefined`: the own log. */
+  /** `undefined` if the node uses the built-in log. */
   readonly postgres: PostgresOptions | undefined;
   /** Ordered by source (file, environment, flags); conflicts between options come last. */
   readonly problems: readonly ConfigurationProblem[];
@@ -84,7 +84,7 @@ export interface LoadedConfiguration {
   readonly sources: ReadonlyMap<OptionName, string>;
 }
 
-/** The configuration of this process. If it has problems, sets the exit code and prints them. */
+/** Loads this process's configuration. If it has problems, prints them and sets the exit code. */
 export function processConfiguration(
   flags: ConfigurationSources["flags"],
   unplaced: readonly string[] = [],
@@ -93,7 +93,7 @@ export function processConfiguration(
   const loaded = loadConfiguration({ flags, unplaced, environment: process.env, files });
   if (loaded.values !== undefined) return loaded;
   process.exitCode = badConfigurationExitCode;
-  // With `--json` they are part of the command's output.
+  // With `--json`, the problems are part of the command's output instead.
   if (flags["json"] !== true) process.stderr.write(`${problemsText(loaded.problems)}\n`);
   return loaded;
 }
@@ -114,7 +114,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   checkLogFlag(layers, flags.get("log"));
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unplacedProblems(given.unplaced ?? []));
-  checkReach(layers, sections);
+  checkExposure(layers, sections);
   return {
     sections,
     tls: loadTls(layers, files),
@@ -136,14 +136,14 @@ class Layers {
   readonly sources = new Map<OptionName, string>();
   readonly #values = new Map<OptionName, unknown>();
   readonly #written = new Map<OptionName, string>();
-  readonly #refused = new Set<OptionName>();
+  readonly #invalid = new Set<OptionName>();
 
-  /** Sets an option, or records a problem. `key` and `written` are as the source has them. */
+  /** Sets an option or records a problem. `key` and `written` are spelled as in the source. */
   set(name: OptionName, text: string, source: string, key = keyOf(name), written = text): void {
     const kind = options[name];
     const parsed = kind.parse(text);
     if (parsed === undefined) {
-      this.#refused.add(name);
+      this.#invalid.add(name);
       const value = text === "" ? "empty" : shown(written);
       const subject = kind.hidden === true && text !== "" ? key : `${key} is ${value}; it`;
       this.problems.push({ source, text: `${subject} ${refusalOf(kind, text, written)}` });
@@ -155,12 +155,12 @@ class Layers {
     else this.#written.set(name, written);
   }
 
-  /** Whether every source's text for the option was taken. */
-  isSound(name: OptionName): boolean {
-    return !this.#refused.has(name);
+  /** Whether no source gave an invalid value for the option. */
+  isValid(name: OptionName): boolean {
+    return !this.#invalid.has(name);
   }
 
-  /** The file that an option names, and where that stands; `undefined`: none. */
+  /** The file that an option names, and where the option was set; `undefined` if it is unset. */
   file(name: FileOption): NamedFile | undefined {
     const path = this.all()[name];
     const source = this.sources.get(name) ?? keyOf(name);
@@ -174,7 +174,7 @@ class Layers {
   }
 }
 
-/** Takes the options that the file sets, and returns its sections. */
+/** Applies the options that the file sets, and returns its sections. */
 function readFile(
   layers: Layers,
   files: ConfigurationFiles,
@@ -201,20 +201,20 @@ function readFile(
 
 const documentSection = "documents";
 
-/** By their names in the file. */
+/** Option names by their key in the file. */
 const fileNames = new Map(
   optionNames.filter((name) => options[name].inFile !== false).map((name) => [keyOf(name), name]),
 );
 
-/** By their names in the file's section `documents`. */
+/** Option names by their key in the file's `documents` section. */
 const documentNames = new Map(optionNames.map((name) => [documentKeyOf(name) ?? "", name]));
 documentNames.delete("");
 
-/** Takes options out of the file. */
+/** Reads the file's options into the layers. */
 class FileReader {
   readonly #layers: Layers;
-  /** Where each stands; options of documents may stand in their section or beside it. */
-  readonly #places = new Map<OptionName, string>();
+  /** Where each option was set. Document options may be in their section or at the top level. */
+  readonly #locations = new Map<OptionName, string>();
 
   constructor(layers: Layers) {
     this.#layers = layers;
@@ -222,29 +222,33 @@ class FileReader {
 
   read(setting: FileSetting): void {
     const name = fileNames.get(setting.key);
-    if (name !== undefined) return this.#take(name, setting);
+    if (name !== undefined) return this.#apply(name, setting);
     const known = [...fileNames.keys(), ...sectionNames, documentSection];
     const hint = meantOption(setting.key, known);
-    return this.#refuse(setting, `${shown(setting.key)} is not an option of the file${hint}`);
+    return this.#reject(
+      setting,
+      `${shown(setting.key)} is not a valid option in the configuration file${hint}`,
+    );
   }
 
   readDocuments(section: FileSetting): void {
     const { value } = section;
     if (value.kind === "plain" && value.text === "") return;
-    if (value.kind !== "map") return this.#refuse(value, "documents must be lines of NAME: VALUE");
+    if (value.kind !== "map")
+      return this.#reject(value, "documents must consist of NAME: VALUE lines");
     for (const setting of value.settings) {
       const name = documentNames.get(setting.key);
       const hint = suggestion(setting.key, [...documentNames.keys()]);
-      if (name !== undefined) this.#take(name, setting);
-      else this.#refuse(setting, `documents has no setting ${shown(setting.key)}${hint}`);
+      if (name !== undefined) this.#apply(name, setting);
+      else this.#reject(setting, `documents has no setting ${shown(setting.key)}${hint}`);
     }
   }
 
-  #take(name: OptionName, { key, value, source }: FileSetting): void {
-    const other = this.#places.get(name);
+  #apply(name: OptionName, { key, value, source }: FileSetting): void {
+    const other = this.#locations.get(name);
     if (other !== undefined)
-      return this.#refuse({ source }, `${key} stands at ${other} already, by another name`);
-    this.#places.set(name, source);
+      return this.#reject({ source }, `${key} is already set at ${other} under another name`);
+    this.#locations.set(name, source);
     const { item } = options[name];
     if (value.kind === "plain")
       return this.#layers.set(name, value.text, source, key, value.written);
@@ -255,23 +259,24 @@ class FileReader {
         this.#layers.set(name, texts.join(","), source, key, writtenList(value.items));
       return undefined;
     }
-    const what = item === undefined ? "one plain value, no list," : "one plain value or a list, no";
-    return this.#refuse({ source }, `${shown(key)} must have ${what} map or alias`);
+    const what =
+      item === undefined ? "a single value, not a list," : "a single value or a list, not a";
+    return this.#reject({ source }, `${shown(key)} must be ${what} map or alias`);
   }
 
-  /** `undefined` if something is wrong with one. */
+  /** Returns the items' texts, or `undefined` if any item is invalid. */
   #texts(items: readonly FileNode[], key: string, kind: ValueKind): string[] | undefined {
     const before = this.#layers.problems.length;
     const texts: string[] = [];
     for (const item of items) {
       if (item.kind === "plain" && kind.parse(item.text) !== undefined)
         texts.push(bareText(item.text));
-      else this.#refuse(item, `one of ${key} ${whatIs(item, kind)}`);
+      else this.#reject(item, `an item of ${key} ${whatIs(item, kind)}`);
     }
     return this.#layers.problems.length === before ? texts : undefined;
   }
 
-  #refuse({ source }: { readonly source: string }, text: string): void {
+  #reject({ source }: { readonly source: string }, text: string): void {
     this.#layers.problems.push({ source, text });
   }
 }
@@ -280,7 +285,9 @@ function writtenList(items: readonly FileNode[]): string {
   return items.map((item) => (item.kind === "plain" ? bareText(item.written) : "")).join(",");
 }
 
-/** `used`: the variables that the file refers to, which need not be options. */
+/**
+ * Applies TRUBA_* variables. Those in `used` are referenced by the file and need not be options.
+ */
 function readEnvironment(
   layers: Layers,
   environment: ConfigurationSources["environment"],
@@ -294,42 +301,42 @@ function readEnvironment(
     if (name !== undefined) {
       const { named } = options[name];
       if (bareText(text) !== "" || named === true) layers.set(name, text, variable);
-    } else if (!isOfService(variable, text) && !used.has(variable)) {
+    } else if (!isServiceVariable(variable, text) && !used.has(variable)) {
       const hint = meantOption(variable, [...names.keys()]);
-      layers.problems.push({ source: variable, text: `is not an option${hint}` });
+      layers.problems.push({ source: variable, text: `unknown option${hint}` });
     }
   }
 }
 
-/** Whether other commands read it. A wildcard address can only be meant as TRUBA_LISTEN. */
+/** Whether the variable is for client commands. A wildcard address must have meant TRUBA_LISTEN. */
 function isForClients(variable: string, text: string): boolean {
   if (variable === addressVariable) return !/^(0\.0\.0\.0|\[::\]|:)/.test(text);
   return variable === tokenVariable;
 }
 
-/** A port that other machines can reach must be protected. */
-function checkReach(layers: Layers, { tokens }: Sections): void {
+/** Requires tokens or `--insecure` for a port that other machines can reach. */
+function checkExposure(layers: Layers, { tokens }: Sections): void {
   const all = layers.all();
-  if (!layers.isSound("insecure") || all.insecure || tokens.length > 0) return;
+  if (!layers.isValid("insecure") || all.insecure || tokens.length > 0) return;
   for (const name of ["listen", "http"] as const) {
     const address = all[name];
-    if (!layers.isSound(name) || address === "off" || isLoopback(address.host)) continue;
+    if (!layers.isValid(name) || address === "off" || isLoopback(address.host)) continue;
     layers.problems.push({
       source: layers.sources.get(name) ?? name,
       text:
-        `${addressText(address)} can be reached from other machines, and there is no authentication: whoever reaches it may ` +
-        "read and write everything. Make a token with `truba token`, listen on 127.0.0.1, or accept that with --insecure",
+        `${addressText(address)} is reachable from other machines without authentication, so anyone who can connect could ` +
+        "read and write all data. Create a token with `truba token`, listen on 127.0.0.1, or accept the risk with --insecure",
     });
   }
 }
 
-/** Every user of the machine can read a command line, unlike the environment or a file. */
+/** Rejects a password in `--log`, because every user of the machine can read a command line. */
 function checkLogFlag(layers: Layers, flag = ""): void {
   const address = readPostgresAddress(bareText(flag));
   if ("problem" in address || !address.hasPassword) return;
   layers.problems.push({
     source: "--log",
-    text: "log has a password, which must not stand in the address on the command line, where other programs see it; use TRUBA_LOG, --log-password-file or PGPASSWORD",
+    text: "the URL contains a password, which other users can see on the command line; use TRUBA_LOG, --log-password-file or PGPASSWORD",
   });
 }
 
@@ -339,7 +346,7 @@ function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | unde
   if ("problem" in address) return undefined;
   for (const name of ["join", "replicationFactor", "placement"] as const) {
     const source = layers.sources.get(name);
-    const text = `${keyOf(name)} is for the own log; in PostgreSQL the database connects the nodes and keeps the copies`;
+    const text = `${keyOf(name)} applies only to the built-in log; with PostgreSQL, the database connects the nodes and replicates the data`;
     if (source !== undefined) layers.problems.push({ source, text });
   }
   const password = passwordReader(layers.file("logPasswordFile"), files);
@@ -354,10 +361,10 @@ function loadTls(layers: Layers, files: NamedFiles): TlsFiles | undefined {
   if (certificate !== undefined && key !== undefined) return files.tls({ certificate, key }, ca);
   const given = certificate ?? key ?? ca;
   // An invalid path has been reported already.
-  if (!given || !layers.isSound("tlsCert") || !layers.isSound("tlsKey")) return undefined;
-  let text = "tls-client-ca needs tls-cert and tls-key: without TLS no client shows a certificate";
-  if (given === certificate) text = "tls-cert needs tls-key, the private key of the certificate";
-  if (given === key) text = "tls-key needs tls-cert, the certificate of the key";
+  if (!given || !layers.isValid("tlsCert") || !layers.isValid("tlsKey")) return undefined;
+  let text = "tls-client-ca requires tls-cert and tls-key, because client certificates need TLS";
+  if (given === certificate) text = "tls-cert requires tls-key, the certificate's private key";
+  if (given === key) text = "tls-key requires tls-cert, the matching certificate";
   layers.problems.push({ source: given.source, text });
   return undefined;
 }

@@ -11,15 +11,15 @@ import { duration, httpUrl, path, whole } from "./value-kinds.ts";
 export type ConfiguredHandler = DeliveryRoute & EndpointSettings & ShownUrl;
 
 interface ShownUrl {
-  /** Without the parts that may hold a secret: the query, and a path that came from a variable. */
+  /** The URL without parts that may hold a secret: the query, and a path from a variable. */
   readonly shownUrl: string;
 }
 
 const optionalFile = { ...path(), default: "" };
 
-/** Settings that kinds and queues share. An empty text stands for a setting that is absent. */
+/** Settings shared by session kinds and queues. An empty string means that a setting is absent. */
 export const handlerParts = {
-  // An address may carry a token.
+  // The URL may contain a token.
   handler: { ...httpUrl(), default: "", hidden: true },
   "secret-file": optionalFile,
   "headers-file": optionalFile,
@@ -39,7 +39,7 @@ export const handlerParts = {
 type FileName = "secret-file" | "headers-file" | "ca" | "cert" | "key";
 
 interface HandlerEntry {
-  /** `the kind "checkout"` */
+  /** How messages refer to the entry, such as `the kind "checkout"`. */
   readonly title: string;
   readonly settings: readonly FileSetting[];
   readonly values: Readonly<Record<FileName | "handler", string>> &
@@ -47,10 +47,11 @@ interface HandlerEntry {
 }
 
 const secretPrefix = "whsec_";
-/** The range that Standard Webhooks gives. */
+/** The key length that Standard Webhooks specifies. */
 const keyBytes = { min: 24, max: 64 };
 const headerLine = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([\t -~]+)$/;
-const ownHeader = /^(webhook-.*|content-(type|length)|transfer-encoding|connection|traceparent)$/;
+const reservedHeader =
+  /^(webhook-.*|content-(type|length)|transfer-encoding|connection|traceparent)$/;
 
 export class HandlerReader {
   readonly #files: NamedFiles;
@@ -59,7 +60,7 @@ export class HandlerReader {
     this.#files = files;
   }
 
-  /** `undefined`: the entry names no handler. Never throws. */
+  /** Returns `undefined` if the entry has no handler. Never throws. */
   read(
     entry: HandlerEntry,
   ): (Omit<HandlerSettings, "source" | "name"> & EndpointSettings & ShownUrl) | undefined {
@@ -71,7 +72,7 @@ export class HandlerReader {
     const url = new URL(handler);
     if (url.protocol !== "https:")
       this.#refuseAll(entry, ["ca", "cert", "key"], "a handler with https://");
-    const written = filledIn(entry, "handler");
+    const written = unsubstitutedText(entry, "handler");
     const showsPath =
       written === undefined || url.pathname === "/" || written.includes(url.pathname);
     return {
@@ -88,14 +89,15 @@ export class HandlerReader {
 
   #keys(file: NamedFile | undefined): Buffer[] {
     if (file?.path.startsWith(secretPrefix) === true) {
-      const text = "secret-file is a secret; it must be the name of a file that holds the secret";
+      const text =
+        "secret-file is set to the secret itself; it must be the path of a file that contains the secret";
       this.#files.problems.push({ source: file.source, text });
       return [];
     }
     return this.#lines(file, (line) => {
       const key = base64Bytes(line.startsWith(secretPrefix) ? line.slice(secretPrefix.length) : "");
       if (key !== undefined && key.length >= keyBytes.min && key.length <= keyBytes.max) return key;
-      return `must be whsec_ and ${keyBytes.min} to ${keyBytes.max} bytes in Base64; make one with: echo "whsec_$(openssl rand -base64 32)"`;
+      return `must be whsec_ followed by ${keyBytes.min} to ${keyBytes.max} bytes in Base64; generate one with: echo "whsec_$(openssl rand -base64 32)"`;
     });
   }
 
@@ -105,8 +107,8 @@ export class HandlerReader {
       const [, spelled, value] = headerLine.exec(line) ?? [];
       if (spelled === undefined || value === undefined) return "must be NAME: VALUE in ASCII";
       const name = spelled.toLowerCase();
-      if (ownHeader.test(name)) return `names ${name}, which Truba sets itself`;
-      if (names.has(name)) return `names ${name} a second time`;
+      if (reservedHeader.test(name)) return `sets the header ${name}, which is reserved for Truba`;
+      if (names.has(name)) return `repeats the header ${name}`;
       names.add(name);
       return [name, value] as const;
     });
@@ -125,7 +127,7 @@ export class HandlerReader {
     return { authorities, certificate: own?.certificate, key: own?.key };
   }
 
-  /** Reads each line but empty ones and comments. `read` returns a value, or a problem as text. */
+  /** Parses each line except blank lines and comments. `read` returns a value or an error text. */
   #lines<T extends object>(file: NamedFile | undefined, read: (line: string) => T | string): T[] {
     const text = this.#files.text(file);
     if (file === undefined || text === undefined) return [];
@@ -143,18 +145,18 @@ export class HandlerReader {
 
   #refuseAll({ title, settings }: HandlerEntry, names: readonly string[], needed: string): void {
     for (const { key, source } of settings.filter((setting) => names.includes(setting.key)))
-      this.#files.problems.push({ source, text: `${key} of ${title} needs ${needed}` });
+      this.#files.problems.push({ source, text: `${key} of ${title} requires ${needed}` });
   }
 }
 
 function fileOf(entry: HandlerEntry, name: FileName): NamedFile | undefined {
   const setting = entry.settings.find(({ key }) => key === name);
-  const written = filledIn(entry, name);
+  const written = unsubstitutedText(entry, name);
   return setting && { path: entry.values[name], source: setting.source, written };
 }
 
-/** A setting as it is written, if it has variables. */
-function filledIn({ settings }: HandlerEntry, name: string): string | undefined {
+/** The setting's text before substitution, or `undefined` if it contains no variables. */
+function unsubstitutedText({ settings }: HandlerEntry, name: string): string | undefined {
   const value = settings.find(({ key }) => key === name)?.value;
   return value?.kind === "plain" && value.written !== value.text ? value.written : undefined;
 }

@@ -15,7 +15,7 @@ import type { Variables } from "./variables.ts";
 export interface NamedFile {
   readonly path: string;
   readonly source: string;
-  /** Set if the path came from variables. Problems show this instead. */
+  /** The path before variable substitution, if any. Messages show this instead of `path`. */
   readonly written?: string | undefined;
 }
 
@@ -23,7 +23,7 @@ type Reading<Value> = Value | { readonly problem: string };
 
 const pastedToken = new RegExp(`^${secretStart}[\\w-]{43}$`);
 
-/** No method throws: it adds to `problems` and returns `undefined`, as it does without a file. */
+/** Methods never throw. They return `undefined` if no file is given or they record a problem. */
 export class NamedFiles {
   readonly problems: ConfigurationProblem[];
   readonly variables: Variables;
@@ -41,7 +41,8 @@ export class NamedFiles {
 
   secret(file: NamedFile | undefined, read = readSecret): string | undefined {
     if (file !== undefined && pastedToken.test(file.path)) {
-      const text = "has a token in place of a path; it must name a file that holds the secret";
+      const text =
+        "is set to a token instead of a path; it must name a file that contains the secret";
       this.problems.push({ source: file.source, text });
       return undefined;
     }
@@ -49,7 +50,9 @@ export class NamedFiles {
       const reading = readText(bytes);
       if ("problem" in reading) return reading;
       if (!/^\$\{\w+\}$/.test(reading.text.trim())) return read(reading.text);
-      return { problem: "holds a variable, which is not filled in here; it must hold the secret" };
+      return {
+        problem: "contains a variable, which is not substituted here; it must contain the secret",
+      };
     })?.secret;
   }
 
@@ -58,12 +61,12 @@ export class NamedFiles {
       if (bytes.length <= limits.certificateMaxBytes) return read(bytes);
       const max = limits.certificateMaxBytes.toLocaleString("en-US");
       return {
-        problem: `has ${bytes.length.toLocaleString("en-US")} bytes; at most ${max} are read`,
+        problem: `is ${bytes.length.toLocaleString("en-US")} bytes; the limit is ${max}`,
       };
     })?.pem;
   }
 
-  /** Also tries certificate and key, to report their problems with all others at startup. */
+  /** Loads the TLS files and test-builds a context, so that errors are reported with all others. */
   tls(named: { certificate: NamedFile; key: NamedFile }, ca?: NamedFile): TlsFiles | undefined {
     const before = this.problems.length;
     const certificates = this.pem(named.certificate) ?? "";
@@ -72,7 +75,8 @@ export class NamedFiles {
     if (this.problems.length > before) return undefined;
     const { path } = named.certificate;
     const certificate = chainOf(certificates, key);
-    if (certificate === undefined) return this.refuse(named.key, `is no key for ${path}`);
+    if (certificate === undefined)
+      return this.refuse(named.key, `is not the private key for ${path}`);
     try {
       const found = { certificate, key, clientAuthorities };
       createSecureContext(tlsOptions(found));
@@ -101,7 +105,7 @@ export class NamedFiles {
   }
 }
 
-/** When the first certificate of a PEM text ends. */
+/** The expiry time of the first certificate in a PEM text. */
 export function endOfCertificate(pem: string): Date {
   return new Date(new X509Certificate(pem).validTo);
 }

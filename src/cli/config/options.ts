@@ -30,12 +30,12 @@ import {
 export interface Option extends ValueKind {
   /** The value's placeholder in the help; `undefined` for a switch, which is `true` when given. */
   readonly argument?: string;
-  /** As text, like any other source; `undefined`: the option may be absent. */
+  /** The default as text, parsed like any other source; `undefined` if the option may be absent. */
   readonly default?: string;
   readonly help: string;
-  /** Belongs to few setups; stands apart in the help. */
+  /** Rarely needed, and listed under a separate heading in the help. */
   readonly advanced?: true;
-  /** The file may not set it. */
+  /** `false` if the configuration file cannot set the option. */
   readonly inFile?: false;
 }
 
@@ -45,134 +45,134 @@ const table = {
   config: {
     ...path(),
     argument: "FILE",
-    help: "configuration file; without it, truba.yaml if that exists",
+    help: "configuration file; defaults to truba.yaml, if it exists",
     inFile: false,
   },
   data: {
     ...path(),
     argument: "DIR",
     default: "./data",
-    help: "directory of the log and the checkpoints; made at first start",
+    help: "data directory for the log and checkpoints; created on first start",
   },
   log: {
     ...logAddress(),
     argument: "ENGINE",
     default: "own",
-    help: "where the log is: own, in the data directory, or postgres://USER@HOST[,HOST]/DATABASE",
+    help: "log engine: own (built in, stored in the data directory) or postgres://USER@HOST[,HOST]/DATABASE",
   },
   logSchema: {
     ...schemaName(),
     argument: "NAME",
     default: defaultSchema,
-    help: "schema of a log in PostgreSQL",
+    help: "PostgreSQL schema of the log",
     advanced: true,
   },
   logPasswordFile: {
     ...path(),
     argument: "FILE",
-    help: "file with the password for PostgreSQL, read for each new connection; without it, PGPASSWORD or ~/.pgpass",
+    help: "file containing the PostgreSQL password, reread for each connection; defaults to PGPASSWORD or ~/.pgpass",
     advanced: true,
   },
   logDurableStorage: {
     ...trueOrFalse(),
     default: "false",
-    help: "state that PostgreSQL's commits are durable although fsync or full_page_writes is off",
+    help: "trust that PostgreSQL commits are durable even though fsync or full_page_writes is off",
     advanced: true,
   },
   waitForData: {
     ...duration({ minMs: 0, maxMs: limits.dataWaitMaxMs, plain: "s" }),
     argument: "SECONDS",
     default: "0",
-    help: "how long to wait for another process that uses the data directory, as in a rolling update",
+    help: "how long to wait for another process to release the data directory, as in a rolling update",
   },
   listen: {
     ...address({ portMin: 0 }),
     argument: "HOST:PORT",
     default: "127.0.0.1:8765",
-    help: "where clients connect; port 0 picks a free one",
+    help: "address to listen on for clients; port 0 picks a free port",
   },
   http: {
     ...addressOrOff(),
     argument: "HOST:PORT",
     default: "127.0.0.1:8080",
-    help: "where HTTP, its pages and metrics are served; port 0 picks a free one, off serves none",
+    help: "address of the HTTP API, console and metrics, or off to disable them; port 0 picks a free port",
   },
   advertise: {
     ...address({ portMin: 1 }),
     argument: "HOST:PORT",
-    help: "the address to tell others, where it differs from --listen",
+    help: "address to advertise to clients and other nodes, if it differs from --listen",
   },
   join: {
     ...addresses(),
     argument: "HOST:PORT",
-    help: "client ports of nodes whose cluster this node joins, separated by commas",
+    help: "comma-separated client addresses of nodes in the cluster to join",
   },
   deadAfter: {
     ...duration({ minMs: 1_000, maxMs: unitsMs.d, plain: "s" }),
     argument: "SECONDS",
     default: String(limits.deadAfterMs / 1_000),
-    help: "silence after which a node is taken for dead, and its leases and sessions return",
+    help: "time without contact after which a node is considered dead and its leases and sessions are released",
   },
   rebuildAfter: {
     ...duration({ minMs: 1_000, maxMs: 7 * unitsMs.d, plain: "s" }),
     argument: "SECONDS",
     default: String(limits.rebuildAfterMs / 1_000),
-    help: "with placement spread: silence after which a node's replicas are rebuilt on other nodes",
+    help: "with spread placement: time without contact after which a node's replicas are rebuilt on other nodes",
     advanced: true,
   },
   rebalanceAfter: {
     ...duration({ minMs: 1_000, maxMs: 365 * unitsMs.d, plain: "s" }),
     argument: "SECONDS",
     default: String(limits.rebalanceAfterMs / 1_000),
-    help: "with placement spread: how long all nodes must be up before replicas move to even them out",
+    help: "with spread placement: how long all nodes must be up before replicas are rebalanced",
     advanced: true,
   },
   peerTokenFile: {
     ...path(),
     argument: "FILE",
-    help: "file with the secret that the nodes of a cluster show to each other; one on a second line is accepted too",
+    help: "file containing the secret that cluster nodes authenticate with; a second line is also accepted, for rotation",
   },
   insecure: {
     ...trueOrFalse(),
     default: "false",
-    help: "allow listening beyond this machine without authentication",
+    help: "allow listening on a non-loopback address without authentication",
   },
   tlsCert: {
     ...path(),
     argument: "FILE",
-    help: "this node's certificate and its chain, in PEM: both ports speak TLS then",
+    help: "PEM file with this node's certificate chain; enables TLS on both ports",
   },
   tlsKey: {
     ...path(),
     argument: "FILE",
-    help: "the private key of --tls-cert, in PEM",
+    help: "PEM file with the private key for --tls-cert",
   },
   tlsClientCa: {
     ...path(),
     argument: "FILE",
-    help: "authorities, in PEM: clients must show a certificate of one of them",
+    help: "PEM file with CA certificates; clients must present a certificate signed by one of them",
   },
   httpOrigins: {
     ...origins(),
     argument: "ORIGINS",
-    help: "origins of other pages whose scripts may use this node over HTTP, separated by commas",
+    help: "comma-separated origins that may call the HTTP API from a browser (CORS)",
     advanced: true,
   },
   replicationFactor: {
     ...whole({ min: 1, max: limits.replicationFactorMax }),
     argument: "N",
-    help: "members that vote; with 1, no failure of that member is tolerated; without it as many as nodes have joined, at most 3",
+    help: "number of voting members; 1 tolerates no failure of the voter; defaults to the number of nodes, up to 3",
   },
   placement: {
     ...choice(["full", "spread"]),
     argument: "MODE",
-    help: "of a new cluster: full keeps all data on every member, spread keeps each partition on its voters only; without it full",
+    help: "data placement of a new cluster: full (the default) keeps all data on every member; spread keeps each partition only on its voters",
   },
   partitions: {
     ...whole({ min: 1, max: limits.partitionsMaxCount }),
     argument: "N",
     default: "4",
-    help: "partitions of a new cluster; later only a restore adds more",
+    help: "number of partitions of a new cluster; only a restore can increase it later",
   },
   clusterName: {
     ...humanName(),
@@ -183,68 +183,68 @@ const table = {
   name: {
     ...machineName(),
     argument: "NAME",
-    help: "name of this node; without it, one is made once and kept",
+    help: "name of this node; by default, generated on first start",
   },
   documentKeep: {
     ...choice(["disk"]),
     argument: "disk",
-    help: "allow documents beside a log in PostgreSQL; they stay on this node's disk",
+    help: "enable documents with a PostgreSQL log; they are stored on this node's disk",
     advanced: true,
   },
   documentPeers: {
     ...peerAddresses(),
     argument: "PEERS",
-    help: "nodes to exchange documents with, as HOST:PORT of their HTTP ports, separated by commas",
+    help: "comma-separated HTTP addresses (HOST:PORT) of nodes to exchange documents with",
   },
   documentPeerTokenFile: {
     ...path(),
     argument: "FILE",
-    help: "what holds the secret of the token that those nodes are shown",
+    help: "file containing the token to present to document peers",
     advanced: true,
   },
   documentHistoryDays: {
     // Up to a hundred years.
     ...duration({ minMs: unitsMs.d, maxMs: 36_500 * unitsMs.d, plain: "d", unit: "d" }),
     argument: "DAYS",
-    help: "how long history of documents is kept that every node has; without it for ever",
+    help: "how long to keep document history that every node has received; by default, forever",
     advanced: true,
   },
   maxMemory: {
     ...size({ min: limits.memoryMinBytes, max: Number.MAX_SAFE_INTEGER }),
     argument: "SIZE",
-    help: "size that the process stays under, by refusing new data; without it, 90 % of the container or machine",
+    help: "memory limit of the process, enforced by rejecting new data; defaults to 90 % of the container's or machine's memory",
   },
   logLevel: {
     ...choice(logLevels),
     argument: "LEVEL",
     default: "info",
-    help: `least severe log lines to print: ${logLevels.join(", ")}`,
+    help: `minimum level of log messages: ${logLevels.join(", ")}`,
   },
   shutdownSeconds: {
     ...duration({ minMs: 1_000, maxMs: limits.shutdownOptionMaxSeconds * 1_000, unit: "s" }),
     argument: "SECONDS",
     default: String(limits.shutdownMaxMs / 1_000),
-    help: "how long a stop may take before the process ends anyway",
+    help: "how long a graceful shutdown may take before the process exits anyway",
     advanced: true,
   },
   walSegmentBytes: {
     ...size({ min: limits.walSegmentMinBytes, max: limits.walSegmentMaxBytes }),
     argument: "SIZE",
     default: String(limits.walSegmentBytes),
-    help: "size of one segment of the log; on disks below 4 GiB 16777216 unless given",
+    help: "size of a write-ahead log segment; defaults to 16MiB on disks smaller than 4 GiB",
     advanced: true,
   },
   diskReserveBytes: {
     ...size({ min: 0, max: Number.MAX_SAFE_INTEGER }),
     argument: "SIZE",
-    help: "free disk space that new data must leave, so that a full disk can be worked off; without it 268435456, on a small disk an eighth of it",
+    help: "disk space reserved for draining queues and deleting data when the disk is full; defaults to 256MiB, at most an eighth of the disk",
     advanced: true,
   },
   requestIdsBytes: {
     ...size({ min: limits.requestIdsMinBytes, max: limits.requestIdsMaxBytes }),
     argument: "SIZE",
     default: String(limits.requestIdsBytes),
-    help: "memory for the request ids of the last ten minutes; when it is full, new ones wait",
+    help: "memory for remembering the request ids of the last ten minutes; when it is full, requests with new ids wait",
     advanced: true,
   },
 } as const satisfies Readonly<Record<string, Option>>;

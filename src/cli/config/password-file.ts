@@ -4,8 +4,8 @@ import { type NamedFile, NamedFiles } from "./named-files.ts";
 import type { SecretReading } from "./secret.ts";
 
 /**
- * Checks the file now, and gives a function that reads it again. The last password stays in use
- * while the file is empty or missing, as in the middle of a rotation, and if it was a pipe.
+ * Checks the file, and returns a function that rereads it. The previous password is kept while the
+ * file is empty or missing, as during a rotation, or if the file is a pipe.
  */
 export function passwordReader(
   file: NamedFile | undefined,
@@ -19,7 +19,7 @@ export function passwordReader(
   };
 }
 
-/** Blanks and quotes may be part of a password. */
+/** Strips only trailing line breaks, because spaces and quotes may be part of a password. */
 function readPassword(text: string): SecretReading {
   const secret = text.replace(/[\r\n]+$/, "");
   return secret === "" ? { problem: "is empty" } : { secret };

@@ -6,7 +6,7 @@ import type { PeerAddress } from "../../documents/links/message-link.ts";
 import { defaultDocument, isDocumentName } from "../../documents/document-name.ts";
 import { parseAddress } from "../address.ts";
 
-/** The peer in the text, or `undefined` when it names none. */
+/** Parses a peer address. Returns `undefined` if it is invalid. */
 export function parsePeerAddress(text: string): PeerAddress | undefined {
   const parts = /^(?:(ws|wss|http|https):\/\/)?([^/]+)(?:\/|\/d\/([^/]+))?$/.exec(text);
   if (parts === null) return undefined;

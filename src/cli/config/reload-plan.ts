@@ -1,6 +1,7 @@
 /**
- * Compares the configuration in use with a reread one: what a reload changes, what waits for a
- * restart, and what it must refuse. Pure. Its texts name settings and never show their values.
+ * Compares the active configuration with a reread one, to find what a reload changes, what needs a
+ * restart, and what must be rejected. It has no side effects. Its messages name settings but never
+ * show their values.
  */
 import { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -15,15 +16,15 @@ export interface ReloadPlan {
   readonly next: LoadedConfiguration;
   readonly changed: readonly string[];
   readonly needsRestart: readonly string[];
-  /** If there is one, nothing may be applied. */
+  /** Reasons to reject the reload. If there are any, nothing may be applied. */
   readonly refusals: readonly string[];
 }
 
 export interface ReloadFacts {
   readonly current: LoadedConfiguration;
-  /** Without problems. */
+  /** The reread configuration, which must have no problems. */
   readonly reread: LoadedConfiguration;
-  /** Whether other nodes link to this one's client port. */
+  /** Whether other nodes connect to this node's client port. */
   readonly hasPeers: boolean;
   readonly wallMs: number;
 }
@@ -60,9 +61,9 @@ class Comparison {
   tokens({ current, reread }: ReloadFacts): void {
     const [before, after] = [current.sections.tokens, reread.sections.tokens];
     if (after.length === 0 && before.length > 0)
-      this.#refuseOff("the configuration has no tokens any more", "authentication");
+      this.#rejectDisabling("the new configuration has no tokens", "authentication");
     else if (after.length > 0 && !after.some(({ role }) => role === "admin"))
-      this.refusals.push("no token has the role admin, so nobody could reload again; add one");
+      this.refusals.push("no token has the admin role, which further reloads require; add one");
     if (before.length === 0 && after.length > 0) this.changed.push("tokens are now required");
     for (const name of new Set([...before, ...after].map((token) => token.name))) {
       const [old, now] = [before, after].map((list) => list.find((each) => each.name === name));
@@ -73,14 +74,14 @@ class Comparison {
 
   peerSecrets({ current, reread, hasPeers }: ReloadFacts): void {
     const [before, after] = [current.clusterSecrets, reread.clusterSecrets];
-    const beginsTokens = current.sections.tokens.length === 0 && reread.sections.tokens.length > 0;
+    const enablesTokens = current.sections.tokens.length === 0 && reread.sections.tokens.length > 0;
     if (after.length === 0 && before.length > 0)
-      this.#refuseOff("peer-token-file is not set any more", "the authentication of peers");
-    else if (after.length === 0 && beginsTokens && hasPeers)
-      this.refusals.push("with tokens, the members of a cluster need peer-token-file; set it too");
+      this.#rejectDisabling("peer-token-file was removed", "peer authentication");
+    else if (after.length === 0 && enablesTokens && hasPeers)
+      this.refusals.push("enabling tokens in a cluster requires peer-token-file; set it too");
     if (!isDeepStrictEqual(before, after)) {
       const shows = before[0] === after[0] ? "the same" : "a new";
-      this.changed.push(`peer-token-file: shows ${shows} secret, accepts ${after.length}`);
+      this.changed.push(`peer-token-file: presents ${shows} secret, accepts ${after.length}`);
     }
     if (current.peerToken !== reread.peerToken)
       this.changed.push(
@@ -88,10 +89,10 @@ class Comparison {
       );
   }
 
-  /** A port decides at its start whether it uses TLS, and whether it asks for certificates. */
+  /** Whether a port uses TLS, and whether it requires client certificates, is fixed at startup. */
   tls(before: TlsFiles | undefined, after: TlsFiles | undefined, wallMs: number) {
     if (before === undefined || after === undefined) {
-      if (before !== undefined) this.#refuseOff("tls-cert is not set any more", "TLS");
+      if (before !== undefined) this.#rejectDisabling("tls-cert was removed", "TLS");
       if (after !== undefined) this.needsRestart.push("tls-cert, to turn TLS on");
       return before;
     }
@@ -103,8 +104,8 @@ class Comparison {
       return { ...after, clientAuthorities: undefined };
     }
     if (after.clientAuthorities === undefined)
-      this.#refuseOff("tls-client-ca is not set any more", "the check of client certificates");
-    this.changed.push("tls-client-ca: new authorities");
+      this.#rejectDisabling("tls-client-ca was removed", "client certificate verification");
+    this.changed.push("tls-client-ca: new CA certificates");
     return after;
   }
 
@@ -122,7 +123,7 @@ class Comparison {
       for (const file of ["secret-file", "headers-file", "cert", "ca"] as const) {
         if (isDeepStrictEqual(had[file], has[file])) continue;
         if (has[file] === undefined && file !== "ca")
-          this.#refuseOff(`the ${title} has no ${file} any more`, "its authentication");
+          this.#rejectDisabling(`${file} was removed from the ${title}`, "its authentication");
         this.changed.push(`${title}: ${file}`);
       }
       return { ...old, keys: now.keys, headers: now.headers, trust: now.trust };
@@ -143,14 +144,16 @@ class Comparison {
     const { validFrom, validTo } = new X509Certificate(pem);
     const [from, to] = [new Date(validFrom), new Date(validTo)];
     if (wallMs > to.getTime())
-      this.refusals.push(`${title} holds a certificate that expired at ${to.toISOString()}`);
+      this.refusals.push(`${title} contains a certificate that expired at ${to.toISOString()}`);
     if (wallMs < from.getTime())
-      this.refusals.push(`${title} holds a certificate not valid before ${from.toISOString()}`);
+      this.refusals.push(
+        `${title} contains a certificate that is not valid before ${from.toISOString()}`,
+      );
     this.changed.push(`${title}: new certificate, valid until ${to.toISOString()}`);
   }
 
-  /** A file that is half written or missing looks the same as one that was emptied on purpose. */
-  #refuseOff(cause: string, protection: string): void {
+  /** Rejects disabling a protection, as a half-written file looks like one emptied on purpose. */
+  #rejectDisabling(cause: string, protection: string): void {
     this.refusals.push(`${cause}, and only a restart can turn ${protection} off`);
   }
 }
@@ -173,7 +176,7 @@ function fixedPartOf({ url, timeoutMs, concurrency, delayMs }: ConfiguredHandler
   return { url: url.href, timeoutMs, concurrency, delayMs };
 }
 
-/** By the settings that name their files; `undefined`: not set. A new key has a new `cert`. */
+/** A handler's secrets by setting name; `undefined` if unset. A new key implies a new `cert`. */
 function secretsOf({ keys, headers, trust }: ConfiguredHandler) {
   return {
     "secret-file": keys.length === 0 ? undefined : keys,

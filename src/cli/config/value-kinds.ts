@@ -20,21 +20,23 @@ import { parsePeerAddress } from "./peer-addresses.ts";
 export interface ValueKind<Value = unknown> {
   /** `undefined` for text that is invalid or out of range. */
   readonly parse: (given: string) => Value | undefined;
-  /** The reason for a refusal, to finish "it …", where the range would not explain it. */
+  /** Why a value is invalid, if `range` would not explain it. Completes the sentence "it …". */
   readonly problem?: (given: string) => string | undefined;
-  /** The accepted values, to finish "it must be …". */
+  /** Describes the accepted values. Completes the sentence "it must be …". */
   readonly range: string;
   /** For a comma-separated list: the kind of its items. */
   readonly item?: ValueKind;
-  /** Names a required resource: an empty variable (as from Docker Compose) is not "unset". */
+  /**
+   * The value names a resource, so an empty variable (as from Compose) is an error, not "unset".
+   */
   readonly named?: boolean;
-  /** A refused value may hold a secret, and is not shown. */
+  /** Error messages omit the value, because it may contain a secret. */
   readonly hidden?: boolean;
-  /** A suggestion to end the sentence with: `; did you mean 30s?`, or nothing. */
+  /** Returns a suggestion to append to the message, such as `; did you mean 30s?`, or "". */
   readonly meant?: (given: string) => string;
 }
 
-/** Why a text was refused, to finish "it …". `written`: before variables were filled in. */
+/** Why a text is invalid, completing "it …". `written` is the text before variable substitution. */
 export function refusalOf(
   { problem, range, meant }: ValueKind,
   given: string,
@@ -45,12 +47,12 @@ export function refusalOf(
   return problem?.(given) ?? `must be ${range}${meant?.(given) ?? ""}`;
 }
 
-/** `parse` gets the text without the quotes and blanks around it. */
+/** Defines a kind whose `parse` receives the text without surrounding quotes and spaces. */
 function kind<Value>(range: string, parse: ValueKind<Value>["parse"]): ValueKind<Value> {
   return { range, parse: (given) => parse(bareText(given)) };
 }
 
-/** Text that is taken as it is, unless `problemOf` refuses it. */
+/** Defines a kind that accepts the text unchanged, unless `problemOf` reports a problem. */
 function checkedText(range: string, problemOf: (text: string) => string | undefined) {
   const problem = (given: string) => problemOf(bareText(given));
   return { ...kind(range, (text) => (problemOf(text) === undefined ? text : undefined)), problem };
@@ -91,14 +93,14 @@ export function trueOrFalse(): ValueKind<boolean> {
 }
 
 export function address({ portMin }: { portMin: number }) {
-  const range = `HOST:PORT, the port from ${portMin} to 65535, an IPv6 address in brackets ("[::1]:8765")`;
+  const range = `HOST:PORT, with a port from ${portMin} to 65535 and an IPv6 host in brackets ("[::1]:8765")`;
   return kind(range, (given) => {
     const value = parseAddress(given);
     return value !== undefined && value.port >= portMin ? value : undefined;
   });
 }
 
-/** Client ports of nodes. */
+/** A comma-separated list of nodes' client addresses. */
 export function addresses() {
   const item = address({ portMin: 1 });
   return list(`addresses separated by commas, each ${item.range}`, item);
@@ -120,24 +122,24 @@ export function path(): ValueKind<string> {
   };
 }
 
-/** A name for people: words with spaces between them. */
+/** A display name, which may contain spaces. */
 export function humanName() {
-  const range = `1 to ${limits.nameMaxBytes} bytes of text without control characters or spaces around it`;
-  // No-break spaces look like others, and are typed by nobody on purpose.
+  const range = `1 to ${limits.nameMaxBytes} bytes of text without control characters or surrounding spaces`;
+  // No-break spaces look like ordinary spaces and are never intended, so normalize them.
   return kind(range, (given) =>
     matching(given.replaceAll(/\p{Zs}/gu, " "), /^[^\p{C}\p{Zl}\p{Zp}]+$/u, limits.nameMaxBytes),
   );
 }
 
-/** A name for machines. */
+/** An identifier: printable ASCII without spaces. */
 export function machineName() {
   const range = `1 to ${limits.nameMaxBytes} printable ASCII characters without spaces`;
   return kind(range, (given) => matching(given, /^[!-~]+$/, limits.nameMaxBytes));
 }
 
-/** A name that is safe in lists separated by blanks or commas. */
+/** A name that is safe in lists separated by spaces or commas. */
 export function listedName({ maxBytes }: { maxBytes: number }) {
-  const range = `1 to ${maxBytes} printable ASCII characters without spaces and commas`;
+  const range = `1 to ${maxBytes} printable ASCII characters without spaces or commas`;
   return kind(range, (given) => matching(given, /^[!-+\--~]+$/, maxBytes));
 }
 
@@ -145,7 +147,7 @@ function matching(name: string, form: RegExp, maxBytes: number): string | undefi
   return Buffer.byteLength(name) <= maxBytes && form.test(name) ? name : undefined;
 }
 
-/** An address that Truba posts to. */
+/** The URL of an HTTP handler. */
 export function httpUrl() {
   const range = "a URL that begins with http:// or https://, without a user or a password";
   return kind(range, (given) => {
@@ -155,7 +157,7 @@ export function httpUrl() {
   });
 }
 
-/** Origins of pages. */
+/** A comma-separated list of browser origins. */
 export function origins() {
   const item = kind("an origin such as https://app.example:8443", originOf);
   const range = `1 to ${limits.originsMaxCount} origins such as https://app.example:8443, separated by commas`;
@@ -194,20 +196,20 @@ export function sha256() {
   return kind(range, (given) => (/^[0-9a-f]{64}$/i.test(given) ? given.toLowerCase() : undefined));
 }
 
-const peerForms = "HOST:PORT, or HOST:PORT/d/NAME for one document, with wss:// before it for TLS";
+const peerForms = "HOST:PORT, or HOST:PORT/d/NAME for one document, prefixed with wss:// for TLS";
 
 /** Nodes to exchange documents with. */
 export function peerAddresses() {
   return {
     item: kind(peerForms, parsePeerAddress),
-    range: `1 to ${limits.documentLinksMaxCount} peers, each once, separated by commas: ${peerForms}`,
+    range: `1 to ${limits.documentLinksMaxCount} distinct peers, separated by commas: ${peerForms}`,
     parse: (given: string): readonly PeerAddress[] | undefined => {
       const texts = bareText(given)
         .split(",")
         .map((one) => one.trim());
       const peers = texts.map(parsePeerAddress).filter((one) => one !== undefined);
-      const sound = peers.length === texts.length && peers.length <= limits.documentLinksMaxCount;
-      return sound && new Set(texts).size === texts.length ? peers : undefined;
+      const isValid = peers.length === texts.length && peers.length <= limits.documentLinksMaxCount;
+      return isValid && new Set(texts).size === texts.length ? peers : undefined;
     },
   };
 }
@@ -218,7 +220,7 @@ export function logAddress(): ValueKind<string> {
     const database = readPostgresAddress(text);
     return "problem" in database ? database.problem : undefined;
   });
-  // An empty variable must not fall back to a log on a disk that may not last.
+  // An empty variable must not select the built-in log, because the local disk may be ephemeral.
   return { ...checked, named: true, hidden: true };
 }
 

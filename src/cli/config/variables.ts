@@ -1,6 +1,7 @@
 /**
- * Environment variables in the configuration, written as in a Compose file. Unlike there, a missing
- * variable is a problem, and other dollar signs stay as they are: passwords and URLs have them.
+ * Substitutes environment variables in the configuration, using Docker Compose syntax. Unlike in
+ * Compose, a missing variable is an error, and other dollar signs are kept, because passwords and
+ * URLs contain them.
  */
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -10,7 +11,7 @@ const reference = /\$?\$\{[^{}]*\}?|(?<![\w$])\$?\$[A-Z_][A-Z\d_]*(?![\w$])/g;
 const forms = /^\$(?:(\w+)|\{([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})$/;
 
 export class Variables {
-  /** The names that were referred to. */
+  /** The names of the variables referenced so far. */
   readonly used = new Set<string>();
   readonly #environment: Environment;
 
@@ -18,7 +19,7 @@ export class Variables {
     this.#environment = environment;
   }
 
-  /** The text with its variables filled in. A problem finishes "it …", and shows no value. */
+  /** Substitutes the variables in a text. A problem completes "it …" and never shows a value. */
   fill(written: string): { readonly text: string } | { readonly problem: string } {
     const problems: string[] = [];
     const text = written.replaceAll(reference, (found) => {
@@ -36,6 +37,6 @@ export class Variables {
       return fallback;
     });
     if (problems.length === 0) return { text };
-    return { problem: `${problems.join(", and ")}; write $$ if the $ is meant literally` };
+    return { problem: `${problems.join(", and ")}; write $$ for a literal $` };
   }
 }

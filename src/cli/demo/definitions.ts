@@ -1,4 +1,4 @@
-/** What the shop keeps in Truba. Finished work is kept for minutes, so the data stays small. */
+/** The demo shop's queues, workflow, sessions and records. Finished work expires within minutes. */
 import { json, queue, records, session, workflow } from "../../index.ts";
 
 export interface Order {
@@ -18,7 +18,7 @@ export const reports = queue("reports", {
   keep: "10m",
   maxSize: 100,
 });
-/** It has no worker. */
+/** This queue has no worker, so it shows a backlog. */
 export const returns = queue("returns", { schema: json<Order>() });
 
 export const cart = session("cart", { record: json<Order | "reminded">(), repeats: 3 });

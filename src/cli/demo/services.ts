@@ -1,4 +1,4 @@
-/** Stands for the services that a shop calls: they take time, and some calls fail. */
+/** Fakes the external services that a shop calls: calls take time, and some fail. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 const outagesMaxCount = 1_000;
@@ -6,14 +6,14 @@ const outagesMaxCount = 1_000;
 export class Services {
   readonly #outages = new Map<string, { times: number; error: Error }>();
 
-  /** The next calls with this name fail. Later ones succeed, so a retry by hand mends the work. */
+  /** Fails the next `times` calls with this name. Later calls succeed, so a manual retry works. */
   fail(name: string, times: number, error: Error): void {
-    // Work that was removed never makes its calls.
+    // Removed work never makes its calls, so its entries would accumulate.
     if (this.#outages.size >= outagesMaxCount) this.#outages.clear();
     this.#outages.set(name, { times, error });
   }
 
-  /** Takes about `ms`. */
+  /** Waits about `ms`, then throws if a failure was set up for this name. */
   async call(name: string, ms: number, { signal }: { signal: AbortSignal }): Promise<void> {
     await sleep(ms * (0.5 + Math.random()), undefined, { signal });
     const outage = this.#outages.get(name);

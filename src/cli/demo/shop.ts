@@ -8,9 +8,9 @@ import { workers } from "./workers.ts";
 
 /** Milliseconds to wait after a job has run `count` times. */
 type Pause = (count: number) => number;
-/** From three visits a second to one, and back, in about five minutes. */
+/** The rate swings from three visits a second to one and back, in about five minutes. */
 const betweenVisits: Pause = (count) => 1_000 / (2 + Math.cos(count / 80));
-/** A document keeps its whole history, so its changes become rarer. */
+/** A document keeps its whole history, so change it less and less often. */
 const betweenOffers: Pause = (count) => 5_000 + count * 1_000;
 
 interface ShopOptions {
@@ -30,7 +30,7 @@ export async function openShop(
   });
   const closing = new AbortController();
   const { signal } = closing;
-  /** Runs the job again and again, also after an error. */
+  /** Runs the job repeatedly, even after an error. */
   const repeat = async (pause: number | Pause, job: (count: number) => Promise<unknown>) => {
     for (let count = 0; !signal.aborted; count++) {
       await job(count).catch((error: unknown) => signal.aborted || onError(error));
@@ -38,7 +38,7 @@ export async function openShop(
     }
   };
   const services = new Services();
-  // A worker ends when its queue is deleted. The queue comes back, and then the worker does.
+  // A worker stops when its queue is deleted, so recreate the queues and restart the workers.
   for (const start of workers(db, services)) void repeat(2_000, () => start().finished());
   void repeat(10_000, () => createQueues(db));
   void repeat(betweenVisits, (count) => visit(db, services, count));
@@ -66,7 +66,7 @@ async function createQueues(db: Truba): Promise<void> {
     await db.queue<unknown, unknown>(each).create({ ifAbsent: true });
 }
 
-/** Failed work stays until somebody decides about it, and nobody may be watching. */
+/** Removes old failed work, which would otherwise pile up in an unattended demo. */
 async function dropOldFailures(db: Truba): Promise<void> {
   const runs = await db.workflows(order).list({ state: "failed" });
   for (const { id } of surplus(runs, (run) => run.createdAtMs))
@@ -78,7 +78,7 @@ async function dropOldFailures(db: Truba): Promise<void> {
   for (const { task } of surplus(letters, (each) => each.task)) await db.queue(emails).cancel(task);
 }
 
-/** All but the newest twelve. */
+/** Returns all items except the newest twelve. */
 function surplus<T>(list: readonly T[], timeOf: (each: T) => number): T[] {
   return list.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(0, -12);
 }

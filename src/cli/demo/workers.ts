@@ -1,12 +1,12 @@
-/** The shop's workers: for a workflow, three queues and a kind of sessions. */
+/** The shop's workers: for a workflow, three queues and a session kind. */
 import type { Truba, Worker } from "../../index.ts";
 import { cart, emails, order, reminders, reports, stock } from "./definitions.ts";
 import type { Services } from "./services.ts";
 
-/** The failures are there to be seen in the console, not in the terminal. */
+/** The failures are meant to be seen in the console, not in the terminal. */
 const quiet = { concurrency: 16, backoff: { first: 200, max: 5_000 }, onError: () => {} };
 
-/** Each function starts a worker. */
+/** Returns functions that each start one worker. */
 export function workers(db: Truba, services: Services): (() => Pick<Worker<never>, "finished">)[] {
   return [
     () => fulfilOrders(db, services),
@@ -62,7 +62,7 @@ async function addStock(db: Truba, item: string, change: number): Promise<{ coun
   const key = `stock:${item}`;
   const before = await db.records(stock).get(key);
   const left = (before?.value.count ?? 0) + change;
-  const after = { count: left >= 0 ? left : 500 }; // An empty shelf is filled at once.
+  const after = { count: left >= 0 ? left : 500 }; // Restock immediately when sold out.
   await db.records(stock).set(key, after, { ifVersion: before?.version ?? 0 });
   return after;
 }

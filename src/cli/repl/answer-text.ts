@@ -1,7 +1,7 @@
 /**
- * Formats answers for people: Warehouse's wording for records, name-value pairs for one item, a
- * table for several. Payloads are text if valid UTF-8, else hexadecimal. Numbers appear as they
- * must be typed.
+ * Formats replies for people: Warehouse's wording for records, name-value pairs for one item, and a
+ * table for several. Payloads are shown as text if they are valid UTF-8, otherwise in hexadecimal.
+ * Numbers are shown as they must be typed.
  */
 import { isUtf8 } from "node:buffer";
 import { durationText } from "../../base/time/duration.ts";
@@ -15,7 +15,7 @@ import { cut, runDetailsText, runListText, runResultText } from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface PrintedAnswer {
-  /** Without the last line break. Bytes where they must reach a pipe as they are. */
+  /** The output without its final line break. A Buffer if it must reach a pipe unchanged. */
   readonly text: string | Buffer;
   /** A missing record also counts as success. */
   readonly succeeded: boolean;
@@ -25,7 +25,7 @@ export interface Screen {
   /** On a terminal, control characters are escaped. */
   readonly isTerminal: boolean;
   readonly hasColors: boolean;
-  /** Tables have no empty columns and no long cells, and durations have units: `1m30s`. */
+  /** Tables omit empty columns and truncate long cells, and durations look like `1m30s`. */
   readonly isCompact?: boolean;
 }
 
@@ -53,7 +53,7 @@ const runTexts: Readonly<Partial<Record<string, (response: never) => string>>> =
   "workflow.result": runResultText,
 };
 
-/** Whatever a node answers with, as one line. */
+/** Formats any reply as one line. */
 export function plainText(reply: RespReply): string {
   if (Buffer.isBuffer(reply)) return bytesText(reply);
   if (reply === null) return "-";
@@ -70,7 +70,7 @@ const recordTexts: ReadonlyMap<string, string> = new Map([
   ["deleted", "Deleted"],
 ]);
 
-/** `Created (2 replicas)`, in this wording for every number. */
+/** Formats a record write as `Created (2 replicas)`. Warehouse uses the plural even for 1. */
 function recordAnswer(fields: ReplyFields): PrintedAnswer {
   const status = plainText(fields.get("status") ?? null);
   if (status === "exists" || status === "conflict")
@@ -83,7 +83,7 @@ function recordAnswer(fields: ReplyFields): PrintedAnswer {
   return { text: `${done} (${plainText(fields.get("copies") ?? null)} replicas)`, succeeded: true };
 }
 
-/** The value as it was given; a terminal gets no control characters but tabs and line breaks. */
+/** Returns the stored value. A terminal gets control characters escaped, except tab and newline. */
 export function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer {
   const value = fields.get("value") ?? null;
   if (!Buffer.isBuffer(value)) return { text: "Not found", succeeded: true };
@@ -93,7 +93,7 @@ export function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer 
   return { text: safe.join("\n"), succeeded: true };
 }
 
-/** Any response: pairs for its single values, and tables for its lists. */
+/** Formats any response: name-value pairs for single values, and tables for lists. */
 export function verbText(fields: ReplyFields, screen: Screen): string {
   const [first] = fields;
   if (first === undefined) return "Done";
@@ -102,7 +102,7 @@ export function verbText(fields: ReplyFields, screen: Screen): string {
   if (!Array.isArray(value)) return detailsText(fields, screen);
   if (value.length === 0) return `No ${name}`;
   const rows = value.map(fieldsOf);
-  // Records of a session are a list of their own; they do not fit into a row.
+  // A session's records are a nested list, which does not fit into a table row.
   if (rows.some((row) => row.has("records")))
     return rows.map((row) => detailsText(row, screen)).join("\n\n");
   return listText(rows, listColumns[name], screen);
@@ -118,7 +118,7 @@ function detailsAndTables(fields: ReplyFields, screen: Screen): string {
   return parts.join("\n\n");
 }
 
-/** Several things, each with fields of its own. */
+/** Whether the value is a list of maps, which is shown as a table. */
 function isList(value: RespReply): value is RespReply[] {
   return Array.isArray(value) && value.some((item) => item instanceof Map);
 }
@@ -151,7 +151,7 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
   transactions: ["position", "source", "id", "final", "verdict", "operations"],
 };
 
-/** Names and ids are never cut, since other commands need them. */
+/** The fields that may be truncated. Names and ids never are, since other commands need them. */
 const longFields = new Set(["payload", "result", "progress", "failures", "reason", "lastError"]);
 
 function listText(
@@ -159,13 +159,13 @@ function listText(
   chosen: readonly string[] | undefined,
   screen: Screen,
 ): string {
-  // A lease's end makes its length redundant.
+  // The lease's end time makes its duration redundant.
   const all = new Set(rows.flatMap((row) => [...row.keys()]));
   if (all.has("leaseEndsAtMs")) all.delete("leaseMs");
   const cell = (row: ReplyFields, name: string): string => {
     const value = row.get(name) ?? null;
     if (screen.isCompact !== true || !longFields.has(name)) return fieldText(name, value, screen);
-    // Of several failures, the last one fits.
+    // A cell has space for only the last of several failures.
     return cut(fieldText(name, Array.isArray(value) ? value.slice(-1) : value, screen));
   };
   const names = (chosen ?? [...all]).filter(
@@ -211,7 +211,7 @@ function isNumber(value: RespReply | undefined): boolean {
   return typeof value === "number" || typeof value === "bigint";
 }
 
-/** Whether the field is a moment, in milliseconds since 1970, and not a duration. */
+/** Whether the field is a timestamp, in milliseconds since 1970, rather than a duration. */
 function isMoment(name: string): boolean {
   return name === "atMs" || name.endsWith("AtMs");
 }

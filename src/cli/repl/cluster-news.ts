@@ -1,24 +1,24 @@
-/** Warehouse's words about the cluster: at the start, after a change of nodes, and as a warning. */
+/** The REPL's messages on connecting, reconnecting and cluster warnings, in Warehouse's wording. */
 import { addressText } from "../../client/addresses.ts";
 import type { RespLink } from "../../client/resp/resp-link.ts";
 import { sizeWarning } from "../../protocol/heartbeat.ts";
 import { cellText } from "../output.ts";
 
-/** The other nodes may list a lost node for some seconds more. */
+/** How long to hide a disconnected node, which other nodes may still list for a few seconds. */
 const lostForMs = 5_000;
 
 export class ClusterNews {
-  /** The text of the first connection. */
+  /** The message for the first connection. */
   greeting = "";
-  /** Told everything after the greeting. */
+  /** Receives every message after the greeting. */
   print: (text: string) => void = () => {};
-  /** When each address was lost. */
+  /** When the connection to each address was lost. */
   readonly #lost = new Map<string, number>();
   #warning: string | undefined;
 
   connected(link: RespLink): void {
     for (const address of link.spellings) this.#lost.delete(address);
-    const { nodes, warning } = this.#look(link);
+    const { nodes, warning } = this.#currentNodes(link);
     const place = `${link.heartbeat?.cluster} at ${addressText(link.address)}`;
     const text = [
       `${this.greeting === "" ? "Connected" : "Reconnected"} to a database of ${place}`,
@@ -34,7 +34,7 @@ export class ClusterNews {
   }
 
   beat(link: RespLink): void {
-    const { warning } = this.#look(link);
+    const { warning } = this.#currentNodes(link);
     if (warning !== undefined && warning !== this.#warning)
       this.print(cellText(`WARNING: ${warning}`));
     this.#warning = warning;
@@ -44,9 +44,12 @@ export class ClusterNews {
     for (const address of link.spellings) this.#lost.set(address, performance.now());
   }
 
-  #look({ heartbeat }: RespLink): { nodes: readonly string[]; warning: string | undefined } {
+  #currentNodes({ heartbeat }: RespLink): {
+    nodes: readonly string[];
+    warning: string | undefined;
+  } {
     const listed = heartbeat?.nodes.map(({ address, name }) => address || name) ?? [];
-    // A node that the cluster has dropped is back when it is listed again.
+    // Forget a loss once the cluster drops the node, so that it reappears when it is listed again.
     for (const [address, lostMs] of this.#lost)
       if (!listed.includes(address) || performance.now() - lostMs > lostForMs)
         this.#lost.delete(address);

@@ -1,8 +1,8 @@
 /**
- * Sends typed commands through the library's failover, with a person's patience. Commands have a
- * connection of their own, so that a pop that waits holds up neither heartbeats nor Tab. A write is
- * sent again under the same request id, so it is done once (P3). In a spread cluster, commands
- * about a record or a queue go to the leader of its partition.
+ * Sends typed commands through the library's failover, with timeouts suited to interactive use.
+ * Commands use a separate connection, so that a blocking pop delays neither heartbeats nor Tab
+ * completion. A write is retried under the same request id, so it is applied once (P3). In a spread
+ * cluster, record and queue commands go to the leader of their partition.
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { pause } from "../../client/backoff.ts";
@@ -18,9 +18,9 @@ import { fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface SenderPatience extends Patience {
-  /** A command fails when no node has taken it for so long. */
+  /** A command fails if no node has accepted it for this long. */
   readonly unreachableMs: number;
-  /** The same for a write that was sent: its outcome is worth more patience. */
+  /** The longer timeout for a write that was already sent, whose outcome is worth waiting for. */
   readonly outcomeMs: number;
 }
 
@@ -32,13 +32,13 @@ export const personsPatience: SenderPatience = {
   outcomeMs: 10_000,
 };
 
-/** A command has no answer. */
+/** Thrown when a command gets no reply. */
 export class Unanswered extends Error {
   override readonly name = "Unanswered";
   readonly reason: "unreachable" | "interrupted";
-  /** It is a write that may have been done. */
+  /** Whether the command is a write that may have been applied. */
   readonly wasSent: boolean;
-  /** Why the nodes that answer are not used. */
+  /** Why the nodes that do respond cannot be used, if there are any. */
   readonly detail: string | undefined;
 
   constructor(reason: Unanswered["reason"], wasSent: boolean, detail?: string) {
@@ -49,39 +49,39 @@ export class Unanswered extends Error {
   }
 }
 
-/** Transient refusals. Not NOQUORUM: the node has already waited for a majority. */
-const passingCodes = new Set(["NOTLEADER", "LOADING", "OVERLOADED", "SHUTTINGDOWN"]);
-/** Errors that leave open whether a write was done. */
-const openCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
-const leavingCodes = new Set(["SHUTTINGDOWN", "STOPPED"]);
+/** Errors worth retrying. NOQUORUM is not one: the node has already waited for a majority. */
+const transientCodes = new Set(["NOTLEADER", "LOADING", "OVERLOADED", "SHUTTINGDOWN"]);
+/** Errors after which it is unknown whether a write was applied. */
+const unknownOutcomeCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
+const shutdownCodes = new Set(["SHUTTINGDOWN", "STOPPED"]);
 
 const retryEveryMs = 50;
-/** A request that ends its node each time is not sent for ever. */
+/** Limits retries, so that a request that crashes every node it reaches is not resent forever. */
 const lossesMaxCount = 8;
 
 type SentCommand = Omit<TypedRequest, "kind" | "verb">;
 type SenderOptions = FailoverOptions & { readonly patience: SenderPatience };
 
 export class CommandSender {
-  /** Rejects with TrubaError when the first node does not answer, or refuses. */
+  /** Rejects with TrubaError if the first connection fails or is refused. */
   readonly connected: Promise<void>;
   readonly #options: SenderOptions;
   readonly #failover: Failover;
   readonly #ids: RequestIds;
   readonly #leaders: LeaderLinks;
   /**
-   * The connections for commands, by the connection that watches their node. Tasks and sessions go
-   * back when the one that took them ends, so a new leader does not end any.
+   * Maps each node's heartbeat connection to its command connection. A node releases tasks and
+   * sessions when the connection that took them closes, so a leader change closes none of these.
    */
-  readonly #lines = new Map<RespLink, RespLink>();
-  /** Of the last command. */
-  #line: RespLink | undefined;
-  /** Ends the pause of a command that waits for a connection. */
+  readonly #commandLinks = new Map<RespLink, RespLink>();
+  /** The connection that the last command used. */
+  #lastCommandLink: RespLink | undefined;
+  /** Wakes a command that is waiting for a connection. */
   #wake: (() => void) | undefined;
-  /** Every known node was tried in vain since the last connection. */
+  /** Whether every known node has been tried without success since the last connection. */
   #triedAll = false;
-  /** In the last such round a node of another cluster answered. */
-  #foreign: string | undefined;
+  /** The error text, if a node of another cluster responded in the last such round. */
+  #foreignClusterError: string | undefined;
 
   constructor(options: SenderOptions, news: ClusterNews) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class CommandSender {
     this.#failover = new Failover(options, {
       connected: (link) => {
         this.#triedAll = false;
-        this.#foreign = undefined;
+        this.#foreignClusterError = undefined;
         news.connected(link);
         this.#leaders.follow(link);
         settle(link.heartbeatError);
@@ -107,7 +107,7 @@ export class CommandSender {
         this.#hangUp(link);
       },
       unreachable: (error, isForeign) => {
-        this.#foreign = isForeign ? error.message : undefined;
+        this.#foreignClusterError = isForeign ? error.message : undefined;
         this.#triedAll = true;
         settle(error);
       },
@@ -118,55 +118,61 @@ export class CommandSender {
     });
   }
 
-  /** Does a command on any node that answers, one at a time. Rejects with {@link Unanswered}. */
+  /** Runs a command on any reachable node, one at a time. Rejects with {@link Unanswered}. */
   async call(command: SentCommand, signal: AbortSignal): Promise<RespReply> {
     const id = command.takesRequestId ? ["REQUEST", this.#ids.next()] : [];
     const hangUp = (): void => {
-      for (const link of this.#lines.keys()) this.#hangUp(link);
+      for (const link of this.#commandLinks.keys()) this.#hangUp(link);
     };
     signal.addEventListener("abort", hangUp);
     try {
-      return await this.#repeat({ ...command, words: [...command.words, ...id] }, signal);
+      return await this.#sendWithRetries({ ...command, words: [...command.words, ...id] }, signal);
     } finally {
       signal.removeEventListener("abort", hangUp);
       if (command.takesRequestId) this.#ids.settle(this.#ids.last);
     }
   }
 
-  /** The reply to a record's write, with the copies beyond the majority counted too. */
+  /**
+   * Updates a record write's reply to count replicas beyond the majority, waiting briefly for them.
+   */
   async withAllReplicas(reply: RespReply): Promise<RespReply> {
     const fields = fieldsOf(reply);
     const copies = Number(fields.get("copies") ?? 0);
     const factor = this.#failover.link?.heartbeat?.replicationFactor ?? 0;
     if (copies === 0 || copies >= factor) return reply;
-    const others = await this.#line?.ask(["WAIT", `${factor - 1}`, `${replicasWaitMs}`]);
+    const others = await this.#lastCommandLink?.ask(["WAIT", `${factor - 1}`, `${replicasWaitMs}`]);
     if (typeof others !== "number") return reply;
     return new Map<RespReply, RespReply>(fields).set("copies", Math.min(factor, others + 1));
   }
 
-  /** Asks beside the commands. Rejects when no node is connected, or when it goes. */
+  /** Sends a request on the heartbeat connection. Rejects if there is none, or if it is lost. */
   async ask(words: readonly string[]): Promise<RespReply> {
     const reply = await this.#failover.link?.ask(words);
     if (reply === undefined) throw new Unanswered("unreachable", false);
     return reply;
   }
 
-  /** Shows a token. If the node takes it, later connections show it too. */
+  /** Sends AUTH. If the node accepts the token, other and future connections use it too. */
   async authenticate(token: string, signal: AbortSignal): Promise<RespReply> {
     const command = { words: ["AUTH", token], writes: false, takesRequestId: false };
     const reply = await this.call({ ...command, onlyOnce: false }, signal);
     if (reply instanceof RespError) return reply;
     this.#failover.token = token;
-    for (const line of this.#lines.values()) if (line !== this.#line) void line.ask(command.words);
+    for (const commandLink of this.#commandLinks.values())
+      if (commandLink !== this.#lastCommandLink) void commandLink.ask(command.words);
     return reply;
   }
 
   async close(): Promise<void> {
-    const lines = Array.from(this.#lines.values(), (line) => line.close());
-    await Promise.all([...lines, this.#failover.close(), this.#leaders.close()]);
+    const closing = Array.from(this.#commandLinks.values(), (commandLink) => commandLink.close());
+    await Promise.all([...closing, this.#failover.close(), this.#leaders.close()]);
   }
 
-  async #repeat({ words, writes, onlyOnce }: SentCommand, signal: AbortSignal): Promise<RespReply> {
+  async #sendWithRetries(
+    { words, writes, onlyOnce }: SentCommand,
+    signal: AbortSignal,
+  ): Promise<RespReply> {
     const { clock, patience } = this.#options;
     let sinceMs = clock.monotonicMs();
     let wasSent = false;
@@ -176,33 +182,38 @@ export class CommandSender {
     const slot = slotOfCommand(words);
     while (!signal.aborted) {
       const link = await this.#linkFor(slot);
-      const line = link && (await this.#openLine(link));
+      const commandLink = link && (await this.#openCommandLink(link));
       if (signal.aborted) break;
-      this.#line = line;
-      const reply = await line?.ask(words);
+      this.#lastCommandLink = commandLink;
+      const reply = await commandLink?.ask(words);
       if (link === undefined) {
         if (this.#triedAll && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
       } else if (reply === undefined) {
-        wasSent ||= writes && line !== undefined;
+        wasSent ||= writes && commandLink !== undefined;
         sinceMs = clock.monotonicMs();
         if ((onlyOnce && wasSent) || ++losses === lossesMaxCount) break;
       } else if (reply instanceof RespError) {
         const { code } = reply;
         if (refusals++ === 0) sinceMs = clock.monotonicMs();
-        const passes =
-          passingCodes.has(code) ||
-          (openCodes.has(code) && !onlyOnce) ||
-          (code === "NOQUORUM" && (await this.#hasOtherWay(link, slot)));
-        if (!passes || isLate(patience.unreachableMs)) return wasSent ? afterSent(reply) : reply;
-        wasSent ||= writes && openCodes.has(code);
-        if (leavingCodes.has(code)) link.lose("the node is stopping");
+        const isRetryable =
+          transientCodes.has(code) ||
+          (unknownOutcomeCodes.has(code) && !onlyOnce) ||
+          (code === "NOQUORUM" && (await this.#hasBetterNode(link, slot)));
+        if (!isRetryable || isLate(patience.unreachableMs))
+          return wasSent ? asUnknownOutcome(reply) : reply;
+        wasSent ||= writes && unknownOutcomeCodes.has(code);
+        if (shutdownCodes.has(code)) link.lose("the node is stopping");
       } else return reply;
       await pause(clock, retryEveryMs);
     }
-    throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent, this.#foreign);
+    throw new Unanswered(
+      signal.aborted ? "interrupted" : "unreachable",
+      wasSent,
+      this.#foreignClusterError,
+    );
   }
 
-  /** `undefined` while no node is connected. */
+  /** Picks the connection for a slot. Returns `undefined` while no node is connected. */
   async #linkFor(slot: number | undefined): Promise<RespLink | undefined> {
     const leaders = this.#leaders;
     if (slot !== undefined) await leaders.fetched;
@@ -215,31 +226,32 @@ export class CommandSender {
     }
   }
 
-  /** Whether the table has led to a node that is no longer the best for this slot. */
-  async #hasOtherWay(link: RespLink, slot: number | undefined): Promise<boolean> {
+  /** Refreshes the routing table, and returns whether another node is now best for this slot. */
+  async #hasBetterNode(link: RespLink, slot: number | undefined): Promise<boolean> {
     if (slot === undefined || this.#leaders.partitions === 0) return false;
     await this.#failover.link?.askTime();
     return (await this.#linkFor(slot)) !== link;
   }
 
-  async #openLine(link: RespLink): Promise<RespLink | undefined> {
-    const line =
-      this.#lines.get(link) ?? (await this.#failover.openBeside(link).catch(() => undefined));
-    if (line !== undefined) this.#lines.set(link, line);
-    else if (link !== this.#failover.link) link.lose("it accepts no second connection");
-    if (!link.isOpen || line?.isOpen === false) this.#hangUp(link);
-    return this.#lines.get(link);
+  async #openCommandLink(link: RespLink): Promise<RespLink | undefined> {
+    const commandLink =
+      this.#commandLinks.get(link) ??
+      (await this.#failover.openBeside(link).catch(() => undefined));
+    if (commandLink !== undefined) this.#commandLinks.set(link, commandLink);
+    else if (link !== this.#failover.link) link.lose("the node did not accept a second connection");
+    if (!link.isOpen || commandLink?.isOpen === false) this.#hangUp(link);
+    return this.#commandLinks.get(link);
   }
 
   #hangUp(link: RespLink): void {
-    this.#lines.get(link)?.destroy();
-    this.#lines.delete(link);
+    this.#commandLinks.get(link)?.destroy();
+    this.#commandLinks.delete(link);
   }
 }
 
-/** A refusal before the log says nothing about an earlier attempt (P7). */
-function afterSent(reply: RespError): RespError {
-  if (reply.code !== "NOQUORUM" && !passingCodes.has(reply.code)) return reply;
-  const text = `an earlier attempt may have been done, and the last was refused: ${reply.text}`;
+/** Reports an unknown outcome, as a rejected retry says nothing about an earlier attempt (P7). */
+function asUnknownOutcome(reply: RespError): RespError {
+  if (reply.code !== "NOQUORUM" && !transientCodes.has(reply.code)) return reply;
+  const text = `an earlier attempt may have been applied, and the last one was rejected: ${reply.text}`;
   return new RespError(`UNKNOWNOUTCOME ${text}`);
 }

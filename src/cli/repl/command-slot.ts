@@ -1,7 +1,7 @@
-/** The slot of a typed command, by which it goes to the leader of its partition. */
+/** Computes the slot of a typed command, so that it can be routed to its partition's leader. */
 import { slotOfName, slotOfRecord } from "../../client/resp/request-place.ts";
 
-/** `undefined` for all but records and queues: such a command uses the first connection. */
+/** Returns `undefined` except for record and queue commands. Others use the first connection. */
 export function slotOfCommand([command = "", key]: readonly (string | Uint8Array)[]):
   | number
   | undefined {

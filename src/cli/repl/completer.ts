@@ -17,17 +17,17 @@ import {
 } from "./verb-usage.ts";
 
 export interface Completion {
-  /** All that could stand there. */
+  /** The possible completions. */
   readonly words: readonly string[];
-  /** The part of the line that they stand for. */
+  /** The part of the line that a completion replaces. */
   readonly replaces: string;
 }
 
-/** Asks the node, beside the commands. */
+/** Sends a request to the node, independently of any running command. */
 export type Ask = (words: readonly string[]) => Promise<RespReply>;
 
 const namesFreshMs = 5_000;
-/** A person waits for Tab. */
+/** Kept short, because the user is waiting for the completion. */
 const namesWaitMs = 500;
 const namesMaxCount = 1_000;
 
@@ -44,25 +44,25 @@ export class Completer {
     this.#documents = new NameList(ask, ["DOC.LIST", "COUNT", String(namesMaxCount)], undefined);
   }
 
-  /** For the line up to the cursor. */
+  /** Returns the completions for the line up to the cursor. */
   async complete(line: string): Promise<Completion> {
     const words = line.trimStart().split(/\s+/);
-    const begun = words.at(-1) ?? "";
-    const wanted = begun.toLowerCase();
-    const offered = await this.#offer(words.slice(0, -1), begun);
+    const prefix = words.at(-1) ?? "";
+    const wanted = prefix.toLowerCase();
+    const offered = await this.#offer(words.slice(0, -1), prefix);
     return {
       words: offered
         .filter((word) => word.toLowerCase().startsWith(wanted))
         .map((word) => `${word} `),
-      replaces: begun,
+      replaces: prefix,
     };
   }
 
   /** The candidates that may follow these words. */
-  async #offer(before: readonly string[], begun: string): Promise<readonly string[]> {
+  async #offer(before: readonly string[], prefix: string): Promise<readonly string[]> {
     const [first = "", second = ""] = before.map((word) => word.toLowerCase());
-    if (before.length === 0) return firstWords(begun);
-    if (first === "help") return before.length === 1 ? firstWords(begun) : verbsOf(second);
+    if (before.length === 0) return firstWords(prefix);
+    if (first === "help") return before.length === 1 ? firstWords(prefix) : verbsOf(second);
     if (verbGroups.includes(first)) {
       if (before.length === 1) return verbsOf(first);
       const verb = findVerb(`${first} ${second}`);
@@ -95,8 +95,8 @@ export class Completer {
 }
 
 /** Offers dotted names only after a dot was typed. */
-function firstWords(begun: string): readonly string[] {
-  return begun.includes(".") ? typedVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
+function firstWords(prefix: string): readonly string[] {
+  return prefix.includes(".") ? typedVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
 }
 
 function verbsOf(group: string): readonly string[] {
@@ -105,7 +105,7 @@ function verbsOf(group: string): readonly string[] {
     .map((verb) => verb.slice(group.length + 1));
 }
 
-/** Names that the node knows, kept for a moment. */
+/** A list of names fetched from the node and cached briefly. */
 class NameList {
   readonly #ask: Ask;
   readonly #question: readonly string[];
@@ -113,14 +113,14 @@ class NameList {
   #names: readonly string[] = [];
   #askedMs = -Infinity;
 
-  /** `field`: where each item of the answer has its name; `undefined`: the items are names. */
+  /** `field` holds the name in each item of the reply; `undefined` if the items are names. */
   constructor(ask: Ask, question: readonly string[], field: string | undefined) {
     this.#ask = ask;
     this.#question = question;
     this.#field = field;
   }
 
-  /** Falls back to the cached names if the node does not answer in time. */
+  /** Falls back to the cached names if the node does not reply in time. */
   async names(): Promise<readonly string[]> {
     if (performance.now() - this.#askedMs < namesFreshMs) return this.#names;
     const asked = this.#ask(this.#question).then((reply) => {
@@ -135,7 +135,7 @@ class NameList {
   }
 }
 
-/** The items in the lists of an answer, or a field of each. */
+/** Extracts names from the lists in a reply: the items themselves, or one field of each. */
 function namesIn(reply: RespReply, field: string | undefined): readonly string[] {
   return [...fieldsOf(reply).values()]
     .flatMap((list) => (Array.isArray(list) ? list : []))

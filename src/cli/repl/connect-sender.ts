@@ -41,9 +41,9 @@ export async function connectSender(
     const address = addresses.map(addressText).join(" or ");
     // The node's text for NOAUTH explains HELLO, which the user did not send.
     const reason = code === "NOAUTH" ? "authentication is required" : cellText(message);
-    let text = `the node at ${address} refuses: ${reason}${refusalHint(code)}`;
+    let text = `the node at ${address} refused the connection: ${reason}${refusalHint(code)}`;
     if (code === "NOCONNECTION") text = silenceText(cellText(message));
-    if (code === "BADANSWER") text = `${address} is a server of another kind, no node of Truba`;
+    if (code === "BADANSWER") text = `the server at ${address} is not a Truba node`;
     throw new CommandFailure(text, noConnectionExitCode);
   }
 }

@@ -2,13 +2,13 @@
  * Passes input to the line editor only while it shows a prompt. Keys and pasted lines that arrive
  * during a command are buffered, and each line gets its own prompt. Ctrl-C is reported at once.
  *
- * A chunk of text is inserted as text. Given as keys, Node's editor would append it regardless of
- * the cursor and miscount the line's rows.
+ * A chunk of text is inserted as text. If it were passed as keys, Node's editor would append it
+ * regardless of the cursor and miscount the line's rows.
  */
 import { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 
-/** A terminal as Node gives it. */
+/** The terminal's input stream, such as `process.stdin`. */
 export interface KeySource extends Readable {
   setRawMode?(mode: boolean): unknown;
 }
@@ -17,22 +17,22 @@ export interface GatedInputParts {
   readonly source: KeySource;
   /** Inserts text where the cursor is. */
   readonly insert: (text: string) => void;
-  /** Ctrl-C while the gate is held; earlier buffered input is dropped. */
+  /** Called for Ctrl-C while input is held. Input buffered before it is dropped. */
   readonly onInterrupt: () => void;
 }
 
 /** The most characters buffered during a command; further input is dropped. */
-const keptMaxLength = 4_194_304;
+const bufferMaxLength = 4_194_304;
 
 const interrupt = "\u0003";
 const escape = "\u001b";
 
 export class GatedInput extends Readable {
-  /** For the line editor: it is a terminal. */
+  /** Makes the line editor treat this stream as a terminal. */
   readonly isTTY = true;
   readonly #parts: GatedInputParts;
   readonly #decoder = new StringDecoder("utf8");
-  #kept = "";
+  #buffered = "";
   /** The start of an escape sequence that was split between chunks. */
   #escape = "";
   #held = true;
@@ -44,7 +44,7 @@ export class GatedInput extends Readable {
     this.#parts = parts;
     parts.source.on("data", (chunk: Buffer) => this.#take(this.#decoder.write(chunk)));
     parts.source.once("end", () => this.#end());
-    // A terminal that hangs up ends so.
+    // A terminal hangup is reported as an error.
     parts.source.once("error", () => this.#end());
   }
 
@@ -74,17 +74,17 @@ export class GatedInput extends Readable {
   #take(text: string): void {
     const at = this.#held ? text.lastIndexOf(interrupt) : -1;
     if (at >= 0) {
-      this.#kept = "";
+      this.#buffered = "";
       this.#parts.onInterrupt();
     }
     const rest = text.slice(at + 1);
-    if (this.#kept.length + rest.length <= keptMaxLength) this.#kept += rest;
+    if (this.#buffered.length + rest.length <= bufferMaxLength) this.#buffered += rest;
     void this.#pump();
   }
 
   #nextPiece(): string {
-    if (this.#escape !== "") return this.#kept.slice(0, 1);
-    return pieces.exec(this.#kept)?.[0] ?? this.#kept;
+    if (this.#escape !== "") return this.#buffered.slice(0, 1);
+    return pieces.exec(this.#buffered)?.[0] ?? this.#buffered;
   }
 
   #end(): void {
@@ -96,16 +96,16 @@ export class GatedInput extends Readable {
   async #pump(): Promise<void> {
     if (this.#pumping) return;
     this.#pumping = true;
-    while (!this.#held && this.#kept !== "" && !this.destroyed) {
+    while (!this.#held && this.#buffered !== "" && !this.destroyed) {
       const piece = this.#nextPiece();
-      this.#kept = this.#kept.slice(piece.length);
+      this.#buffered = this.#buffered.slice(piece.length);
       if (isText(piece) && this.#escape === "") this.#parts.insert(piece);
       else this.push(piece);
-      this.#escape = cutEscape.test(this.#escape + piece) ? this.#escape + piece : "";
-      if (this.#kept !== "") await new Promise(setImmediate);
+      this.#escape = incompleteEscape.test(this.#escape + piece) ? this.#escape + piece : "";
+      if (this.#buffered !== "") await new Promise(setImmediate);
     }
     this.#pumping = false;
-    if (this.#ended && !this.#held && this.#kept === "" && !this.destroyed) this.push(null);
+    if (this.#ended && !this.#held && this.#buffered === "" && !this.destroyed) this.push(null);
   }
 }
 
@@ -116,9 +116,9 @@ const pieces = new RegExp(
 );
 
 /** An incomplete escape sequence, which the next input continues. */
-const cutEscape = new RegExp(String.raw`^${escape}(?:\[\[?[0-9;?]*|O)?$`);
+const incompleteEscape = new RegExp(String.raw`^${escape}(?:\[\[?[0-9;?]*|O)?$`);
 
-/** More than one character, and no key. */
+/** Whether the piece is text of several characters rather than a single key press. */
 function isText(piece: string): boolean {
   return !/^\p{Cc}/u.test(piece) && Array.from(piece.slice(0, 4)).length > 1;
 }

@@ -18,28 +18,28 @@ import {
 
 const shortVerbs = [...recordVerbs, ...counterVerbs];
 
-const own: readonly (readonly [string, string])[] = [
-  ["help [command]", "this list, or all about one command"],
-  ["auth token", "names the token to be known by; it is kept in memory only"],
-  ["exit", "ends; so does Ctrl-D"],
+const builtInCommands: readonly (readonly [string, string])[] = [
+  ["help [command]", "show this list, or the details of one command"],
+  ["auth token", "authenticate with a token, which is kept only in memory"],
+  ["exit", "leave the REPL (or press Ctrl-D)"],
 ];
 
-/** All commands, those of a group, or one of them. */
+/** The help for all commands, for one group, or for a single command. */
 export function helpAnswer(topic: string, screen: Screen): PrintedAnswer {
   const wanted = topic.trim().toLowerCase();
   if (wanted === "") return { text: overviewText(screen), succeeded: true };
   const record = shortVerbs.find(({ name }) => name.toLowerCase() === wanted);
   if (record !== undefined) {
     const { usage, help, answer } = record;
-    return { text: `${usage}\n\n${help}\nAnswers: ${answer}`, succeeded: true };
+    return { text: `${usage}\n\n${help}\nReply: ${answer}`, succeeded: true };
   }
   if (verbGroups.includes(wanted)) return { text: groupText(wanted, screen), succeeded: true };
   const verb = findVerb(wanted);
   if (verb !== undefined) return { text: verbHelp(verb), succeeded: true };
-  const line = own.find(([usage]) => usage.split(" ")[0] === wanted);
+  const line = builtInCommands.find(([usage]) => usage.split(" ")[0] === wanted);
   if (line !== undefined) return { text: `${line[0]}\n\n${line[1]}`, succeeded: true };
   const known = [...shortVerbs.map(({ name }) => name), ...typedVerbNames.map(typedName)];
-  return errorAnswer(`there is no command ${shown(topic)}${suggestion(topic, known)}`);
+  return errorAnswer(`unknown command ${shown(topic)}${suggestion(topic, known)}`);
 }
 
 function overviewText(screen: Screen): string {
@@ -51,9 +51,9 @@ function overviewText(screen: Screen): string {
     heading("Records under UUID keys, and counters", screen),
     indented(records),
     ...verbGroups.map((group) => groupText(group, screen)),
-    heading("Here", screen),
-    indented(own),
-    "Except in SET, GET, DELETE and WHERE, words may be quoted as in a shell; durations have units (500ms, 1m30s) or are seconds.",
+    heading("General", screen),
+    indented(builtInCommands),
+    "Arguments may be quoted as in a shell, except in SET, GET, DELETE and WHERE. Durations take units (500ms, 1m30s) and default to seconds.",
   ].join("\n");
 }
 
@@ -79,7 +79,7 @@ function shortUsage(verb: TypedVerb): string {
 
 function verbHelp(verb: TypedVerb): string {
   const { fields, help } = factsOf(verb);
-  // `record set` answers as SET does.
+  // `record set` prints the same reply as SET.
   const { answer } =
     recordVerbs.find(({ command }) => command === verb.toUpperCase()) ?? factsOf(verb);
   const pairs = fields.map((field): [string, string] => [
@@ -87,7 +87,7 @@ function verbHelp(verb: TypedVerb): string {
     field.help,
   ]);
   const usage = usageOf(verb);
-  return `${usage}\n\n${help}\n${pairs.length === 0 ? "" : `${indented(pairs)}\n`}Answers: ${answer}`;
+  return `${usage}\n\n${help}\n${pairs.length === 0 ? "" : `${indented(pairs)}\n`}Reply: ${answer}`;
 }
 
 function indented(pairs: readonly (readonly [string, string])[]): string {

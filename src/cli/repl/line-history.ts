@@ -1,6 +1,6 @@
 /**
- * Typed lines in a private file, newest last. Lines with a token are never saved; a leading blank
- * keeps any other line out. File errors are ignored.
+ * The REPL's history, stored in a private file with the newest line last. Lines that contain a
+ * token or start with a space are never saved. File errors are ignored.
  */
 import * as fs from "node:fs";
 import { homedir } from "node:os";
@@ -8,7 +8,7 @@ import { dirname, isAbsolute, join } from "node:path";
 
 const keptMaxCount = 1_000;
 const lineMaxBytes = 4_096;
-/** The file is written anew when it holds more; it grows by a line at a time. */
+/** Lines are appended one at a time. Above this size, the file is compacted when it is opened. */
 const fileMaxBytes = 1_048_576;
 
 const ownerOnly = 0o600;
@@ -16,12 +16,12 @@ const ownerOnly = 0o600;
 /** `$XDG_STATE_HOME/truba/repl_history`, by default in `~/.local/state` (XDG Base Directory). */
 export function historyPath(environment: Readonly<Record<string, string | undefined>>): string {
   const given = environment["XDG_STATE_HOME"] ?? "";
-  // The specification: a path that is not absolute is to be ignored.
+  // The specification requires ignoring a relative path.
   const state = isAbsolute(given) ? given : join(homedir(), ".local", "state");
   return join(state, "truba", "repl_history");
 }
 
-/** Whether a line may be remembered. */
+/** Whether a line may be saved in the history. */
 export function isKept(line: string): boolean {
   if (line === "" || /^\s/.test(line) || Buffer.byteLength(line) > lineMaxBytes) return false;
   return !/\p{Cc}/u.test(line) && !/(^|\s)auth(\s|$)/i.test(line);
@@ -29,7 +29,7 @@ export function isKept(line: string): boolean {
 
 export class LineHistory {
   readonly maxCount = keptMaxCount;
-  /** Those of earlier sessions, oldest first. */
+  /** The lines of earlier sessions, oldest first. */
   readonly lines: readonly string[];
   readonly #path: string | undefined;
 
@@ -38,7 +38,7 @@ export class LineHistory {
     this.lines = lines;
   }
 
-  /** Reads the file, and makes it the user's own. */
+  /** Reads the file, and restricts its permissions to the owner. */
   static open(path: string): LineHistory {
     try {
       fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -57,18 +57,18 @@ export class LineHistory {
     }
   }
 
-  /** Remembers a line, if it may be. */
+  /** Saves a line, unless {@link isKept} excludes it. */
   add(line: string): void {
     if (this.#path === undefined || !isKept(line)) return;
     try {
       fs.appendFileSync(this.#path, `${line}\n`, { mode: ownerOnly });
     } catch {
-      // The disk is full or the folder is gone: the line is remembered as long as this runs.
+      // The disk is full or the directory was deleted. The line stays in the in-memory history.
     }
   }
 }
 
-/** In one step, so that a crash leaves the old file or the new one. */
+/** Replaces the file atomically, so that a crash leaves either the old file or the new one. */
 function replace(path: string, lines: readonly string[]): void {
   const fresh = `${path}.${process.pid}`;
   fs.writeFileSync(fresh, lines.map((line) => `${line}\n`).join(""), { mode: ownerOnly });

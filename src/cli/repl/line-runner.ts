@@ -1,4 +1,4 @@
-/** Runs one typed line and returns its answer. Shared by the terminal, the pipe and `-c`. */
+/** Runs one typed line and returns its output. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
 import { cellText } from "../output.ts";
@@ -7,7 +7,7 @@ import { type CommandSender, Unanswered } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
 
-/** `unreachable`: no known node answered. `nothing`: an empty line. */
+/** `unreachable` means that no known node responded; `nothing` is an empty line or a comment. */
 export type LineResult =
   | { readonly kind: "answered" | "unreachable"; readonly answer: PrintedAnswer }
   | { readonly kind: "nothing" }
@@ -23,7 +23,7 @@ export class LineRunner {
     this.#screen = screen;
   }
 
-  /** The line has no end of line. Lines are done one at a time. */
+  /** Runs a line, given without its line ending. Only one line may run at a time. */
   async run(line: Buffer): Promise<LineResult> {
     const typed = readTypedLine(line);
     switch (typed.kind) {
@@ -51,7 +51,7 @@ export class LineRunner {
     }
   }
 
-  /** Gives up the line that is being done. */
+  /** Aborts the running command. */
   interrupt(): void {
     this.#running?.abort();
   }
@@ -70,7 +70,7 @@ export class LineRunner {
       return answered(await work(this.#running.signal));
     } catch (error) {
       if (!(error instanceof Unanswered)) throw error;
-      const rest = error.wasSent ? maybeDone : "";
+      const rest = error.wasSent ? unknownOutcomeText : "";
       if (error.reason === "interrupted") return answered(errorAnswer(`interrupted${rest}`));
       const text = `Failed to ${request?.writes === true ? "write" : "read"} an entry`;
       const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;
@@ -89,11 +89,11 @@ function noteOf({ verb, words }: TypedRequest): string | undefined {
   const value = verb === "SET" ? words[2] : undefined;
   const options = value && setOptions.exec(Buffer.from(value).subarray(-64).toString("latin1"));
   if (!options) return undefined;
-  return `Note: "${options[0].trim()}" is part of the value, which is the rest of the line; redis-cli sets a record that expires`;
+  return `Note: "${options[0].trim()}" is part of the value, which is the rest of the line; use redis-cli to set a record with options`;
 }
 
-/** P7: an unknown outcome is told as unknown. */
-const maybeDone = ": it was sent, and whether it was done is not known";
+/** Tells the user that the outcome of a write is unknown (P7). */
+const unknownOutcomeText = ": the write was sent, but its outcome is unknown";
 
 function answered(answer: PrintedAnswer): LineResult {
   return { kind: "answered", answer };

@@ -1,7 +1,7 @@
 /** The REPL's record verbs, in Warehouse's syntax. The value of SET is the raw rest of the line. */
 
 export interface RecordCommand {
-  /** As typed. */
+  /** The name that the user types. */
   readonly name: "SET" | "GET" | "DELETE" | "WHERE";
   /** The command that is sent. */
   readonly command: "RECORD.SET" | "RECORD.GET" | "RECORD.DELETE" | "TRUBA.WHERE";
@@ -17,15 +17,15 @@ export const recordVerbs: readonly RecordCommand[] = [
     command: "RECORD.SET",
     kind: "write",
     usage: "SET key value",
-    help: "Sets a record. The value is the rest of the line, quotes and blanks included; the key is a UUID of version 4. For other keys use record set.",
-    answer: "Created (n replicas) or Updated (n replicas): copies that hold it",
+    help: "Sets a record. The value is the rest of the line, including quotes and spaces. The key must be a version 4 UUID. For other keys use record set.",
+    answer: "Created (n replicas) or Updated (n replicas), where n replicas have stored the write",
   },
   {
     name: "GET",
     command: "RECORD.GET",
     kind: "read",
     usage: "GET key",
-    help: "The value of a record. For keys that are not UUIDs use record get.",
+    help: "Reads the value of a record. For keys that are not UUIDs use record get.",
     answer: "the value, or Not found",
   },
   {
@@ -41,7 +41,7 @@ export const recordVerbs: readonly RecordCommand[] = [
     command: "TRUBA.WHERE",
     kind: "read",
     usage: "WHERE key",
-    help: "The nodes of a record.",
+    help: "Lists the nodes that store a record.",
     answer: "slot and partition, then a line for each node, the leader first",
   },
 ];
@@ -50,7 +50,7 @@ export interface CounterCommand extends Pick<RecordCommand, "usage" | "help" | "
   readonly name: "INCR" | "DECR" | "INCRBY" | "DECRBY";
 }
 
-/** Redis' counters. They take any key, quoted as in a shell. */
+/** Redis' counter commands. They accept any key, quoted as in a shell. */
 export const counterVerbs: readonly CounterCommand[] = (
   [
     ["INCR", "key", "Adds 1 to a counter."],

@@ -1,14 +1,14 @@
-/** The answers of `workflow get`, `list` and `result` for people. */
+/** Formats the responses of `workflow get`, `list` and `result` for people. */
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { type RunStep, isOpenRun } from "../../protocol/workflow-verbs.ts";
 import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
 
-/** A longer value in a table is cut. */
+/** Values in a table are truncated to this length. */
 const cellMaxLength = 80;
 
-/** The run, then a table of its steps, then a table of their errors. */
+/** Formats the run's details, followed by tables of its steps and their errors. */
 export function runDetailsText(run: ResponseOf<"workflow.get">): string {
   const { steps = [], parent } = run;
   const waits = isOpenRun(run.state) ? steps.filter(({ state }) => state === "waiting") : [];

@@ -20,19 +20,19 @@ import { historyPath, LineHistory } from "./line-history.ts";
 import { LineRunner } from "./line-runner.ts";
 import { Terminal } from "./terminal.ts";
 
-/** A command failed. */
+/** The exit code if any command failed. */
 const failedExitCode = 1;
 
 interface ReplFlags extends NodeFlags {
   readonly host?: string;
   readonly port?: string;
-  /** One command instead of those of standard input. */
+  /** A single command to run instead of reading standard input. */
   readonly command?: string;
 }
 
 /**
  * Runs until the user leaves or the input ends, and sets the exit code. Throws CommandFailure if
- * the first node does not answer.
+ * the first connection fails.
  */
 export async function runRepl(flags: ReplFlags): Promise<void> {
   const { command } = flags;
@@ -55,12 +55,12 @@ function addressOf(flags: ReplFlags): string {
   const address = parseAddress(`${bracketed}:${port}`);
   if (address !== undefined && address.port !== 0) return addressText(address);
   throw badUsage(
-    `--host is ${shown(host)} and --port is ${shown(port)}; they must be the name or number of a host, and 1 to 65535`,
+    `--host is ${shown(host)} and --port is ${shown(port)}; the host must be a name or IP address, and the port must be from 1 to 65535`,
   );
 }
 
 async function atTerminal(client: CommandSender, news: ClusterNews): Promise<void> {
-  // https://no-color.org: an empty one does not count, which Node does not know.
+  // An empty NO_COLOR must be ignored (https://no-color.org), but Node treats it as set.
   const { NO_COLOR: noColor, ...environment } = process.env;
   const hasColors = (noColor ?? "") === "" && process.stdout.hasColors(environment);
   const runner = new LineRunner(client, { isTerminal: true, hasColors });
@@ -82,7 +82,7 @@ async function atTerminal(client: CommandSender, news: ClusterNews): Promise<voi
   await terminal.closed;
 }
 
-/** The exit code. */
+/** Runs `command`, or each line of standard input, and returns the exit code. */
 async function fromPipe(client: CommandSender, command: string | undefined): Promise<number> {
   const runner = new LineRunner(client, { isTerminal: false, hasColors: false });
   let code = 0;
@@ -116,10 +116,10 @@ async function* inputLines(): AsyncGenerator<Buffer | "toolong"> {
 }
 
 function firstLine(line: Buffer): Buffer {
-  // No command begins with a zero byte, or has one behind its first letter.
+  // Detect UTF-16 by its byte-order mark, or by a zero in one of the first two bytes.
   if (/^(?:\xff\xfe|\xfe\xff|\0[^\0]|[^\0]\0)/.test(line.toString("latin1", 0, 2)))
     throw badUsage(
-      "the commands on standard input are in UTF-16; save them as UTF-8. None was done",
+      "the commands on standard input are in UTF-16; save them as UTF-8. No command was run",
     );
   return line.toString("latin1", 0, 3) === "\xef\xbb\xbf" ? line.subarray(3) : line;
 }

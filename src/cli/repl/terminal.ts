@@ -9,9 +9,9 @@ export interface TerminalParts {
   readonly output: NodeJS.WritableStream;
   readonly history: LineHistory;
   readonly completer: Completer;
-  /** Does a line; the next prompt appears when it is done. */
+  /** Runs a line. The next prompt appears when it has finished. */
   readonly onLine: (line: string) => Promise<void>;
-  /** Ctrl-C while a line is being done. */
+  /** Called when Ctrl-C is pressed while a line is running. */
   readonly onInterrupt: () => void;
 }
 
@@ -24,9 +24,9 @@ export class Terminal {
   readonly #editor: readline.Interface;
   readonly #history: LineHistory;
   readonly #onLine: (line: string) => Promise<void>;
-  /** Resolves when the person has left. */
+  /** Resolves when the user has left the REPL. */
   readonly closed: Promise<void>;
-  /** The history of the editor, which changes it in place; the newest line first. */
+  /** The editor's history, newest line first. The editor modifies this array in place. */
   readonly #lines: string[];
   /** While Ctrl-R is repeated: the matching lines that were not shown yet. */
   #matches: string[] | undefined;
@@ -100,7 +100,7 @@ export class Terminal {
     this.#editor.prompt(true);
   }
 
-  /** Ends it as Ctrl-D does. */
+  /** Closes the editor, as Ctrl-D does. */
   close(): void {
     this.#editor.close();
   }
@@ -113,14 +113,14 @@ export class Terminal {
     this.prompt();
   }
 
-  /** Ctrl-C at the prompt. */
+  /** Handles Ctrl-C at the prompt. */
   #clear(): void {
     const isEmpty = this.#editor.line === "";
     this.#erase();
     if (isEmpty) this.print(hint);
   }
 
-  /** Ctrl-R: the latest line that contains the typed text; again: the one before it. */
+  /** Handles Ctrl-R: shows the latest line with the typed text, and older ones when repeated. */
   #search(): void {
     const typed = this.#editor.line.toLowerCase();
     this.#matches ??= this.#lines.filter((line) => line.toLowerCase().includes(typed));

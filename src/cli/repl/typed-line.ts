@@ -31,10 +31,10 @@ import { splitWords } from "./words.ts";
 export interface TypedRequest {
   readonly kind: "request";
   readonly verb: RecordCommand["name"] | CounterCommand["name"] | TypedVerb;
-  /** The words to send, without a request id of ours. */
+  /** The arguments to send, without a generated request id. */
   readonly words: readonly (string | Uint8Array)[];
   readonly writes: boolean;
-  /** Whether a request id of ours may follow the words. */
+  /** Whether a generated request id may be appended. */
   readonly takesRequestId: boolean;
   /** It cannot have a request id, so a retry could apply it twice. */
   readonly onlyOnce: boolean;
@@ -47,17 +47,17 @@ export type TypedLine =
   | { readonly kind: "auth"; readonly secret: Uint8Array }
   | { readonly kind: "refused"; readonly text: string };
 
-/** Words that are for the program, not for the node. */
-const ownWords = ["help", "auth", "exit", "quit"];
+/** Commands that the REPL handles itself. */
+const builtInWords = ["help", "auth", "exit", "quit"];
 export const commandWords = [
   ...[...recordVerbs, ...counterVerbs].map(({ name }) => name),
   ...verbGroups,
-  ...ownWords,
+  ...builtInWords,
 ];
 
-/** Reads one line, without its end. A line that begins with `#` is a comment. */
+/** Parses one line, given without its line ending. A line that begins with `#` is a comment. */
 export function readTypedLine(given: Buffer): TypedLine {
-  const line = withBlanks(given);
+  const line = withSpaces(given);
   if (/^[ \t]*(#|$)/.test(line.toString("latin1", 0, headMaxBytes))) return { kind: "nothing" };
   const request = new LineRequest();
   const shape = request.split(line, 0, line.length);
@@ -77,17 +77,17 @@ function isJsonAfter(words: readonly string[]): boolean {
   return verb !== undefined && wordField(factsOf(verb), words.at(-1) ?? "")?.type === "json";
 }
 
-/** How far into a line its first words are sought. */
+/** How many bytes at the start of a line are searched for its first words. */
 const headMaxBytes = 4_096;
 
-/** Everything before a value, including the separating blank. */
+/** Matches everything before a value, including the separating space. */
 const head = /^[ \t]*(?:request[ \t]+[^ \t]+[ \t]+)?[^ \t]+(?:[ \t]+[^ \t]+[ \t]?)?/i;
 
 /**
- * Replaces tabs between the first words with blanks, the line protocol's only separator. A value
- * keeps its tabs.
+ * Replaces tabs between the first words with spaces, the line protocol's only separator. Tabs in
+ * the value are kept.
  */
-function withBlanks(line: Buffer): Buffer {
+function withSpaces(line: Buffer): Buffer {
   const [first = ""] = head.exec(line.toString("latin1", 0, headMaxBytes)) ?? [];
   if (!first.includes("\t")) return line;
   return Buffer.concat([
@@ -100,13 +100,13 @@ function recordRequest(line: Buffer, request: LineRequest, verb: RecordCommand):
   const bytes = (start: number, end: number): Buffer => Buffer.from(line.subarray(start, end));
   const hasKey = request.keyEnd > request.keyStart;
   const rest = bytes(request.restStart, request.restEnd);
-  const isWhole = verb.name === "SET" ? request.hasRest : /^ *$/.test(rest.toString("latin1"));
-  if (!hasKey || !isWhole) return refused(`invalid command; usage: ${verb.usage}`);
+  const isComplete = verb.name === "SET" ? request.hasRest : /^ *$/.test(rest.toString("latin1"));
+  if (!hasKey || !isComplete) return refused(`invalid command; usage: ${verb.usage}`);
   const badKey = new RecordKeyParser().parseUuidOnly(line, request.keyStart, request.keyEnd);
   if (badKey !== undefined) return refused(badKey.text);
   const id = bytes(request.idStart, request.idEnd);
   if (id.length > 0 && verb.kind === "read")
-    return refused("invalid command: REQUEST is for commands that write");
+    return refused("invalid command: REQUEST is allowed only on writes");
   return {
     kind: "request",
     verb: verb.name,
@@ -143,11 +143,11 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
     const verb = findVerb(name);
     if (verb !== undefined) return verbRequest(verb, words.slice(2));
     const what = words.length > 1 ? shown(name) : shown(first);
-    return refused(`unknown command ${what}; help ${first} lists what there is`);
+    return refused(`unknown command ${what}; help ${first} lists the commands`);
   }
   const verb = first.includes(".") ? findVerb(first) : undefined;
   if (verb !== undefined) return verbRequest(verb, words.slice(1));
-  const guess = suggestion(first, commandWords) || "; help lists what there is";
+  const guess = suggestion(first, commandWords) || "; help lists the commands";
   return refused(`unknown command ${shown(text(0))}${guess}`);
 }
 
@@ -188,14 +188,14 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     const word = given[at]?.toString("utf8") ?? "";
     const field = wordField(facts, word);
     const isId = takesRequestId(facts) && word.toUpperCase() === "REQUEST";
-    if (field === undefined && !isId) return refused(`unknown word ${shown(word)}; ${usage}`);
+    if (field === undefined && !isId) return refused(`unknown option ${shown(word)}; ${usage}`);
     sent.push(word.toUpperCase());
     at++;
     hasId ||= isId;
     if (field?.type === "flag") continue;
     const value = given[at++];
     if (value === undefined)
-      return refused(`invalid command: nothing follows ${word.toUpperCase()}; ${usage}`);
+      return refused(`invalid command: ${word.toUpperCase()} requires a value; ${usage}`);
     sent.push(value);
     if (field?.type !== "payloads" || !/^\d+$/.test(String(value))) continue;
     sent.push(...given.slice(at, at + Number(String(value))));
@@ -211,7 +211,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
   };
 }
 
-/** How many words from `at` on are tasks and leases: all up to a word of the verb. */
+/** Counts the task and lease arguments from `at` up to the next option keyword. */
 function leaseWords(facts: VerbFacts, given: readonly Buffer[], at: number): number {
   let end = at;
   while (end < given.length) {

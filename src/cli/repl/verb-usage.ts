@@ -4,7 +4,7 @@ import { recordVerbs } from "../../protocol/record-verbs.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
 import { type WordVerb, wordVerbs } from "../../protocol/verbs.ts";
 
-/** These are for groups, which the REPL does not have, and for the workers of workflows. */
+/** Verbs for atomic groups and workflow workers, which the REPL does not offer. */
 const leftOut = ["record.check", "workflow.turn", "workflow.receipt"] as const;
 const typedVerbs: Readonly<Record<TypedVerb, VerbFacts>> = { ...recordVerbs, ...wordVerbs };
 
@@ -33,7 +33,7 @@ export const verbGroups: readonly string[] = [
   ...new Set(typedVerbNames.map((verb) => verb.slice(0, verb.indexOf(".")))),
 ];
 
-/** The fields that stand first, in their order, each required. */
+/** The required positional fields, in order. */
 export function placedFields(facts: VerbFacts): readonly VerbField[] {
   return facts.fields.filter((field) => field.word === undefined);
 }
@@ -43,17 +43,17 @@ export function wordField(facts: VerbFacts, word: string): VerbField | undefined
   return facts.fields.find((field) => field.word === word.toUpperCase());
 }
 
-/** Whether the log remembers its outcome under a request id, so that it can be sent again. */
+/** Whether the verb's outcome is remembered under a request id, which makes retries safe. */
 export function takesRequestId(facts: VerbFacts): boolean {
   return facts.kind === "write" || facts.kind === "admin";
 }
 
-/** Whether it may have changed something when its answer does not come. */
+/** Whether the verb may have changed data even if no reply arrives. */
 export function changes(facts: VerbFacts): boolean {
   return takesRequestId(facts) || facts.kind === "change";
 }
 
-/** For other types it is the name of the type. */
+/** Placeholders in usage lines. Other types use the name of the type. */
 const placeholders: Partial<Record<FieldType, string>> = {
   kinds: "kind[,kind...]",
   int64: "number",

@@ -1,29 +1,31 @@
 /**
  * Splits a line into words like a shell. Works on bytes, so that binary data survives:
  *
- *     blanks            separate words
+ *     spaces            separate words
  *     'a "b" c'         literal
  *     "a \"b\" \x00"    with \\ \" \n \r \t and \xHH
- *     a\ b              a backslash escapes a blank, a quote or a backslash
+ *     a\ b              a backslash escapes a space, a quote or a backslash
  *
- * A shell would also turn {"a":1} into {a:1} and C:\temp into C:temp. Such words are refused,
+ * A shell would also turn {"a":1} into {a:1} and C:\temp into C:temp. Such words are rejected,
  * because the user means them literally. Where JSON is expected, an object or array is one word as
  * it is typed.
  */
 
-/** The words, or why there are none. */
+/** The words of a line, or the reason why it cannot be split. */
 export type Words = readonly Buffer[] | { readonly problem: string };
 
-/** Blanks, single-quoted text, double-quoted text, an escape, plain text, or a stray character. */
+/** Matches spaces, single- or double-quoted text, an escape, plain text, or a stray character. */
 const pieces = /([ \t]+)|'([^']*)'|"([^"\\]*(?:\\.[^"\\]*)*)"|\\([ \t\\'"])|([^ \t\\'"]+)|./gs;
 
 /** Escapes in double quotes. Other characters, quote and backslash included, mean themselves. */
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
-const lostQuotes = `a word has quotes in it, which would be lost; put all of it into single quotes, as '{"a":1}'`;
-const lostBackslash = String.raw`a word has a backslash in it, which would be lost; put all of it into single quotes, as 'C:\temp'`;
+const lostQuotes = `an argument contains quotes that would be removed; enclose it in single quotes, as in '{"a":1}'`;
+const lostBackslash = String.raw`an argument contains a backslash that would be removed; enclose it in single quotes, as in 'C:\temp'`;
 
-/** `isJsonAfter` is asked with the words so far. */
+/**
+ * Splits a line. `isJsonAfter` receives the words so far and says whether JSON is expected next.
+ */
 export function splitWords(
   line: Uint8Array,
   isJsonAfter: (words: readonly string[]) => boolean = () => false,
@@ -59,7 +61,9 @@ export function splitWords(
   return words.map((one) => Buffer.from(one, "latin1"));
 }
 
-/** Up to the bracket that closes the first one, or else all. The node checks the rest. */
+/**
+ * The length up to the matching closing bracket, or of all the text. The node validates the JSON.
+ */
 function jsonLength(text: string): number {
   let depth = 0;
   for (const { 0: token, index } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[{}[\]]/gs)) {
@@ -75,6 +79,6 @@ function unescaped(_: string, escape: string): string {
 }
 
 function strayProblem(character: string, isLast: boolean): string {
-  if (character === "\\") return isLast ? "nothing follows the last backslash" : lostBackslash;
+  if (character === "\\") return isLast ? "the line ends with a backslash" : lostBackslash;
   return `a ${character === "'" ? "single" : "double"} quote is not closed`;
 }

@@ -26,7 +26,7 @@ const tour = [
   "record list 'user:*'",
 ];
 
-/** For the help of single verbs. */
+/** Further examples, shown only in the help of individual verbs. */
 const others = [
   "queue alter emails --lease 2m --max-size none",
   "queue push emails --file invoice.pdf",
@@ -51,7 +51,7 @@ export function examplesOfVerb(verb: ShellVerb): readonly string[] {
   const command = verb.name.replace(".", " ");
   const written = [...tour, ...others].filter((line) => `${line} `.startsWith(`${command} `));
   if (written.length > 0) return written;
-  // A schedule needs a target, though each kind of target is optional.
+  // A schedule needs one target although each target field is optional, so include QUEUE.
   const needed = offeredFields(verb).filter(
     ({ optional, word }) => optional !== true || word === "QUEUE",
   );

@@ -3,13 +3,13 @@ import type { Command } from "@commander-js/extra-typings";
 
 export const nouns = {
   queue: "create and inspect queues; push, revive and cancel tasks",
-  workflow: "start, inspect, signal and retry runs of workflows",
+  workflow: "start, inspect, signal and retry workflow runs",
   session: "open, inspect and revive sessions",
   schedule: "create, pause and run schedules",
   record: "read, write and list records",
 } as const;
 
-/** `args` are the program's arguments. */
+/** Adds the noun commands. `args`, the command-line arguments, decide whose verbs are loaded. */
 export async function addNouns(program: Command, args: readonly string[]): Promise<void> {
   const named = args.find((word) => word !== "help" && word !== "--");
   for (const [noun, description] of Object.entries(nouns)) {

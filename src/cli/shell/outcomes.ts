@@ -1,6 +1,6 @@
 /**
- * What the shell says about a response: a sentence for a write, a line for an empty list, and the
- * reason for a failure. A verb without a row here prints the fields of its response.
+ * The messages that shell commands print: a confirmation for a write, a line for an empty list, and
+ * the reason for a failure. A verb without an entry here prints the fields of its response.
  */
 import { shown } from "../../base/shown-value.ts";
 import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/requests.ts";
@@ -24,12 +24,12 @@ const schedule = (given: Values) => `schedule ${shown(given["schedule"])}`;
 const run = ({ workflow, id }: Values) => runText({ workflow: String(workflow), id: String(id) });
 const tasks = (count: number) => `${cellText(count)} ${count === 1 ? "task" : "tasks"}`;
 
-/** The verb was done, or else the thing was not found. */
+/** A confirmation if the verb succeeded, otherwise a "not found" failure. */
 function found(isDone: boolean, verb: string, thing: string): Outcome {
   return isDone ? `${verb} ${thing}.` : { failure: `there is no ${thing}` };
 }
 
-/** The verb was done, or else there was nothing to do. */
+/** A confirmation if the verb changed something, otherwise an "Already …" note. */
 function changed(isDone: boolean, verb: string, thing: string): string {
   return isDone ? `${verb} ${thing}.` : `Already ${verb.toLowerCase()}: ${thing}.`;
 }
@@ -45,7 +45,7 @@ function settled(verb: string) {
     const text = `${verb} ${tasks(count)}`;
     return lost.length === 0
       ? `${text}.`
-      : { failure: `${text}; the leases of these are lost: ${lost.join(", ")}` };
+      : { failure: `${text}; the leases of these tasks were lost: ${lost.join(", ")}` };
   };
 }
 
@@ -67,7 +67,7 @@ function resultOutcome({ state, error }: ResponseOf<"workflow.result">, given: V
   };
 }
 
-const duplicate = "Pushed nothing: the dedup id is known from task";
+const duplicate = "Pushed nothing: the dedup id was already used by task";
 
 const outcomes: Outcomes = {
   "record.set": written,
@@ -87,15 +87,15 @@ const outcomes: Outcomes = {
       ? `${duplicate} ${pushed.task}.`
       : `Pushed ${tasks([given["payloads"]].flat().length)} to ${queue(given)}; the first is task ${pushed.task}.`,
   "queue.ack": settled("Acknowledged"),
-  "queue.nack": settled("Gave back"),
+  "queue.nack": settled("Released"),
   "queue.extend": settled("Extended the lease of"),
   "queue.progress": settled("Set the progress of"),
   "queue.cancel": ({ cancelled }, given) => found(cancelled, "Cancelled", task(given)),
   "queue.move": (_, given) => `Moved ${task(given)}.`,
-  "queue.purge": ({ count }, given) => `Dropped ${tasks(count)} of ${queue(given)}.`,
+  "queue.purge": ({ count }, given) => `Dropped ${tasks(count)} from ${queue(given)}.`,
   "queue.revive": ({ count }, given) =>
     given["task"] === undefined
-      ? `Revived ${tasks(count)} of ${queue(given)}.`
+      ? `Revived ${tasks(count)} in ${queue(given)}.`
       : found(count > 0, "Revived", `dead ${task(given)}`),
   "queue.pause": (response, given) => changed(response.changed, "Paused", queue(given)),
   "queue.resume": (response, given) => changed(response.changed, "Resumed", queue(given)),
@@ -133,14 +133,14 @@ const outcomes: Outcomes = {
   "schedule.resume": (response, given) => changed(response.changed, "Resumed", schedule(given)),
   "schedule.delete": ({ deleted }, given) => found(deleted, "Deleted", schedule(given)),
   "schedule.run": (made, given) =>
-    `Fired ${schedule(given)}; it made ${made.id === undefined ? (made.task === null ? "session" : "task") : "run"} ${made.id ?? made.task ?? made.session}.`,
+    `Fired ${schedule(given)}; it created ${made.id === undefined ? (made.task === null ? "session" : "task") : "run"} ${made.id ?? made.task ?? made.session}.`,
 };
 
 export function outcomeOf(verb: string, response: object, given: Values): Outcome {
   return outcomes[verb as Verb]?.(response as never, given);
 }
 
-/** What to try if a list is empty, although it has no filter. */
+/** Hints for a list that is empty although no filter was given. */
 const remedies: Readonly<Partial<Record<string, string>>> = {
   "queue.list": "Create one with: truba queue create NAME",
   "queue.peek": "Only waiting tasks are shown; try --state delayed, leased or dead.",

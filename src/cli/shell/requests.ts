@@ -1,4 +1,4 @@
-/** The requests of one shell command: the verb itself, its further pages, and checks of names. */
+/** Sends the requests of one shell command: the verb, any further pages, and name checks. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -17,18 +17,18 @@ import { type Values, type Word, wordsOf } from "./values.ts";
 
 export interface Answer {
   readonly reply: RespReply;
-  /** How to get the rest of a list, if there is any. */
+  /** A hint on how to fetch the rest of the list, if there is more. */
   readonly rest?: string | undefined;
 }
 
-/** The request that lists the names that a field can have. */
+/** For each field that holds a name, the request that lists the existing names. */
 const nameLists = {
   queue: ["QUEUE.LIST", "COUNT", String(limits.listMaxCount)],
   kind: ["SESSION.KINDS"],
   workflow: ["WORKFLOW.DEFINITIONS"],
 };
 
-/** Refusals that a misspelt name can cause. */
+/** Error codes that a misspelt name can cause. */
 const missingCodes = new Set(["NOQUEUE", "NOKIND", "NOWORKFLOW", "NORUN", "NOSCHEDULE"]);
 
 /** All methods throw CommandFailure. */
@@ -43,7 +43,7 @@ export class VerbRequests {
     this.#values = values;
   }
 
-  /** The verb's reply. With `all`, a list has the items of all its pages. */
+  /** Sends the verb and returns its reply. With `all`, collects every page of a list. */
   async answer(all: boolean): Promise<Answer> {
     if (this.#verb.name === "record.list") return { reply: await this.#keys() };
     if (this.#verb.name === "record.get") return { reply: await this.#record() };
@@ -52,7 +52,7 @@ export class VerbRequests {
     const reply = await this.#call(size);
     const items = itemsOf(reply);
     if (items.length === 0) await this.#checkNames();
-    // A page can be short because of its bytes, so only an empty page shows the end.
+    // A byte limit can shorten a page, so only an empty page marks the end.
     while (items.length > 0) {
       const after = cursorOf(must(items.at(-1)));
       const more = itemsOf(await this.#call({ after, count: "1", ...size }));
@@ -73,7 +73,7 @@ export class VerbRequests {
     throw failureOf(reply);
   }
 
-  /** RESP reports the expiry of a record by a command of its own. */
+  /** Fetches a record and its expiry, which RESP reports through a separate command. */
   async #record(): Promise<RespReply> {
     const record = new Map<RespReply, RespReply>(fieldsOf(await this.#call()));
     const atMs = await this.#send(["PEXPIRETIME", String(this.#values["key"])]);
@@ -120,26 +120,29 @@ export class VerbRequests {
     } catch (error) {
       if (!(error instanceof Unanswered)) throw error;
       const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;
-      const outcome = error.wasSent ? "; the write was sent, and may have been done" : "";
-      throw new CommandFailure(`no node answers any more${detail}${outcome}`, noConnectionExitCode);
+      const outcome = error.wasSent ? "; the write was sent and may have been applied" : "";
+      throw new CommandFailure(
+        `lost the connection to all nodes${detail}${outcome}`,
+        noConnectionExitCode,
+      );
     }
   }
 }
 
-/** The list that is the first field of a reply. */
+/** Returns the list in the first field of a reply. */
 function itemsOf(reply: RespReply): RespReply[] {
   const [first] = fieldsOf(reply).values();
   return Array.isArray(first) ? first : [];
 }
 
-/** An item without a cursor is listed by its first field, which is its name or number. */
+/** The item's cursor or, if it has none, its first field, which is its name or number. */
 function cursorOf(item: RespReply): string {
   const fields = fieldsOf(item);
   const [first = null] = fields.values();
   return plainText(fields.get("cursor") ?? first);
 }
 
-/** As one word of a POSIX shell. */
+/** Quotes the text as one word for a POSIX shell. */
 function quoted(text: string): string {
   return /^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
@@ -148,9 +151,9 @@ function failureOf({ code, text }: RespError): CommandFailure {
   const isOlder = code === "ERR" && /^unknown command|^\S+ has no option/.test(text);
   if (isOlder)
     return new CommandFailure(
-      "the node runs a version without this command or one of its options; upgrade it first",
+      "the node does not support this command or one of its options; upgrade it first",
     );
-  // The node names the fields of a schedule, which are flags here.
+  // The node's message names the fields of a schedule, so rewrite them as flags.
   const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
     fields.replace(/\b(?!and\b)\w+/g, "--$&"),
   );

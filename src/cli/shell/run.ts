@@ -1,6 +1,6 @@
 /**
- * Runs one verb from the shell and prints its answer. Standard output gets the result only; notes
- * and failures go to standard error.
+ * Runs one verb from the shell and prints its response. Standard output receives only the result;
+ * notes and failures go to standard error.
  */
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
@@ -16,7 +16,9 @@ import { VerbRequests } from "./requests.ts";
 import type { ShellVerb } from "./shell-verbs.ts";
 import type { Values } from "./values.ts";
 
-/** Sets exit code 1 if the answer is a failure. Throws CommandFailure if there is no answer. */
+/**
+ * Sets exit code 1 if the response reports a failure. Throws CommandFailure if the request fails.
+ */
 export async function runVerb(
   verb: ShellVerb,
   values: Values,
@@ -34,10 +36,10 @@ export async function runVerb(
   if (flags.json === true) await print(jsonLine(declared(verb, responseIn(reply))));
   else if (typeof outcome === "string") await print(`${cellText(outcome)}\n`);
   else if (outcome === undefined) await printReply(verb, values, reply);
-  if (rest !== undefined) note(`There are more: ${rest}.`);
+  if (rest !== undefined) note(`More results are available: ${rest}.`);
 }
 
-/** The fields that HTTP answers with. RESP has more for a record. */
+/** Keeps only the fields that the HTTP API returns. RESP returns more for a record. */
 function declared(verb: ShellVerb, response: object): object {
   return Object.fromEntries(Object.entries(response).filter(([name]) => name in verb.response));
 }
@@ -75,7 +77,7 @@ const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> =
   "record.list": ({ keys }: { keys: string[] }) => keys.map(cellText).join("\n"),
   "workflow.get": runDetailsText,
   "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
-  // The text stays JSON: only its line breaks and tabs would not survive being escaped.
+  // Replace line breaks and tabs with spaces, because escaping them would break the JSON.
   "workflow.result": ({ output = "" }: ResponseOf<"workflow.result">) =>
     cellText(output.replace(/[\t\n\r]/g, " ")),
 };

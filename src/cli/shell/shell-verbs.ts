@@ -1,32 +1,34 @@
-/** The rows of the table of verbs that are shell commands, and the names of their flags. */
+/** The verbs that are available as shell commands, and the names of their flags. */
 import { list, text } from "../../protocol/field.ts";
 import { defineVerbs, type VerbFacts, type VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
 
 export interface ShellVerb extends VerbFacts {
-  /** As in the table: `queue.push`. */
+  /** The name in the verb table, such as `queue.push`. */
   readonly name: string;
 }
 
-/** The table has no such row, because the node answers it as Redis' SCAN. */
+/** The verb table has no `record.list`; the shell implements it with Redis' SCAN. */
 const recordList = defineVerbs(
   { group: "records", since: "0.1.0" },
   {
     "record.list": {
       kind: "read",
       help: "Lists the keys of records, in order.",
-      request: { pattern: text("only matching keys; * is any text, ? any byte").optional() },
+      request: {
+        pattern: text("pattern that keys must match; * matches any text, ? any byte").optional(),
+      },
       response: { keys: list(text("key of a record")) },
     },
   },
 );
 
-/** How the help of a verb or field begins if it is of no use in a shell. */
+/** Matches the help text of verbs and fields that are useless in a shell. */
 const internal = /^(in MULTI|in a group|for workers):/i;
 
 /**
- * What a connection holds goes back when it ends, which is at the end of the command. So the shell
- * always sends this flag.
+ * The shell always sends this flag. Without it, the tasks and sessions that a command takes would
+ * be released as soon as its connection closes.
  */
 export const detached = "detached";
 
@@ -47,12 +49,12 @@ export function dataField({ fields }: ShellVerb): VerbField | undefined {
   return fields.find(({ type }) => type === "bytes" || type === "json" || type === "payloads");
 }
 
-/** Whether it answers with one page of a list, and takes a cursor for the next. */
+/** Whether the verb returns one page of a list and accepts a cursor for the next page. */
 export function isPaged({ request, response }: ShellVerb): boolean {
   return "after" in request && "count" in request && Object.keys(response).length === 1;
 }
 
-/** Fields whose own names would read badly. */
+/** Flag names for fields whose own names would be unclear. */
 const renamed: Readonly<Partial<Record<string, string>>> = {
   implementation: "type",
   dedupMs: "dedup-window",
@@ -64,7 +66,7 @@ export function labelOf({ name, word }: VerbField): string {
   return word === undefined ? kebab.toUpperCase() : `--${renamed[name] ?? kebab}`;
 }
 
-/** Help from the table, with the words of its group as flags: `With --wait it waits`. */
+/** Rewrites the option keywords in a help text as flags, so that `WAIT` becomes `--wait`. */
 export function withFlagNames(help: string, verb: ShellVerb): string {
   const related = shellVerbs.filter(({ group }) => group === verb.group);
   const fields = [verb, ...related].flatMap((each) => each.fields);

@@ -1,4 +1,4 @@
-/** Checks the values of arguments and flags, reads files, and makes the words of a request. */
+/** Validates arguments and flags, reads input files, and builds the arguments of a request. */
 import { createReadStream } from "node:fs";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import {
@@ -22,10 +22,10 @@ import { dataField, detached, labelOf, type ShellVerb } from "./shell-verbs.ts";
 
 export type Word = string | Buffer;
 
-/** The given values by the names of their fields. A flag is `true`. */
+/** The given values by field name. A flag without a value is `true`. */
 export type Values = Readonly<Partial<Record<string, Word | readonly Word[] | true>>>;
 
-/** The word that the node gets for this text. Throws InvalidArgumentError. */
+/** Validates a value and returns the text to send to the node. Throws InvalidArgumentError. */
 export function checkedWord(field: VerbField, text: string): string {
   if (field.nullable === true && text.toLowerCase() === "none") return text;
   const { type, choices = [], min = 0, max = Number.MAX_SAFE_INTEGER } = field;
@@ -68,14 +68,14 @@ export async function withData(verb: ShellVerb, values: Values, file?: string): 
   const label = labelOf(field);
   const given = [values[field.name] ?? []].flat();
   if (given.length > 0 && file !== undefined)
-    throw badUsage(`${label} and --file are both given; leave one out`);
+    throw badUsage(`give either ${label} or --file, not both`);
   if (given.length > 1 && given.includes("-"))
-    throw badUsage(`${label} has - among other values; - must be the only one`);
+    throw badUsage(`- (standard input) cannot be combined with other values of ${label}`);
   const source = given[0] === "-" ? "-" : file;
   if (source !== undefined) return { ...values, [field.name]: await readData(field, source) };
   if (given.length > 0 || field.optional === true) return values;
   throw badUsage(
-    `${label} is missing; give it as an argument, as - for standard input, or by --file`,
+    `${label} is missing; give it as an argument, as - for standard input, or with --file`,
   );
 }
 
@@ -111,7 +111,7 @@ async function readData({ type }: VerbField, file: string): Promise<Word | Word[
   throw badUsage(`${source} ${reading.problem}`);
 }
 
-/** The request as RESP has it; see protocol/verb-facts.ts. Throws CommandFailure. */
+/** Builds the request's RESP arguments; see protocol/verb-facts.ts. Throws CommandFailure. */
 export function wordsOf(verb: ShellVerb, values: Values): Word[] {
   const words = verb.fields.flatMap(({ name, type, word }): Word[] => {
     const value = name === detached || values[name];

@@ -1,4 +1,4 @@
-/** Makes a command with its help from each row of the table of verbs. run.ts carries it out. */
+/** Defines a command and its help for each entry of the verb table. run.ts executes it. */
 import { Argument, type Command, Option } from "@commander-js/extra-typings";
 import type { FieldType } from "../../protocol/field.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
@@ -17,7 +17,7 @@ import {
 import { checkedWord, type Values, withData } from "./values.ts";
 
 const exitCodes =
-  "\nExit codes: 0 done, 1 refused or not found, 2 wrong usage, 3 no connection to a node";
+  "\nExit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no connection to a node";
 
 /** Adds the verbs that begin with the name of this command. */
 export function addVerbs(noun: Command): void {
@@ -42,7 +42,7 @@ function defineVerb(command: Command, verb: ShellVerb): void {
     .filter(({ word }) => word !== undefined)
     .map((field) => ({ field, option: optionOf(field, verb) }));
   for (const field of places) command.addArgument(argumentOf(field, verb));
-  // A write has one condition at most.
+  // A write can have at most one condition.
   const conditions = fields.map(({ name }) => name).filter((name) => /^if[A-Z]/.test(name));
   for (const { field, option } of options) {
     if (conditions.includes(field.name))
@@ -84,7 +84,7 @@ function argumentOf(field: VerbField, verb: ShellVerb): Argument {
   return new Argument(usage, helpOf(field, verb)).argParser(parserOf(field));
 }
 
-/** For other types it is the name of the type. */
+/** Placeholders in the help. Other types use the name of the type. */
 const placeholders: Partial<Record<FieldType, string>> = {
   count: "N",
   int64: "N",
