@@ -1,4 +1,4 @@
-/** The address of a view is the fragment of the URL: `#/queues/emails?state=dead`. */
+/** Routing. A view's address is the URL fragment, such as `#/queues/emails?state=dead`. */
 import { readWhole } from "../src/base/size.ts";
 
 export interface Address {
@@ -29,7 +29,7 @@ export function addressOf(fragment: string): Address {
   };
 }
 
-/** A typed address may have a percent sign that encodes nothing. */
+/** Tolerates a stray percent sign in a hand-typed address. */
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
@@ -55,7 +55,7 @@ export const targetTypes = ["queue", "kind", "workflow"] as const;
 
 type Targeted = { readonly [Type in (typeof targetTypes)[number]]?: string | null | undefined };
 
-/** A schedule belongs to one queue, kind of sessions, or workflow. */
+/** Returns the type and name of a schedule's target: a queue, session kind or workflow. */
 export function targetOf(schedule: Targeted): readonly [(typeof targetTypes)[number], string] {
   const type = targetTypes.find((each) => schedule[each]) ?? "queue";
   return [type, schedule[type] ?? ""];

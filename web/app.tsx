@@ -1,4 +1,4 @@
-/** The frame of the console: header, sign-in, the state of the connection, and the current view. */
+/** The console's frame: header, sign-in, connection state, and the current view. */
 import type { ComponentChildren } from "preact";
 import { useErrorBoundary, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
@@ -23,7 +23,7 @@ export function App() {
   const page = href(address.path);
   const shown = useRef(page);
   useLayoutEffect(() => {
-    // As after the load of a page, the keyboard and screen readers begin at the new content.
+    // Move keyboard and screen reader focus to the new content, as a page load would.
     if (shown.current !== page) main.current?.focus({ preventScroll: true });
     shown.current = page;
     scrollTo(0, 0);
@@ -55,7 +55,11 @@ export function App() {
         </div>
       </header>
       <main ref={main} tabIndex={-1} aria-busy={isBusy}>
-        {isLocked ? <SignIn error={polled.error} signIn={signIn} /> : <Trouble polled={polled} />}
+        {isLocked ? (
+          <SignIn error={polled.error} signIn={signIn} />
+        ) : (
+          <ConnectionNotice polled={polled} />
+        )}
         {node && (
           <NodeContext.Provider value={node}>
             <LoadsContext.Provider value={countLoads}>
@@ -121,7 +125,7 @@ function Condition({ polled: { value, error } }: { polled: Polled<KnownNode> }) 
   return <span role="status">{badge()}</span>;
 }
 
-function Trouble({ polled: { value, error } }: { polled: Polled<KnownNode> }) {
+function ConnectionNotice({ polled: { value, error } }: { polled: Polled<KnownNode> }) {
   if (error === undefined) return value ? null : <p class="quiet">Connecting to the node…</p>;
   const others = value?.status.nodes.filter(({ self, up, http }) => !self && up && http) ?? [];
   return (

@@ -1,4 +1,4 @@
-/** What needs an operator's attention, each with the address where it can be mended. */
+/** Finds the problems that need an operator's attention, each with a link to the relevant view. */
 import { sizeText } from "../src/base/size.ts";
 import type { FoundQueues, NodeStatus } from "../src/protocol/node-status.ts";
 import { href, scheduleHref } from "./address.ts";
@@ -12,7 +12,7 @@ const diskFreeMinShare = 0.1;
 const lagMaxEntries = 1_000;
 
 export interface Finding {
-  /** `bad`: work has failed or is refused. `mild`: work is late, or soon may be. */
+  /** `bad`: work has failed or is being rejected. `mild`: work is late, or soon may be. */
   readonly tone: "bad" | "mild";
   readonly text: string;
   readonly href: string;
@@ -28,7 +28,7 @@ type Maybe = Finding | false;
 const bad = (to: string, text: string): Finding => ({ tone: "bad", text, href: to });
 const mild = (to: string, text: string): Finding => ({ tone: "mild", text, href: to });
 
-/** The worst first. */
+/** Returns all findings, the most severe first. */
 export function findingsOf(status: NodeStatus, queues: TroubledQueues | undefined): Finding[] {
   const all = [
     ...clusterFindings(status),
@@ -58,7 +58,7 @@ function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
     dead.total > dead.queues.length &&
       bad(href(["queues"], { only: "dead", sort: "dead" }), `Dead tasks in ${moreQueues(dead)}`),
     ...unattended.queues.map(({ queue, waiting }) =>
-      mild(href(["queues", queue]), `No worker takes the ${counted(waiting, "task")} in ${queue}`),
+      mild(href(["queues", queue]), `No worker for the ${counted(waiting, "task")} in ${queue}`),
     ),
     unattended.total > unattended.queues.length &&
       mild(href(["queues"], { only: "unattended" }), `No worker on ${moreQueues(unattended)}`),
@@ -89,7 +89,7 @@ function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
 function ofDeliveries({ handlers, failingSchedules, failingSchedulesCount }: NodeStatus): Maybe[] {
   const unlisted = failingSchedulesCount - failingSchedules.length;
   return [
-    ...handlers.map(({ source, name, up, reason = "it does not answer" }): Maybe => {
+    ...handlers.map(({ source, name, up, reason = "it does not respond" }): Maybe => {
       const to = source === "queue" ? href(["queues", name]) : href(["sessions"], { kind: name });
       return !up && bad(to, `The handler of ${name} is paused: ${reason}`);
     }),
@@ -112,10 +112,10 @@ export function clusterFindings(status: NodeStatus): Finding[] {
       status.condition === "serving" &&
       bad(to, `Requests to ${node} fail: it is loading, or cannot reach ${needed}`),
     status.condition === "diskfull"
-      ? bad(to, `The disk of ${node} is full: writes are refused until there is free space`)
+      ? bad(to, `The disk of ${node} is full: writes are rejected until space is freed`)
       : isDiskLow && mild(to, `The disk of ${node} has only ${sizeText(disk.freeBytes)} free`),
     memory.full
-      ? bad(to, "Memory is full: new data is refused until you delete some or raise --max-memory")
+      ? bad(to, "Memory is full: new data is rejected until you delete some or raise --max-memory")
       : memory.percent >= memoryWarningPercent &&
         mild(to, `The memory of ${node} is ${memory.percent} % full`),
     ...nodes.map(({ name, up, lag }): Maybe => {
@@ -124,7 +124,8 @@ export function clusterFindings(status: NodeStatus): Finding[] {
     }),
     ...[...warnings].map((text) => text !== undefined && bad(to, capitalized(text))),
     ...(database?.inboxWarnings ?? []).map((text) => mild(to, `PostgreSQL: ${text}`)),
-    status.incomplete === true && mild(to, "A partition does not answer, so counts are incomplete"),
+    status.incomplete === true &&
+      mild(to, "A partition is not responding, so counts are incomplete"),
     status.upgrade !== undefined && mild(to, `Upgrade: ${status.upgrade}`),
   ].filter((finding) => finding !== false);
 }

@@ -1,9 +1,9 @@
-/** Requests to the node, with the token of this tab. Problems become errors. */
+/** Sends requests to the node with this tab's token, and throws error responses as exceptions. */
 import type { Json } from "../src/base/json.ts";
 
 const tokenKey = "truba-token";
 
-/** The body of an error answer. The optional fields describe a refused patch. */
+/** The body of an error response. The optional fields describe a rejected patch. */
 export interface Problem {
   readonly code: string;
   readonly detail: string;
@@ -15,7 +15,7 @@ export interface Problem {
   readonly actual?: Json;
 }
 
-/** The node answered with an error. */
+/** The node responded with an error. */
 export class Refusal extends Error {
   readonly status: number;
   readonly problem: Problem;
@@ -27,10 +27,10 @@ export class Refusal extends Error {
   }
 }
 
-/** No answer came, so a write may or may not have happened. */
+/** No response arrived, so a write may or may not have been applied. */
 export class NoAnswer extends Error {
   constructor(cause: unknown) {
-    super("The node does not answer.", { cause });
+    super("The node is not responding.", { cause });
   }
 }
 
@@ -52,7 +52,7 @@ export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The token stays in this tab, and is forgotten with it. */
+/** The token is kept in session storage, so it is discarded when the tab closes. */
 export function storedToken(): string | undefined {
   return sessionStorage.getItem(tokenKey) ?? undefined;
 }
@@ -72,7 +72,7 @@ export interface RequestOptions {
 /** Throws {@link Refusal} or {@link NoAnswer}. */
 export async function send(url: string, options: RequestOptions = {}): Promise<Response> {
   const token = storedToken();
-  // Other characters cannot be sent in a header, so no node knows such a token.
+  // Other characters cannot be sent in a header, so such a token cannot be valid.
   if (token !== undefined && !/^[\x21-\x7e]+$/.test(token))
     throw new Refusal(401, { code: "WRONGPASS", detail: "tokens are ASCII without spaces" });
   const headers = {
@@ -87,7 +87,7 @@ export async function send(url: string, options: RequestOptions = {}): Promise<R
   throw new Refusal(answer.status, problemOf(answer, await answer.text().catch(noAnswer)));
 }
 
-/** As {@link send}. The caller names the type that the route documents. */
+/** Like {@link send}, but parses the body as JSON. `Body` is not checked at runtime. */
 export async function sendForJson<Body>(url: string, options?: RequestOptions): Promise<Body> {
   const answer = await send(url, options);
   return JSON.parse(await answer.text().catch(noAnswer)) as Body;
@@ -97,7 +97,7 @@ function noAnswer(cause: unknown): never {
   throw new NoAnswer(cause);
 }
 
-/** A proxy answers in its own format. */
+/** Parses an error response, which may come from a proxy and have another format. */
 function problemOf({ status, statusText, headers }: Response, text: string): Problem {
   if (headers.get("content-type")?.startsWith("application/problem+json"))
     return JSON.parse(text) as Problem;

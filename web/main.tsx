@@ -3,7 +3,7 @@ import { render } from "preact";
 import { href } from "./address.ts";
 import { App } from "./app.tsx";
 
-// `/documents?name=NAME` is another address of `/#/documents/NAME`.
+// `/documents?name=NAME` is an alias of `/#/documents/NAME`.
 if (location.pathname === "/documents") {
   const name = new URLSearchParams(location.search).get("name") || "default";
   history.replaceState(null, "", `/${href(["documents", name])}`);

@@ -1,4 +1,4 @@
-/** What every view knows: the node's last status, and the rights of the token. */
+/** Context shared by all views: the node's latest status and the token's role. */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { must } from "../src/base/assert.ts";
@@ -6,7 +6,7 @@ import type { NodeStatus } from "../src/protocol/node-status.ts";
 
 export interface KnownNode {
   readonly status: NodeStatus;
-  /** Log time minus this browser's time. Leases and delays go by log time. */
+  /** Log time minus this browser's time. Leases and delays are measured in log time. */
   readonly clockOffsetMs: number;
 }
 
@@ -16,7 +16,7 @@ export function useStatus(): NodeStatus {
   return must(useContext(NodeContext)).status;
 }
 
-/** A function that tells the log time. */
+/** Returns a function that reads the current log time. */
 export function useClock(): () => number {
   const { clockOffsetMs } = must(useContext(NodeContext));
   return () => Date.now() + clockOffsetMs;

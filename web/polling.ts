@@ -1,4 +1,4 @@
-/** Views load their data again every few seconds while the tab is visible, and after each action. */
+/** Reloads a view's data every few seconds while the tab is visible, and after each action. */
 import { createContext } from "preact";
 import { useContext, useLayoutEffect, useState } from "preact/hooks";
 import { isNotFound, needsToken } from "./http.ts";
@@ -6,17 +6,17 @@ import { isNotFound, needsToken } from "./http.ts";
 const pollEveryMs = 2_000;
 /** Longer than the node waits for a majority, so that its own error arrives first. */
 const answerMaxMs = 10_000;
-/** After a slow load, such as a page of large tasks, the node gets this many times as long to rest. */
+/** The pause after a load is at least this multiple of its duration, to limit the node's load. */
 const restFactor = 10;
 const reloadEvent = "truba-reload";
 
-/** After an error, `value` is still the last one that was loaded, unless the thing is gone. */
+/** After an error other than 404, `value` is still the last value that was loaded. */
 export interface Polled<Value> {
   readonly value?: Value | undefined;
   readonly error?: unknown;
 }
 
-/** Counts the first loads that are in flight, so that the page can say when it is complete. */
+/** Counts the initial loads in flight, so that the page can report when it is complete. */
 export const LoadsContext = createContext<(change: 1 | -1) => void>(() => {});
 
 /** Makes every view load its data now. */
@@ -55,7 +55,7 @@ export function usePolled<Value>(
         value: before.key === key && !isNotFound(outcome.error) ? before.value : undefined,
         ...outcome,
       }));
-      // The node would count each repeat of a wrong token as a failed sign-in.
+      // Stop polling, because the node would count each retry as a failed sign-in.
       if (needsToken(outcome.error)) return;
       const restMs = Math.max(everyMs, restFactor * (performance.now() - startMs));
       timer = setTimeout(reload, "error" in outcome ? pollEveryMs : restMs);

@@ -1,4 +1,4 @@
-/** The sections of the console. A view gets the address below its section. */
+/** The sections of the console. Each view receives the part of the address after its section. */
 import type { FunctionComponent } from "preact";
 import type { Address } from "./address.ts";
 import { Documents } from "./documents/documents.tsx";

@@ -1,4 +1,4 @@
-/** Numbers and times as people read them. */
+/** Formats numbers and times for display. */
 
 const whole = new Intl.NumberFormat("en-US");
 
@@ -15,7 +15,7 @@ export function capitalized(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
 }
 
-/** Rounded to its two largest units. */
+/** Formats a duration, rounded to at most two units. */
 export function spanText(ms: number): string {
   const size = Math.abs(ms);
   if (size < 10 && !Number.isInteger(ms)) return `${ms.toFixed(1)} ms`;

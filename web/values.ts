@@ -5,7 +5,9 @@ export function base64Of(text: string): string {
   return toBase64(new TextEncoder().encode(text));
 }
 
-/** `undefined` unless the bytes are UTF-8 without control characters other than white space. */
+/**
+ * Decodes UTF-8. Returns `undefined` for invalid bytes, or control characters except white space.
+ */
 export function textOf(bytes: Uint8Array): string | undefined {
   if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d))
     return undefined;
@@ -19,13 +21,13 @@ export function textOf(bytes: Uint8Array): string | undefined {
 const hexCell = (byte: number, at: number): string =>
   byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " ");
 
-/** Sixteen bytes in a line. */
+/** Formats bytes as hexadecimal, sixteen per line. */
 export function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, hexCell).join("").trimEnd();
 }
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
-/** Deeper levels are not indented further, so the result stays in proportion to the text. */
+/** Deeper levels are not indented further, so that the output's size stays linear in the input. */
 const indentMaxCount = 16;
 
 /**

@@ -1,8 +1,10 @@
-/** `POST /v1/VERB`, typed by the table of verbs. Names travel in the body, so any name works. */
+/**
+ * Calls `POST /v1/VERB`, typed by the verb table. Names go in the body, so they need no escaping.
+ */
 import type { RequestOf, ResponseOf, Verb } from "../src/protocol/requests.ts";
 import { sendForJson } from "./http.ts";
 
-/** A value as JSON has it: bytes in base64, and large numbers as text. */
+/** A value's JSON form: bytes become base64, and bigints become strings. */
 export type Wire<Value> = Value extends Uint8Array | bigint
   ? string
   : Value extends object

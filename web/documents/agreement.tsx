@@ -1,4 +1,4 @@
-/** Whether all members hold the same document, which ones do not, and the document's figures. */
+/** Shows whether all members agree on the document, which ones differ, and its statistics. */
 import { sizeText } from "../../src/base/size.ts";
 import type { DocumentStatus, MemberStatus, VectorClock } from "../../src/protocol/documents.ts";
 import { useNowMs } from "../node-context.ts";
@@ -35,7 +35,7 @@ export function Agreement({ status, links, isStale }: Peers & { isStale: boolean
             </span>
             <p>
               {isStale
-                ? `It was ${agreement} when the node last answered.`
+                ? `It was ${agreement} when the node last responded.`
                 : agreement !== "DIVERGED" && reason}
             </p>
           </div>
@@ -46,13 +46,13 @@ export function Agreement({ status, links, isStale }: Peers & { isStale: boolean
   );
 }
 
-/** `a, b, c and 2 more` */
+/** Lists the first three items, as in `a, b, c and 2 more`. */
 export function firstOf(items: readonly string[]): string {
   const more = items.length > 3 ? ` and ${countText(items.length - 3)} more` : "";
   return items.slice(0, 3).join(", ") + more;
 }
 
-/** Sources are users' names, so inherited members must not count. */
+/** A source's count. Users choose source names, so inherited properties must be ignored. */
 export function heldCount(vclock: VectorClock, source: string): number {
   return Object.hasOwn(vclock, source) ? (vclock[source] ?? 0) : 0;
 }
@@ -73,7 +73,7 @@ function lagTexts({ source, vclock }: MemberStatus, own: VectorClock): string[] 
   ].filter((text) => text !== false);
 }
 
-/** Whether the member holds the same transactions as this node, but another document. */
+/** Whether the member has the same transactions as this node but a different hash. */
 export function hasDiverged(member: MemberStatus, { view }: DocumentStatus): boolean {
   if (member.kind === "self" || member.hash === null || member.vclock === null) return false;
   return member.hash !== view.hash && lagTexts(member, view.vclock).length === 0;
@@ -84,7 +84,7 @@ function reasonText(status: DocumentStatus, links: Peers["links"]): string {
   const others = members.filter(({ kind }) => kind === "truba");
   const silent = others.filter(({ vclock }) => vclock === null).map(({ source }) => source);
   const silence =
-    silent.length > 0 ? ` Not heard since this node started: ${silent.join(", ")}.` : "";
+    silent.length > 0 ? ` No contact since this node started: ${silent.join(", ")}.` : "";
   const reporting = others.length - silent.length;
   const same = `${countText(reporting + 1)} members hold the same transactions and the same hash.`;
   if (agreement === "DIVERGED") {
@@ -103,14 +103,14 @@ function reasonText(status: DocumentStatus, links: Peers["links"]): string {
     return known + (silence || " A configured peer has not reported its name.");
   }
   if (others.length === 0) return "No other Truba node holds the document.";
-  // A member without a link of its own may be reachable through any link that is up.
+  // A member without a direct link may be reachable through any link that is up.
   const up = links.filter(({ state }) => state === "up").map(({ source }) => source);
   const away = others
     .map(({ source }) => source)
     .filter((name) => !up.includes(name))
     .filter((name) => up.length === 0 || links.some(({ source }) => source === name));
   if (away.length === 0) return same;
-  return `${same} Not linked now, and may have newer changes: ${away.join(", ")}.`;
+  return `${same} Not connected, and may have newer changes: ${away.join(", ")}.`;
 }
 
 function Figures({ status }: { status: DocumentStatus }) {
@@ -119,8 +119,8 @@ function Figures({ status }: { status: DocumentStatus }) {
   const refusals = forged + evicted + malformed;
   const nowMs = useNowMs();
   const modeHint = `A peer's replace of a missing member ${lenient ? "adds it" : "is rejected"}.`;
-  const redoneHint = `Transactions applied again because an earlier one arrived late; at most ${countText(redoneLongest)} at once.`;
-  const refusedHint = `${forged} forged, ${evicted} of evicted members, ${malformed} malformed`;
+  const redoneHint = `Transactions applied again because an earlier one arrived late; at most ${countText(redoneLongest)} at a time.`;
+  const refusedHint = `${forged} forged, ${evicted} from evicted members, ${malformed} malformed`;
   const finalText = frontier ? relativeText(Math.min(frontier.ms, nowMs), nowMs) : "nothing yet";
   return (
     <Facts

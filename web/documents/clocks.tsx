@@ -9,7 +9,7 @@ import { memberKindText, shortHash } from "./document-text.ts";
 const authorsMaxCount = 24;
 
 interface ClockRow {
-  /** The last row has none: it counts what all members hold. */
+  /** Absent in the last row, which counts the transactions that all members hold. */
   readonly member?: MemberStatus;
   readonly vclock: VectorClock | null;
 }

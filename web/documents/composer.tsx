@@ -1,4 +1,4 @@
-/** The form that writes a patch, checks it while it is typed, and applies it or tries it out. */
+/** The patch editor: validates a patch as it is typed, and applies it or performs a dry run. */
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
 import { copyOf } from "../../src/patch/container.ts";
@@ -14,16 +14,16 @@ import { type TextRange, checkPatch, elementRanges } from "./patch-check.ts";
 import { type Outcome, PatchOutcome, previewOf } from "./patch-outcome.tsx";
 import { documentUrl } from "./requests.ts";
 
-/** A patch that another card puts into the form, where it gets a dry run. */
+/** A patch that another card puts into the form, which then performs a dry run of it. */
 export interface Draft {
   readonly operations: readonly Operation[];
   readonly purpose: string;
 }
 
-/** `undefined` if the token may not write. */
+/** Puts a draft into the form; `undefined` if the token has no write access. */
 export type Propose = ((draft: Draft) => void) | undefined;
 
-/** The first three are those of the course exercise. They make {"0":["Hello","World"]}. */
+/** The first three come from the course exercise and produce {"0":["Hello","World"]}. */
 const examples: Readonly<Record<string, readonly Operation[]>> = {
   "Make a list": [{ op: "add", path: "/0", value: [] }],
   "Append Hello": [{ op: "add", path: "/0/-", value: "Hello" }],
@@ -126,7 +126,7 @@ export function Composer({ live, hash, draft }: ComposerProps) {
           <Option label="Wait until it is final" set={setUntilFinal} />
           <Option label="Only if the document is unchanged" set={setIfUnchanged} />
         </div>
-        <small>Ctrl+Enter applies the patch. Ctrl+Shift+Enter makes a dry run.</small>
+        <small>Ctrl+Enter applies the patch. Ctrl+Shift+Enter performs a dry run.</small>
       </form>
       <div class="patch-outcome" role="status" aria-label="Outcome of the patch">
         {note && <p>{note}</p>}
@@ -145,7 +145,7 @@ function useSending(
   const send = async (body: string, isDryRun: boolean): Promise<void> => {
     const waiting = { kind: "waiting", isDryRun, untilFinal } as const;
     setOutcome(waiting);
-    // The live value may change while the node answers.
+    // Take a copy, because the live value may change before the response arrives.
     const before = isDryRun ? copyOf(live.value) : null;
     const query = isDryRun ? { "dry-run": true } : untilFinal ? { wait: "stable" } : {};
     const condition = hash === undefined ? { "if-none-match": "*" } : { "if-match": `"${hash}"` };
@@ -161,7 +161,7 @@ function useSending(
           : { kind: "applied", accepted },
       (error: unknown): Outcome => ({ kind: "failed", isDryRun, error }),
     );
-    // The outcome of a write is always shown; that of a dry run only while its patch is current.
+    // Always show a write's outcome, but a dry run's only if its patch is still the current one.
     setOutcome((current) => (current === waiting || !isDryRun ? answer : current));
   };
   return { outcome, send, clear: () => setOutcome(undefined) };

@@ -11,7 +11,7 @@ import { useRefreshed } from "./refreshing.ts";
 import { documentUrl, searchHistory } from "./requests.ts";
 
 const shownMaxCount = 50;
-/** The node computes conflicts for each request. */
+/** The pause between refreshes, because the node recomputes the conflicts for every request. */
 const pauseMs = 1_500;
 
 const kindTexts = { rejected: "rejected", shadowed: "overwritten", drift: "index shifted" };
@@ -118,7 +118,7 @@ async function draftOf(live: LiveDocument, { kind, loser, path, lost }: Conflict
   });
   if (transactions[0] === undefined) throw new Error(`${name} is too old to be found from here.`);
   const all = operationsOf(transactions[0]);
-  // Its tests describe what its author saw then, so they would fail again.
+  // Omit `test` operations: they describe the state that the author saw, and would fail again.
   const writes = all.filter(({ op }) => op !== "test");
   const operations = writes.length > 0 ? writes : all;
   const without = operations.length < all.length ? ", without its tests" : "";

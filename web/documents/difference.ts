@@ -32,7 +32,7 @@ function arrayDifference(from: JsonArray, to: JsonArray, path: string): Operatio
   const changes = Array.from({ length: Math.max(before.length, after.length) }, (_, at) =>
     childDifference(before[at], after[at], childPointer(path, head + at)),
   );
-  // Removals begin at the end, so that the indexes before them stay valid.
+  // Remove from the end first, so that earlier indexes stay valid.
   return (before.length > after.length ? changes.toReversed() : changes).flat();
 }
 

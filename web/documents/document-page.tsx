@@ -1,4 +1,4 @@
-/** One document, live: its state, history, conflicts and members, and a form to change it. */
+/** The live page of one document: state, history, conflicts, members and patch editor. */
 import { useState } from "preact/hooks";
 import { readWhole } from "../../src/base/size.ts";
 import { href } from "../address.ts";

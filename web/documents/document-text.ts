@@ -1,4 +1,4 @@
-/** Values, operations and transactions as short texts. */
+/** Formats values, operations and transactions as short texts. */
 import type { Json } from "../../src/base/json.ts";
 import { isArray } from "../../src/patch/canonical.ts";
 import { isContainer } from "../../src/patch/container.ts";
@@ -31,7 +31,7 @@ export function memberKindText({ kind, cut }: MemberStatus): string {
   return typeof cut === "number" ? `evicted above ${countText(cut)}` : "being evicted";
 }
 
-/** One operation in each line. */
+/** Formats a patch with one operation per line. */
 export function patchText(operations: readonly Operation[]): string {
   if (operations.length === 0) return "[]";
   return `[\n${operations.map((operation) => `  ${JSON.stringify(operation)}`).join(",\n")}\n]`;
@@ -47,13 +47,13 @@ export function shortened(text: string, maxLength: number): string {
   return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
 }
 
-/** The beginning of a long text, and how much is left out. */
+/** Truncates a long text and says how many characters were omitted. */
 export function excerpt(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
   return `${text.slice(0, maxLength)}\n… and ${counted(text.length - maxLength, "more character")}`;
 }
 
-/** Shortened JSON. It reads no more of a large value than it shows. */
+/** Formats a value as truncated JSON, without traversing the part that is not shown. */
 export function briefJson(value: Json | undefined, maxLength: number): string {
   if (value === undefined) return "nothing";
   let text = "";

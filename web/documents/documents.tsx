@@ -1,4 +1,4 @@
-/** The section of documents: their list, or one of them. */
+/** The Documents section: the list of documents, or a single document. */
 import { useState } from "preact/hooks";
 import type { VectorClock } from "../../src/protocol/documents.ts";
 import { type Address, href, queryText } from "../address.ts";
@@ -28,7 +28,7 @@ export function Documents({ path: [name], query }: Address) {
   );
 }
 
-/** Browsers take "." and ".." out of a URL. */
+/** "." and ".." are invalid because browsers remove them from URL paths. */
 function isValidName(name: string): boolean {
   return /^[\w.~-]{1,128}$/.test(name) && name !== "." && name !== "..";
 }

@@ -14,7 +14,7 @@ import { Mismatch } from "./patch-outcome.tsx";
 import { useRefreshed } from "./refreshing.ts";
 import { searchHistory } from "./requests.ts";
 
-/** A member whose clock is older than this is named as holding back finality. */
+/** A member whose last reported clock is older than this is shown as delaying finality. */
 const lateMs = 4_000;
 
 interface Commands {
@@ -103,7 +103,7 @@ function Transactions(
   props: Omit<HistoryProps, "live"> & { transactions: readonly PlacedTransaction[] },
 ) {
   const { transactions, status, ...commands } = props;
-  // Kept here, so that a transaction stays open when it becomes final.
+  // The state lives here, so that a transaction stays expanded when it moves to the final group.
   const [opened, setOpened] = useState<readonly string[]>([]);
   const dueMs = useNowMs() - lateMs;
   const late = (status?.members ?? [])
@@ -208,7 +208,7 @@ function Details(props: Commands & { transaction: PlacedTransaction }) {
   );
 }
 
-/** An author always has the same colour, by the FNV-1a hash of its name. */
+/** Derives a stable colour for an author from the FNV-1a hash of its name. */
 function hueOf(source: string): number {
   let hash = 2_166_136_261;
   for (let at = 0; at < source.length; at++)

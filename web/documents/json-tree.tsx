@@ -1,6 +1,6 @@
 /**
- * The ARIA tree pattern: arrow keys move, open and close. Only the rows near the visible ones are
- * rendered, so a document of 5 MB scrolls as fast as a small one.
+ * A JSON tree that follows the ARIA tree pattern: arrow keys move, expand and collapse. Only rows
+ * near the viewport are rendered, so a 5 MB document scrolls as fast as a small one.
  */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
@@ -9,11 +9,11 @@ import { countText } from "../text.ts";
 import { briefJson, shortened } from "./document-text.ts";
 import { type Row, sizeOf } from "./tree-rows.ts";
 
-/** The height of a row in documents.css, where the tree is at most 28 rows high. */
+/** Must match the row height in documents.css, which shows at most 28 rows. */
 const rowPx = 22;
 const renderedCount = 64;
 const scrollStepCount = 12;
-/** Browsers cannot make an element much higher. */
+/** Browsers do not support much taller elements. */
 const heightMaxPx = 22_000_000;
 
 interface TreeProps {
@@ -108,7 +108,7 @@ export function JsonTree({ rows, index, selection, highlights, select, toggle }:
 function RowText({ row: { kind, key, value, position, siblings } }: { row: Row }) {
   if (kind === "more")
     return (
-      <span class="quiet">… {countText(siblings - position + 1)} more; open to show some</span>
+      <span class="quiet">… {countText(siblings - position + 1)} more; expand to show them</span>
     );
   const size = sizeOf(value);
   const inside = size === 0 ? "" : ` ${countText(size)} `;
@@ -133,7 +133,7 @@ function RowText({ row: { kind, key, value, position, siblings } }: { row: Row }
   );
 }
 
-/** In quotes only if the bare name could be misread. */
+/** Formats a member name, quoting it only if it could be misread. */
 function nameText(name: string): string {
   const short = shortened(name, 120);
   return /^[^\s":{}[\],]+$/.test(short) ? short : JSON.stringify(short);

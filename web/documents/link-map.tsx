@@ -1,4 +1,4 @@
-/** A drawing of this node and its links. The tables below it have the same facts in words. */
+/** A diagram of this node and its links. The tables below it give the same information as text. */
 import type { LinkStatus } from "../../src/documents/vocabulary.ts";
 import { countText, spanText } from "../text.ts";
 import { shortened } from "./document-text.ts";
@@ -7,7 +7,7 @@ import type { Peers } from "./requests.ts";
 const selfX = 70;
 const peerX = 270;
 const rowHeight = 40;
-/** A label is near the far end of its line, where the lines are apart. */
+/** Labels sit near the peer's end of a line, where the lines are further apart. */
 const labelShare = 0.7;
 
 interface Peer {
@@ -70,7 +70,7 @@ export function LinkMap({ status, links }: Peers) {
   );
 }
 
-/** Each node once, with its best link. One that has not reported its name goes by its address. */
+/** Lists each peer once with its best link. A peer with no known name is shown by its address. */
 function peersOf({ status, links }: Peers): Peer[] {
   const peers = new Map<string, Peer>();
   for (const { source: name, kind } of status?.members ?? [])

@@ -16,19 +16,19 @@ import { documentUrl } from "./requests.ts";
 
 /** The node sends a keep-alive every 15 s, so a connection that is silent this long is dead. */
 const silenceMaxMs = 60_000;
-/** A hidden tab then closes its connection: browsers have six for all tabs of a node. */
+/** A tab hidden this long disconnects, as browsers allow only six connections per host. */
 const hiddenMaxMs = 60_000;
 const highlightMs = 1_600;
 const highlightMaxCount = 500;
 
-/** Each change makes a new object of this type, but modifies `value` in place. */
+/** Each change creates a new object of this type, but modifies `value` in place. */
 export interface LiveDocument {
   readonly name: string;
   readonly value: Json;
   readonly transactions: number;
   readonly final: number;
   readonly sources: readonly string[];
-  /** Pointers that have just changed, each with the time until which it is highlighted. */
+  /** Recently changed pointers, each with the time at which its highlight ends. */
   readonly highlights: ReadonlyMap<string, number>;
 }
 
@@ -44,7 +44,7 @@ export function useLiveDocument(name: string): Polled<LiveDocument> {
     },
     [isWanted],
   );
-  // The frame polls the node's status, and each answer is an occasion to connect again.
+  // The frame polls the node's status, and each response triggers a reconnect if one is needed.
   useLayoutEffect(() => {
     if (!isWanted || connection.current !== undefined) return;
     const { signal } = (connection.current = new AbortController());
@@ -82,7 +82,7 @@ async function follow(name: string, signal: AbortSignal, show: (document: LiveDo
   }
 }
 
-/** Ends only by throwing. */
+/** Yields the document's events. It never returns, and throws when the stream ends. */
 async function* eventsOf(name: string, signal: AbortSignal): AsyncGenerator<DocumentEvent> {
   const end = new AbortController();
   const watch = () => setTimeout(() => end.abort(), silenceMaxMs);

@@ -1,4 +1,4 @@
-/** The links to other nodes, and the members of the document, of which a lost one can be evicted. */
+/** Shows the links to other nodes and the document's members, and lets an admin evict a member. */
 import { sizeText } from "../../src/base/size.ts";
 import type { LinkStatus } from "../../src/documents/vocabulary.ts";
 import type { DocumentStatus, MemberStatus } from "../../src/protocol/documents.ts";
@@ -13,7 +13,9 @@ import { memberKindText } from "./document-text.ts";
 import { LinkMap, linkStateText } from "./link-map.tsx";
 import { type Peers, documentUrl } from "./requests.ts";
 
-/** Clocks that differ by more are pointed out: all nodes still agree on order, but not on time. */
+/**
+ * Clock skew from this size on is highlighted. It affects timestamps, but not agreement on order.
+ */
 const skewNoticedMs = 1_000;
 
 export function Nodes({ status, links }: Peers) {
@@ -23,7 +25,7 @@ export function Nodes({ status, links }: Peers) {
       <LinkMap status={status} links={links} />
       {links.length === 0 ? (
         <Empty>
-          No links. Name other nodes with <code>--document-peers HOST:PORT</code>.
+          No links. Connect to other nodes with <code>--document-peers HOST:PORT</code>.
         </Empty>
       ) : (
         <Links links={links} />
@@ -117,7 +119,7 @@ function Members({ status }: { status: DocumentStatus }) {
   const nowMs = useNowMs();
   const heard = ({ kind, heardMs }: MemberStatus): string => {
     if (kind === "self") return "–";
-    return heardMs === null ? "not since the start" : relativeText(Math.min(heardMs, nowMs), nowMs);
+    return heardMs === null ? "not since startup" : relativeText(Math.min(heardMs, nowMs), nowMs);
   };
   return (
     <>
@@ -146,7 +148,7 @@ function Evict({ status: { name, view }, source }: { status: DocumentStatus; sou
   const held = counted(heldCount(view.vclock, source), "transaction");
   const confirmation = {
     label: `Type ${source} to confirm`,
-    hint: "The answer comes when the other members agree. Closing this dialog does not stop them.",
+    hint: "The eviction completes when the other members agree. Closing this dialog does not cancel it.",
     read: (typed: string): void => {
       if (typed !== source) throw new Error(`To evict this member, type its name: ${source}`);
     },
@@ -157,7 +159,7 @@ function Evict({ status: { name, view }, source }: { status: DocumentStatus; sou
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ source }),
     });
-    return `Evicted ${source}. All nodes refuse its transactions above ${countText(cut)}.`;
+    return `Evicted ${source}. All nodes reject its transactions above ${countText(cut)}.`;
   };
   return (
     <Action
@@ -166,7 +168,7 @@ function Evict({ status: { name, view }, source }: { status: DocumentStatus; sou
       destructive
       ask={{
         title: `Evict ${source} from ${name}?`,
-        text: `Evict a member only if it is gone for good and holds back finality. This node holds ${held} of ${source}. Those that a remaining member holds are kept; all later ones are refused for ever. If it returns, it takes a new name and repeats what the others never saw. This cannot be undone.`,
+        text: `Evict a member only if it is permanently lost and is blocking finality. This node holds ${held} from ${source}. Transactions that any remaining member holds are kept; all later ones are rejected permanently. If the member returns, it takes a new name and reissues the transactions that the others never received. This cannot be undone.`,
         fields: { confirmation },
         submit: `Evict ${source}`,
       }}

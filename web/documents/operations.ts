@@ -1,4 +1,4 @@
-/** Operations of JSON Patch (RFC 6902) as they are written, applied by the node's own engine. */
+/** JSON Patch operations (RFC 6902) in their JSON form, applied with the node's patch engine. */
 import type { Json } from "../../src/base/json.ts";
 import { childOf, copyOf } from "../../src/patch/container.ts";
 import type { OperationName } from "../../src/patch/patch.ts";
@@ -12,10 +12,10 @@ export type Operation = {
   readonly value?: Json;
 };
 
-/** Larger values are not repeated in a `test`. */
+/** Values longer than this get no guarding `test` operation. */
 const guardMaxLength = 2_000;
 
-/** The node sends only operations that it has checked. */
+/** The cast is safe, because the node sends only validated operations. */
 export function operationsOf(sent: { readonly operations: readonly Json[] }): readonly Operation[] {
   return sent.operations as readonly Operation[];
 }
@@ -53,7 +53,7 @@ export function guarded(operations: readonly Operation[], document: Json): Opera
       if (JSON.stringify(value).length <= guardMaxLength)
         result.push({ op: "test", path: target, value: copyOf(value) });
     result.push(operation);
-    // The operations after one that fails are never reached.
+    // After a failing operation the rest never run, so they need no guards.
     if (!maybeApply(tree, [operation])) return [...result, ...operations.slice(at + 1)];
   }
   return result;

@@ -1,4 +1,4 @@
-/** What the node answered to a patch or to its dry run. */
+/** Shows the node's response to a patch or a dry run. */
 import type { Json } from "../../src/base/json.ts";
 import type { Accepted, Rejection } from "../../src/protocol/documents.ts";
 import { NoAnswer, Refusal, errorText } from "../http.ts";
@@ -86,9 +86,7 @@ function Failure(props: { error: unknown; isDryRun: boolean; markOperation(at: n
     return (
       <p class="bad">
         {errorText(error)}
-        {error instanceof NoAnswer &&
-          !isDryRun &&
-          " Check the history before you repeat the patch."}
+        {error instanceof NoAnswer && !isDryRun && " Check the history before you retry the patch."}
       </p>
     );
   const { operation, op, path = "", reason } = error.problem;
@@ -110,7 +108,7 @@ function Failure(props: { error: unknown; isDryRun: boolean; markOperation(at: n
   );
 }
 
-/** The values of a `test` that failed. */
+/** Shows the expected and actual values of a failed `test` operation. */
 export function Mismatch({ expected, actual }: Pick<Rejection, "expected" | "actual">) {
   if (expected === undefined) return null;
   return (

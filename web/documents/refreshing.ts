@@ -1,4 +1,4 @@
-/** Loads data again when something has changed, instead of polling it. */
+/** Reloads data when its inputs change, instead of polling. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Polled, useLoading } from "../polling.ts";
 
@@ -8,12 +8,12 @@ const retryMs = 2_000;
 interface Reasons {
   /** When one of these changes, the load in flight is abandoned for a new one. */
   readonly keys?: readonly unknown[];
-  /** However often these change, one load is in flight, and one follows after `pauseMs`. */
+  /** A change schedules one more load, `pauseMs` after the current one. Changes are coalesced. */
   readonly changes?: readonly unknown[];
   readonly pauseMs?: number;
 }
 
-/** The last value stays until the next one arrives. A load that fails is repeated. */
+/** Keeps the last value until the next one arrives. Retries a failed load. */
 export function useRefreshed<Value>(
   load: (signal: AbortSignal) => Promise<Value>,
   { keys = [], changes = [], pauseMs = 150 }: Reasons,

@@ -1,4 +1,4 @@
-/** Reads of a document's status and history. */
+/** Requests for a document's status and history. */
 import type { Json } from "../../src/base/json.ts";
 import type { LinkStatus } from "../../src/documents/vocabulary.ts";
 import type {
@@ -10,7 +10,7 @@ import { queryText } from "../address.ts";
 import { hasCode, sendForJson } from "../http.ts";
 import { operationsOf, valueAt } from "./operations.ts";
 
-/** A search reads so many positions in one step, and gives up after so many steps. */
+/** A search reads this many positions per step, and gives up after `searchMaxSteps` steps. */
 const searchStepCount = 1_000;
 const searchMaxSteps = 10;
 
@@ -19,7 +19,7 @@ export function documentUrl(name: string, suffix = ""): string {
 }
 
 export interface Peers {
-  /** A document has none before its first patch. */
+  /** `undefined` until the document's first patch. */
   readonly status: DocumentStatus | undefined;
   readonly links: readonly LinkStatus[];
 }
@@ -43,7 +43,7 @@ interface Search {
   readonly count: number;
   readonly source?: string;
   readonly verdict?: string;
-  /** Called for the newest transaction first. */
+  /** A filter, called on transactions from newest to oldest. */
   readonly matches?: (transaction: PlacedTransaction) => boolean;
   readonly signal?: AbortSignal;
 }
@@ -75,8 +75,9 @@ export async function searchHistory(name: string, search: Search) {
 }
 
 /**
- * A search for transactions that wrote at, above or below the pointer. It counts appended elements
- * from the end of their array, but does not follow other insertions and removals.
+ * Returns a filter for transactions that wrote at, above or below the pointer. It identifies an
+ * appended element by counting from the end of its array, but does not track other insertions and
+ * removals.
  */
 export function writesAt(document: Json, pointer: string): NonNullable<Search["matches"]> {
   const slash = pointer.lastIndexOf("/");

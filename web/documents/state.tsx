@@ -1,4 +1,4 @@
-/** The document as a tree, now or in the past, with a search and the details of the selected row. */
+/** Shows the current or a past state as a tree, with a search and details of the selected row. */
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
 import { errorText } from "../http.ts";
@@ -23,13 +23,13 @@ import {
   toggled,
 } from "./tree-rows.ts";
 
-/** A larger value is not copied into the form. */
+/** A value longer than this is not copied into the patch editor. */
 const editedMaxLength = 100_000;
 
 interface StateProps {
   readonly live: LiveDocument;
   readonly time: TimeMachine;
-  /** Each new object reveals and selects its pointer. */
+  /** A pointer to reveal and select. Passing a new object triggers that again. */
   readonly wanted: { readonly pointer: string } | undefined;
   readonly propose: Propose;
 }

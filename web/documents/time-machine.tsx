@@ -1,4 +1,4 @@
-/** The document after any number of its transactions. That number is `?at=` in the address. */
+/** Shows the document as of any position in its history, given by `?at=` in the address. */
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { Json } from "../../src/base/json.ts";
 import type { PlacedTransaction } from "../../src/protocol/documents.ts";
@@ -13,7 +13,7 @@ import type { LiveDocument } from "./live.ts";
 import { useRefreshed } from "./refreshing.ts";
 import { documentUrl, searchHistory } from "./requests.ts";
 
-/** The address follows the slider once it rests: browsers limit how often an address changes. */
+/** Debounces address updates from the slider, because browsers limit their rate. */
 const restMs = 100;
 
 interface Past {
@@ -23,7 +23,7 @@ interface Past {
 }
 
 export interface TimeMachine {
-  /** Where the slider is; `undefined` is now. */
+  /** The slider's position; `undefined` for the current state. */
   readonly position: number | undefined;
   /** The state to show. It lags behind the slider while the next one loads. */
   readonly past: Past | undefined;

@@ -1,4 +1,4 @@
-/** A JSON value as the rows of a tree: which containers are open, and how to find a row. */
+/** Flattens a JSON value into tree rows, tracks which containers are open, and finds rows. */
 import type { Json } from "../../src/base/json.ts";
 import { isArray } from "../../src/patch/canonical.ts";
 import { childOf, isContainer } from "../../src/patch/container.ts";
@@ -7,16 +7,16 @@ import { childPointer } from "./operations.ts";
 
 interface Place {
   readonly pointer: string;
-  /** The whole document has none. */
+  /** Absent for the root. */
   readonly key?: string | number;
   readonly value: Json;
 }
 
 export interface Row extends Place {
-  /** A `more` row ends a container whose children are not all shown. It has its pointer. */
+  /** A `more` row ends a partly shown container, and has that container's pointer. */
   readonly kind: "open" | "closed" | "leaf" | "more";
   readonly depth: number;
-  /** Among its siblings, from 1. */
+  /** The row's position among its siblings, starting at 1. */
   readonly position: number;
   readonly siblings: number;
 }
@@ -24,7 +24,7 @@ export interface Row extends Place {
 /** The pointers of the open containers, each with the number of children that it may show. */
 export type Expansion = ReadonlyMap<string, number>;
 
-/** A container shows so many children at first, and so many more on each request. */
+/** The number of children that a container shows at first, and adds on each request for more. */
 export const childrenStep = 5_000;
 const openAllMaxRows = 20_000;
 const openAtFirstMaxRows = 60;
@@ -104,7 +104,7 @@ export function revealed(expansion: Expansion, document: Json, target: string): 
 }
 
 /**
- * Finds names and scalar values that contain the text, in any case. Returns the first match after
+ * Finds names and scalar values that contain the text, ignoring case. Returns the first match after
  * the pointer `after`, or else the first of all. `place` counts from 1.
  */
 export function find(document: Json, { text, after }: { text: string; after: string }) {
@@ -142,7 +142,7 @@ function childrenOf({ pointer, value }: Place, keys: readonly (string | number)[
   }));
 }
 
-/** The containers of each depth, among the first children of those above. */
+/** Yields the containers level by level, visiting the first `childrenStep` children of each. */
 function* levelsOf(document: Json): Generator<readonly Place[]> {
   let level: readonly Place[] = [{ pointer: "", value: document }];
   while (level.length > 0) {

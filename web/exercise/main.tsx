@@ -94,7 +94,7 @@ function TestPage() {
   );
 }
 
-/** Scrolls with new messages while its end is in view. */
+/** The message log. It follows new messages while it is scrolled to the end. */
 function Log({ messages }: { messages: readonly Message[] }) {
   const log = useRef<HTMLDivElement>(null);
   const { scrollTop = 0, clientHeight = 0, scrollHeight = 0 } = log.current ?? {};
@@ -129,7 +129,7 @@ function useMessages(token: string | undefined) {
     };
     const opened = (): void => {
       setConnection({ tone: "good", text: "connected" });
-      // Each connection sends the stream from its beginning.
+      // Clear the list, because each connection replays the stream from its beginning.
       show();
     };
     const receive = ({ data }: MessageEvent): void => {
@@ -152,25 +152,25 @@ function useMessages(token: string | undefined) {
   return { connection, messages };
 }
 
-/** A browser cannot add a header to a WebSocket, so a token travels as a subprotocol. */
+/** The WebSocket subprotocols. They carry the token, because a browser cannot add a header. */
 function offer(token: string | undefined): string[] {
   if (token === undefined) return [];
   const coded = base64Of(token).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
   return ["truba", `truba.bearer.${coded}`];
 }
 
-/** Truba names the new transaction. Most other servers of the exercise answer nothing. */
+/** Truba returns the new transaction's id. Most other servers of the exercise return no body. */
 function doneText(answer: string): string {
   try {
     const { Source, Id } = JSON.parse(answer) as { Source?: unknown; Id?: unknown };
     if (typeof Source === "string" && typeof Id === "number") return `Done: ${Source}:${Id}.`;
   } catch {
-    // Any other answer is shown as it is.
+    // Any other response is shown unchanged.
   }
   return answer === "" ? "Done." : `Done: ${answer}`;
 }
 
-/** A form's handler, which passes on the text of one field. */
+/** Returns a submit handler that passes the text of one field to `use`. */
 function submitting(field: string, use: (text: string) => void) {
   return (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault();

@@ -1,6 +1,6 @@
 /**
- * Buttons that change something. An action runs at once, or asks first in a dialog. The dialog
- * belongs to the frame, so it stays open when new data removes its button.
+ * Buttons that change data. An action runs immediately, or after confirmation in a dialog. The
+ * frame owns the dialog, so it stays open even if a refresh removes its button.
  */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -16,13 +16,13 @@ interface Question<F extends Fields> {
   readonly title: string;
   readonly text?: ComponentChildren;
   readonly fields?: F;
-  /** The text of the button that confirms. A destructive one names what it affects. */
+  /** The text of the confirm button. For a destructive action, it names what is affected. */
   readonly submit: string;
 }
 
 interface ActionProps<F extends Fields> {
   readonly children: string;
-  /** The button's full name, where several have the same text. */
+  /** The accessible name, for buttons whose visible text is not unique. */
   readonly label?: string;
   readonly ask?: Question<F> | undefined;
   readonly destructive?: boolean;
@@ -125,7 +125,7 @@ function Dialog(props: { asked: Asked; report: (message: Message) => void; close
       props.report({ text: await run(Object.fromEntries(values)) });
       dialog.current?.close();
     } catch (error) {
-      // The form keeps what was typed. If it was closed meanwhile, the error must still be seen.
+      // Keep the dialog and its input. If it was closed meanwhile, report the error on the page.
       if (dialog.current?.open) setProblem(failureText(error));
       else props.report({ text: failureText(error), isError: true });
     }
@@ -188,5 +188,5 @@ function Input({ name, field }: { name: string; field: Field<unknown> }) {
 
 function failureText(error: unknown): string {
   if (!(error instanceof NoAnswer)) return errorText(error);
-  return "The node did not answer, so this may or may not have happened. Check before you repeat it.";
+  return "The node did not respond, so this may or may not have happened. Check before you retry.";
 }

@@ -1,10 +1,12 @@
-/** Lines over time, drawn by uPlot. The legend shows the newest values, or those under the pointer. */
+/** A time series chart, drawn by uPlot. The legend shows the latest or the hovered values. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { must } from "../../src/base/assert.ts";
 
 const height = 170;
-/** A node that has just started has few samples, which should not be stretched over the width. */
+/**
+ * The minimum time span, so that a new node's few samples are not stretched over the full width.
+ */
 const spanMinMs = 120_000;
 /** Lines differ in their dashes too, for readers who cannot tell the colours apart. */
 const dashes = [[], [6, 3], [2, 3]];
@@ -74,7 +76,7 @@ function optionsOf(
   linesCount: number,
   point: (at: number | undefined) => void,
 ): uPlot.Options {
-  // A canvas cannot use the variables of CSS, so they are read at each drawing.
+  // A canvas cannot use CSS variables, so they are read on each redraw.
   const colour = (name: string) => () => getComputedStyle(element).getPropertyValue(name);
   const axis = { stroke: colour("--quiet"), ticks: { show: false }, font: "12px system-ui" };
   return {

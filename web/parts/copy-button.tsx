@@ -1,11 +1,11 @@
-/** Copies text. Browsers allow that only over HTTPS and on localhost, so it reports the outcome. */
+/** A copy button. It shows the outcome, as browsers allow copying only on HTTPS and localhost. */
 import { useState } from "preact/hooks";
 
 const outcomeMs = 1_500;
 
 interface CopyProps {
   readonly text: () => string;
-  /** The button's full name, where several have the same text. */
+  /** The accessible name, for buttons whose visible text is not unique. */
   readonly label?: string;
   readonly children?: string;
 }

@@ -1,4 +1,4 @@
-/** The fields of forms. Each turns its text into a value, or throws an error that names it. */
+/** Form fields. Each parses its text into a value, or throws an error that names the field. */
 import { durationExamples, durationText, readDuration } from "../../src/base/time/duration.ts";
 import { readSize, readWhole, sizeExamples } from "../../src/base/size.ts";
 
@@ -17,7 +17,7 @@ export type ValuesOf<F extends Fields> = { readonly [N in keyof F]: ReturnType<F
 
 type Details = Omit<Field<unknown>, "label" | "read">;
 
-/** Text as it was typed. */
+/** A field that returns its text unchanged. */
 export function textField(label: string, details?: Details): Field<string> {
   return { label, ...details, read: (text) => text };
 }
@@ -29,7 +29,7 @@ export function choiceField<const Choice extends string>(
   return { label, choices, read: (text) => text as Choice };
 }
 
-/** An empty field is `undefined`. `parse` answers `undefined` for invalid text. */
+/** Defines a field that is `undefined` when empty. `parse` returns `undefined` for invalid text. */
 function parsedField<Value>(expected: string, parse: (text: string) => Value | undefined) {
   return (label: string, details?: Details): Field<Value | undefined> => ({
     label,
@@ -49,7 +49,7 @@ export const sizeField = parsedField(`a size such as ${sizeExamples}`, readSize)
 export const durationField = parsedField(`a duration such as ${durationExamples}`, (text) =>
   readDuration(text, "s"),
 );
-/** It stays text, because priorities have 64 bits. */
+/** The value stays a string, because priorities are 64-bit integers. */
 export const priorityField = parsedField("a whole number", (text) =>
   /^-?\d+$/.test(text) ? BigInt(text).toString() : undefined,
 );

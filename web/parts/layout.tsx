@@ -16,7 +16,7 @@ interface TitleProps {
   readonly actions?: ComponentChildren;
 }
 
-/** The heading of a view, which also names the browser's tab. */
+/** The heading of a view. It also sets the title of the browser tab. */
 export function Title({ children, parents = [], badges, actions }: TitleProps) {
   const cluster = useContext(NodeContext)?.status.cluster ?? "Truba";
   useLayoutEffect(() => {
@@ -69,12 +69,12 @@ export function Notice({ mild, children }: { mild?: boolean; children: Component
   );
 }
 
-/** Stands in for a list without items, and says how to get some. */
+/** The placeholder for an empty list. Its text should say how to add items. */
 export function Empty({ children }: { children: ComponentChildren }) {
   return <p class="empty">{children}</p>;
 }
 
-/** Stands in for a thing that does not exist. */
+/** The placeholder for an item that does not exist. */
 export function Missing({ children }: { children: ComponentChildren }) {
   return (
     <Card>
@@ -124,11 +124,11 @@ export function Tabs({ label, tabs }: { label: string; tabs: readonly Tab[] }) {
 interface LoadedProps<Value> {
   readonly polled: Polled<Value>;
   readonly children: (value: Value) => ComponentChildren;
-  /** Shown if the node answers that the thing does not exist. */
+  /** Shown if the node responds with 404. */
   readonly missing?: ComponentChildren;
 }
 
-/** Shows data once it has arrived. After an error the last data stays, below the error. */
+/** Renders data once it has loaded. After an error, the last data stays visible below the error. */
 export function Loaded<Value>({ polled: { value, error }, children, missing }: LoadedProps<Value>) {
   if (missing && isNotFound(error)) return <>{missing}</>;
   // The frame reports a lost connection, once for all parts of the page.

@@ -1,12 +1,12 @@
-/** Fields that lead to an address, so that every search has a URL. */
+/** Search fields that navigate to an address, so that every search has a URL. */
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-/** Filters while the user types. The browser's history gets no entry for each key. */
+/** Filters as the user types, without adding a browser history entry for each keystroke. */
 export function Filter(props: { label: string; value: string; hrefOf: (text: string) => string }) {
   const { label, value, hrefOf } = props;
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
-    // The address follows the keys a moment later, and must not undo newer ones.
+    // The address lags behind typing, so it must not overwrite a focused field.
     const input = field.current;
     if (input && document.activeElement !== input) input.value = value;
   }, [value]);
@@ -21,7 +21,7 @@ export function Filter(props: { label: string; value: string; hrefOf: (text: str
   );
 }
 
-/** Opens the thing with the typed id. */
+/** Navigates to the item with the typed id. */
 export function Find({ label, hrefOf }: { label: string; hrefOf: (text: string) => string }) {
   const field = useRef<HTMLInputElement>(null);
   const submit = (event: Event): void => {

@@ -17,7 +17,7 @@ export interface Column<Row> {
 interface TableProps<Row> {
   readonly label: string;
   readonly rows: readonly Row[];
-  /** Keeps the focus on its row when others come and go. */
+  /** A stable row key, which preserves the focus when other rows are added or removed. */
   readonly keyOf: (row: Row) => string | number;
   /** The first column names the row. `false` leaves a column out. */
   readonly columns: readonly (Column<Row> | false)[];
@@ -57,7 +57,7 @@ export function Table<Row>({ label, rows, keyOf, columns }: TableProps<Row>) {
   );
 }
 
-/** A number that leads to the things that it counts. */
+/** A count that links to the list of the counted items. */
 export function CountLink({ count, href, bad }: { count: number; href: string; bad?: boolean }) {
   if (count === 0) return <span class="quiet">0</span>;
   return (

@@ -1,4 +1,4 @@
-/** Users' data and times, in a table's cell or in full. Data is always rendered as text. */
+/** Renders user data and times, in a table cell or in full. Data is always rendered as text. */
 import { useMemo, useState } from "preact/hooks";
 import { sizeText } from "../../src/base/size.ts";
 import { fromBase64 } from "../../src/client/http/base64.ts";
@@ -9,7 +9,7 @@ import { CopyButton } from "./copy-button.tsx";
 import { Badge, type Tone } from "./layout.tsx";
 
 const lineMaxLength = 200;
-/** A longer value is cut until the user asks for all of it. */
+/** A longer value is truncated until the user asks for all of it. */
 const blockMaxLength = 4_000;
 
 /** The beginning of a value, on one line. */

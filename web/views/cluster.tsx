@@ -1,4 +1,4 @@
-/** The members, a map of partitions over them, this node's resources, and a backup. */
+/** The Cluster view: members, partition placement, this node's resources, and backup download. */
 import { sizeText } from "../../src/base/size.ts";
 import type { PlacedPartition, PlacementStatus } from "../../src/protocol/cluster-status.ts";
 import type { LocalPartition, MemberStatus, NodeStatus } from "../../src/protocol/node-status.ts";
@@ -11,7 +11,9 @@ import { type Column, Table } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, counted, spanText } from "../text.ts";
 
-/** The browser has copied the backup to its downloads long before this. */
+/**
+ * How long the backup's object URL stays valid, which is ample for the browser to save the file.
+ */
 const backupKeptMs = 60_000;
 
 const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
@@ -47,7 +49,7 @@ const memberColumns: readonly Column<MemberStatus>[] = [
     class: "name",
     cell: ({ name, self, removal }) => (
       <>
-        {name} {self && <small>this one</small>}
+        {name} {self && <small>this node</small>}
         {removal !== undefined && <div class="quiet">leaving: {removal}</div>}
       </>
     ),
@@ -218,12 +220,12 @@ const replicaColumns: readonly Column<LocalPartition>[] = [
   { title: "Memory", class: "number", cell: ({ bytes }) => sizeText(bytes) },
 ];
 
-/** A link could not send the token. The file is offered only once it has arrived whole. */
+/** Uses `fetch`, as a link cannot send the token. The file is saved only once it is complete. */
 function Backup({ cluster }: { cluster: string }) {
   const download = async (): Promise<string> => {
     const file = await (await send("/v1/backup")).blob().catch(() => {
       throw new Error(
-        "The backup broke off, so nothing was saved. Try again, or use truba backup.",
+        "The download was interrupted, so nothing was saved. Try again, or use truba backup.",
       );
     });
     const link = document.createElement("a");

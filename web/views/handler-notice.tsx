@@ -8,7 +8,7 @@ export function HandlerNotice({ source, name }: Pick<HandlerState, "source" | "n
   if (handler === undefined || handler.up) return null;
   return (
     <Notice>
-      The handler is paused: {handler.reason}. The node resumes by itself when that is mended.
+      The handler is paused: {handler.reason}. Delivery resumes automatically once this is fixed.
     </Notice>
   );
 }

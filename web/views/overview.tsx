@@ -1,4 +1,4 @@
-/** The first view: what needs attention, then the last hour, then the totals. */
+/** The Overview: problems that need attention, charts of the last hour, and totals. */
 import type { Activity } from "../../src/protocol/node-status.ts";
 import { href } from "../address.ts";
 import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
@@ -11,7 +11,7 @@ import { usePolled } from "../polling.ts";
 import { countText, sum } from "../text.ts";
 import { searchQueues } from "./queues.tsx";
 
-/** Further queues with the same trouble share one link. */
+/** How many queues are listed per problem. The rest share one link. */
 const namedQueuesCount = 5;
 /** The node takes a sample every ten seconds. */
 const activityEveryMs = 10_000;
@@ -29,7 +29,7 @@ export function Overview() {
     <>
       <Title>Overview</Title>
       <Card title="Needs attention">
-        {/* Otherwise the findings about queues would push the others away under the pointer. */}
+        {/* Wait for the queue findings, which would otherwise shift links under the pointer. */}
         {(queues.value ?? queues.error) !== undefined && <Findings findings={findings} />}
         <Loaded polled={queues}>
           {() =>
@@ -41,7 +41,7 @@ export function Overview() {
           }
         </Loaded>
       </Card>
-      <Card title="Last hour" note="of the whole cluster, as far as this node was running">
+      <Card title="Last hour" note="whole cluster, while this node was running">
         <Loaded polled={activity}>{(value) => <Charts activity={value} />}</Loaded>
       </Card>
       <Totals />
@@ -63,7 +63,7 @@ function Findings({ findings }: { findings: readonly Finding[] }) {
   return (
     <ul class="findings">
       {findings.map(({ tone, text, href: to }, at) => (
-        // A link keeps its element, and the focus, when findings come and go above it.
+        // Key by address, so that a link keeps the focus when findings above it change.
         <li key={findings.findIndex((each) => each.href === to) === at ? to : text}>
           <Badge tone={tone}>{tone === "bad" ? "problem" : "warning"}</Badge>
           <a href={to}>{text}</a>

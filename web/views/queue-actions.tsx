@@ -1,4 +1,4 @@
-/** The buttons of a queue, of all its tasks in one state, and of one task. */
+/** Action buttons for a queue, for all its tasks in one state, and for a single task. */
 import type { TaskState } from "../../src/protocol/requests.ts";
 import { href } from "../address.ts";
 import { deadCount } from "../attention.ts";
@@ -121,10 +121,10 @@ interface TaskProps {
 export function TaskActions({ queue, task: { task, state } }: TaskProps) {
   const fields = {
     to: wordField("To queue", {
-      hint: "Empty: it stays here. Another queue needs the same {tag}.",
+      hint: "Leave empty to stay in this queue. Another queue must have the same {tag}.",
     }),
-    priority: priorityField("Priority", { hint: "Empty: it keeps its priority." }),
-    delayMs: durationField("Delay", { hint: "From now on; 0 ends a delay." }),
+    priority: priorityField("Priority", { hint: "Leave empty to keep the priority." }),
+    delayMs: durationField("Delay", { hint: "Counted from now; 0 ends a delay." }),
   };
   const stopped = state === "leased" ? ", and tells its worker to stop" : "";
   return (

@@ -40,7 +40,7 @@ export function QueueSettings({ stats }: { stats: Stats }) {
             submit: "Save",
           }}
           run={async (values) => {
-            // Only changes are sent, so that those of other people since this form opened stay.
+            // Send only changed fields, to preserve other users' edits made since the form opened.
             const changes = Object.entries<Field<unknown>>(fields).flatMap(([name, field]) => {
               const value = values[name as keyof typeof values];
               return value === field.read(field.initial ?? "") ? [] : [[name, value ?? null]];
@@ -73,27 +73,27 @@ function fieldsOf(stats: Stats) {
     ),
     maxDeliveries: wholeField(
       "Max deliveries",
-      detailsOf(stats.maxDeliveries, "Then a task is dead; 0: never.", true),
+      detailsOf(stats.maxDeliveries, "Deliveries before a task is dead; 0 for no limit.", true),
     ),
     deadLetter: wordField("Dead-letter queue", detailsOf(stats.deadLetter, "Dead tasks go there.")),
     keepMs: durationField(
       "Keep history",
-      detailsOf(initialDuration(keepMs), "For results and events, as 1h."),
+      detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
     ),
-    maxSize: wholeField("Max tasks", detailsOf(stats.maxSize, "Further pushes are refused.")),
+    maxSize: wholeField("Max tasks", detailsOf(stats.maxSize, "Further pushes are rejected.")),
     maxPayloadBytes: sizeField(
       "Max payload",
-      detailsOf(stats.maxPayloadBytes, "In bytes, or as 64KiB."),
+      detailsOf(stats.maxPayloadBytes, "In bytes, or with a unit: 64KiB."),
     ),
     concurrency: wholeField(
       "Concurrency",
-      detailsOf(stats.concurrency, "Leased tasks, over all workers."),
+      detailsOf(stats.concurrency, "Maximum leased tasks across all workers."),
     ),
     dedupMs: durationField(
       "Dedup window",
-      detailsOf(initialDuration(dedupMs), "How long an id is known.", true),
+      detailsOf(initialDuration(dedupMs), "How long a dedup id is remembered.", true),
     ),
-    rate: wholeField("Rate limit", detailsOf(stats.rate, "Deliveries in one period.")),
+    rate: wholeField("Rate limit", detailsOf(stats.rate, "Maximum deliveries per period.")),
     ratePeriodMs: durationField(
       "Rate period",
       detailsOf(initialDuration(ratePeriodMs), "For example 1m.", true),

@@ -83,7 +83,7 @@ function Tasks({
     async (signal) => {
       const { tasks } = await call("queue.peek", { queue, state, after, count: pageCount }, signal);
       const last = tasks.at(-1)?.task;
-      // A page of large tasks ends early, so its length does not show that it is the last.
+      // A page of large tasks can be short without being the last, so probe for one more task.
       const probe = { queue, state, after: last, count: 1 };
       const hasNext =
         last !== undefined && (await call("queue.peek", probe, signal)).tasks.length > 0;

@@ -1,4 +1,4 @@
-/** The list of queues. The node searches and sorts, so the page costs the same for any number. */
+/** The list of queues. The node searches and sorts, so the page stays fast with many queues. */
 import { sizeText } from "../../src/base/size.ts";
 import {
   type FoundQueues,
@@ -76,7 +76,7 @@ function QueueList({ query }: Pick<Address, "query">) {
           {({ queues, total, incomplete }) => (
             <>
               {incomplete && (
-                <Notice mild>A partition does not answer, so queues are missing.</Notice>
+                <Notice mild>A partition is not responding, so some queues are missing.</Notice>
               )}
               {queues.length === 0 ? (
                 <NoQueues isFiltered={total > 0 || (search.match ?? search.only) !== undefined} />

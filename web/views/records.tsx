@@ -1,4 +1,4 @@
-/** The keys of records, and one record. An edit succeeds only on the version that was shown. */
+/** The list of record keys, and a single record. Edits are conditional on the displayed version. */
 import { fromBase64 } from "../../src/client/http/base64.ts";
 import { type Address, href, queryText, wholeOf } from "../address.ts";
 import { sendForJson } from "../http.ts";
@@ -16,7 +16,7 @@ import { type Answer, call } from "../verbs.ts";
 
 /** A search reads every key, so it is repeated less often than other lists. */
 const listEveryMs = 30_000;
-/** Keys that one request of a search looks at, and the requests before it shows what it has. */
+/** The keys scanned per request, and the most requests made before partial results are shown. */
 const scanCount = 1_000;
 const scansMaxCount = 100;
 
@@ -75,10 +75,12 @@ function Keys({ query }: Pick<Address, "query">) {
 function noKeysText(records: number, cursor: number): string {
   if (records === 0)
     return "There are no records yet. Create one here, in code, or with: truba record set KEY VALUE";
-  return cursor === 0 ? "No key matches." : "No key matches so far. Next searches further.";
+  return cursor === 0
+    ? "No key matches."
+    : "No key matches so far. Click Next to continue the search.";
 }
 
-/** Follows the cursor until it has a page of keys. Their order holds only within the page. */
+/** Scans until it has a page of keys. The keys are sorted only within that page. */
 async function scan(text: string | undefined, from: number, signal: AbortSignal) {
   const match = text === undefined || /[*?[\\]/.test(text) ? text : `*${text}*`;
   const count = match === undefined ? 2 * pageCount : scanCount;
@@ -97,7 +99,7 @@ async function scan(text: string | undefined, from: number, signal: AbortSignal)
 function CreateRecord() {
   const fields = {
     key: textField("Key", { required: true }),
-    expiryMs: durationField("Expires in", { hint: "For example 1h. Empty: never." }),
+    expiryMs: durationField("Expires in", { hint: "For example 1h. Leave empty for no expiry." }),
     text: textField("Value", { multiline: true }),
   };
   return (
@@ -208,5 +210,7 @@ function valueField(base64: string): Field<string> {
 function checkVersion({ status, version }: Answer<"record.set">): void {
   if (status === "updated" || status === "deleted") return;
   const change = version === 0 ? "deleted this record" : `written version ${version}`;
-  throw new Error(`Nothing was changed: somebody has ${change} meanwhile. Close this to see it.`);
+  throw new Error(
+    `Nothing was changed: another client has ${change} in the meantime. Close this dialog to see the change.`,
+  );
 }

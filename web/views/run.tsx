@@ -58,7 +58,7 @@ function Details({ run }: { run: RunDetails }) {
         <Notice>
           {error.code ?? error.name}: {error.message}
           {run.state === "blocked" &&
-            " — The run goes on when a worker has code that fits its history."}
+            " — The run continues when a worker has code that matches its history."}
         </Notice>
       )}
       {isOpenRun(run.state) && (
@@ -105,7 +105,7 @@ function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
 }
 
 function Waits({ run }: { run: RunDetails }) {
-  if (run.state === "blocked") return <>code that fits</>;
+  if (run.state === "blocked") return <>code that matches its history</>;
   const waits = waitingSteps(run);
   if (waits.length === 0) return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
   return waits.map(({ type, name, attempts, untilMs, child }) => {
@@ -230,7 +230,7 @@ function RunActions({ run }: { run: RunDetails }) {
             const { cancelled } = await call("workflow.cancel", { workflow, id });
             return cancelled
               ? `Asked the run ${id} to stop.`
-              : "The run has ended, or was asked before.";
+              : "The run has ended, or is already being cancelled.";
           }}
         >
           Cancel

@@ -1,4 +1,4 @@
-/** The schedules, and one of them with its payload. */
+/** The list of schedules, and a single schedule with its payload. */
 import type { ScheduleInfo } from "../../src/protocol/schedule-verbs.ts";
 import { type Address, href, oneOf, scheduleHref, targetOf, targetTypes } from "../address.ts";
 import { Action } from "../parts/action.tsx";
@@ -20,7 +20,7 @@ function ScheduleList({ after }: { after: string | undefined }) {
   const polled = usePolled(
     async (signal) => {
       const { schedules } = await call("schedule.list", { after, count: pageCount }, signal);
-      // A page ends only after all schedules of its last name, so it may be longer than asked.
+      // A page includes every schedule that shares its last name, so it may exceed `count`.
       const last = schedules.length < pageCount ? undefined : schedules.at(-1)?.schedule;
       return { schedules, last };
     },
@@ -89,7 +89,7 @@ function Schedule({ name }: { name: { schedule: string } }) {
           <>
             {info.error !== null && (
               <Notice>
-                The schedule cannot fire: its target answers {info.error}. It keeps trying, so mend
+                The schedule cannot fire: its target returns {info.error}. It keeps retrying, so fix
                 the <Target info={info} />.
               </Notice>
             )}
@@ -176,7 +176,7 @@ function ScheduleActions({ info }: { info: ScheduleInfo }) {
         label={`Delete: ${schedule}`}
         ask={{
           title: `Delete the schedule ${schedule}?`,
-          text: "This deletes 1 schedule. The work that it has started stays.",
+          text: "This deletes 1 schedule. Work that it has already started is kept.",
           submit: "Delete 1 schedule",
         }}
         run={async () => {

@@ -1,4 +1,4 @@
-/** One session: what it waits for, and its steps. A session stores no time for each step. */
+/** One session: what it waits for, and its steps. Steps have no timestamps. */
 import { sizeText } from "../../src/base/size.ts";
 import { href } from "../address.ts";
 import { Action } from "../parts/action.tsx";
@@ -75,7 +75,10 @@ function SessionActions({
   details: SessionDetails;
 }) {
   const fields = {
-    text: textField("Step to add", { multiline: true, hint: "Text or JSON. Empty: only wake it." }),
+    text: textField("Step to add", {
+      multiline: true,
+      hint: "Text or JSON. Leave empty to only wake the session.",
+    }),
   };
   return (
     <>

@@ -1,4 +1,4 @@
-/** Asks for a token. The address stays, so the view that was asked for opens afterwards. */
+/** Asks for a token. The address is unchanged, so the requested view opens after sign-in. */
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { hasCode, storeToken } from "../http.ts";
 import { Notice, Title } from "../parts/layout.tsx";

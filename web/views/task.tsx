@@ -7,7 +7,7 @@ import { type Answer, call } from "../verbs.ts";
 import { TaskActions } from "./queue-actions.tsx";
 
 export function Task({ queue, task: typed }: { queue: string; task: string }) {
-  // For anything but a number, the node is to answer that there is no such task.
+  // Map a non-numeric id to an unused number, so that the node reports a missing task.
   const number = wholeOf(typed) ?? Number.MAX_SAFE_INTEGER;
   const polled = usePolled(
     (signal) => call("queue.task", { queue, task: number }, signal),

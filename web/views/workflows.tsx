@@ -1,4 +1,4 @@
-/** The workflows, and the runs of one of them. */
+/** The list of workflows, and the runs of one workflow. */
 import type { WorkflowStatus } from "../../src/protocol/cluster-status.ts";
 import { runStates } from "../../src/protocol/workflow-verbs.ts";
 import { type Address, href, oneOf } from "../address.ts";
@@ -156,7 +156,7 @@ const runColumns: readonly Column<Answer<"workflow.list">["runs"][number]>[] = [
 function Start({ workflow }: { workflow: string }) {
   const fields = {
     input: jsonField("Input", { multiline: true, hint: "JSON, or empty." }),
-    id: wordField("Id", { hint: "Empty: a new one." }),
+    id: wordField("Id", { hint: "Leave empty to generate an id." }),
   };
   return (
     <Action
@@ -164,7 +164,7 @@ function Start({ workflow }: { workflow: string }) {
       run={async (request) => {
         const { id, created } = await call("workflow.start", { workflow, ...request });
         location.assign(href(["workflows", workflow, id]));
-        return created ? `Started the run ${id}.` : `The run ${id} exists already.`;
+        return created ? `Started the run ${id}.` : `The run ${id} already exists.`;
       }}
     >
       Start a run
