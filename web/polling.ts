@@ -6,7 +6,7 @@ import { isNotFound, needsToken } from "./http.ts";
 const pollEveryMs = 2_000;
 /** Longer than the node waits for a majority, so that its own error arrives first. */
 const answerMaxMs = 10_000;
-/** The pause after a load is at least this multiple of its duration, to limit the node's load. */
+/** The pause after a request is at least this many times its duration, to spare the node. */
 const restFactor = 10;
 const reloadEvent = "truba-reload";
 

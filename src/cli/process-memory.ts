@@ -25,7 +25,7 @@ export class ProcessMemory implements OwnProcess {
     return process.memoryUsage.rss();
   }
 
-  /** Forces collections, as V8 is unaware of the limit and lets over 100 MiB of buffers pile up. */
+  /** Forces garbage collection: V8 ignores our limit and lets over 100 MiB of buffers pile up. */
   boundGarbage({ dataBytes, maxBytes }: { dataBytes: number; maxBytes: number }): void {
     const overhead = allocatedBytes() - dataBytes;
     this.#sinceFull = Math.min(this.#sinceFull, overhead);

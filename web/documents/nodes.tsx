@@ -14,7 +14,7 @@ import { LinkMap, linkStateText } from "./link-map.tsx";
 import { type Peers, documentUrl } from "./requests.ts";
 
 /**
- * Clock skew from this size on is highlighted. It affects timestamps, but not agreement on order.
+ * Clock skew of at least this much is highlighted. Nodes still agree on the order despite it.
  */
 const skewNoticedMs = 1_000;
 

@@ -31,7 +31,7 @@ interface MemberView {
 }
 
 /**
- * Attempts to start the removal. Each may wait for an election, so a few outlast a leader change.
+ * How often to try starting the removal. A few suffice, as each waits for any election.
  */
 const attemptsMaxCount = 4;
 

@@ -54,7 +54,8 @@ export async function askOldMembers(
   const ready = members.find(({ state }) => state === "ready");
   if (ready === undefined) return members;
   const subject = `the member ${cellText(ready.name)} at ${ready.address} is ready`;
-  // A node is ready if any partition has a majority, yet it may hold another one's last replica.
+  // With spread placement, a node is ready if any partition has a majority. Its directory may
+  // still hold the last replica of a partition that has none.
   if (membership?.roster.placement !== undefined)
     throw new CommandFailure(
       `${subject}, so some partitions are still available\nIf "truba status" shows a partition that has permanently lost its majority, stop all nodes and keep their data directories`,

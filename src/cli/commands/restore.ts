@@ -39,7 +39,7 @@ const restoredNames = [
   "node.json.tmp",
   restoringName,
 ];
-/** Names that an "empty" directory may contain: from the file system, a failed start or a crash. */
+/** Ignored when checking for emptiness: lost+found, and leftovers of a failed start or restore. */
 const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
 
 export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {

@@ -125,7 +125,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     const code = error instanceof TrubaError ? `${error.code}: ` : "";
     process.stderr.write(`truba: ${code}${errorText(error)}${optionHint(error)}\n`);
     const badConfiguration = error instanceof TrubaError && error.code === "BADCONFIG";
-    // A partial start, such as an open log, must not keep the process alive.
+    // Leftovers of a failed start, such as an open log, must not keep the process alive.
     process.exit(badConfiguration ? badConfigurationExitCode : startFailedExitCode);
   }
 }

@@ -49,7 +49,7 @@ export class ClusterNews {
     warning: string | undefined;
   } {
     const listed = heartbeat?.nodes.map(({ address, name }) => address || name) ?? [];
-    // Forget a loss once the cluster drops the node, so that it reappears when it is listed again.
+    // Stop hiding a node once the cluster has dropped it, so that it shows up if it rejoins.
     for (const [address, lostMs] of this.#lost)
       if (!listed.includes(address) || performance.now() - lostMs > lostForMs)
         this.#lost.delete(address);

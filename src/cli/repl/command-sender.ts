@@ -38,7 +38,7 @@ export class Unanswered extends Error {
   readonly reason: "unreachable" | "interrupted";
   /** Whether the command is a write that may have been applied. */
   readonly wasSent: boolean;
-  /** Why the nodes that do respond cannot be used, if there are any. */
+  /** Set if a node responded but is unusable, for example because it is in another cluster. */
   readonly detail: string | undefined;
 
   constructor(reason: Unanswered["reason"], wasSent: boolean, detail?: string) {

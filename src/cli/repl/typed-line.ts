@@ -36,7 +36,7 @@ export interface TypedRequest {
   readonly writes: boolean;
   /** Whether a generated request id may be appended. */
   readonly takesRequestId: boolean;
-  /** It cannot have a request id, so a retry could apply it twice. */
+  /** Whether the command must not be retried, because it cannot carry a request id. */
   readonly onlyOnce: boolean;
 }
 
