@@ -1,10 +1,10 @@
 /**
- * Node warns of a leak when an abort signal has over ten listeners, as a shared signal often does.
- * So each signal gets one real listener, which calls all the others.
+ * Node warns of a leak when an abort signal has more than ten listeners, as a shared signal often
+ * does. So each signal gets one real listener, which calls all the others.
  */
 const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Calls `listener`, which does not throw, once when the signal is aborted. */
+/** Calls `listener` once when the signal is aborted. The listener must not throw. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
   if (signal === undefined) return;
   let listeners = listenersOf.get(signal);
@@ -24,7 +24,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
   listeners.add(listener);
 }
 
-/** Takes the listener back. */
+/** Removes a listener that {@link onAbort} added. */
 export function offAbort(signal: AbortSignal | undefined, listener: () => void): void {
   if (signal !== undefined) listenersOf.get(signal)?.delete(listener);
 }

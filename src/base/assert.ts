@@ -1,9 +1,10 @@
 /**
- * Asserts are for our bugs; coded errors (`errors.ts`) are for bad input, a full disk or a lost
- * peer. Asserts stay on in production: after a broken invariant nothing more may be acknowledged.
+ * Assertions detect bugs in Truba; coded errors (`errors.ts`) report bad input, a full disk or a
+ * lost peer. Assertions stay enabled in production, because a node with a broken invariant must not
+ * acknowledge further writes.
  */
 
-/** Thrown when an invariant of the program itself is broken. Never caught to go on. */
+/** Thrown when an internal invariant is violated. Never catch it in order to continue. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
@@ -14,15 +15,12 @@ export function assert(condition: boolean, message: string): asserts condition {
 }
 
 /** Returns the value. Throws {@link AssertionError} on `undefined` and `null`. */
-export function must<T>(
-  value: T | undefined | null,
-  message = "a value that must exist is missing",
-): T {
+export function must<T>(value: T | undefined | null, message = "a required value is missing"): T {
   if (value === undefined || value === null) throw new AssertionError(message);
   return value;
 }
 
-/** Closes a `switch` over a union: the compiler refuses a case that was forgotten. */
+/** Ends an exhaustive `switch` over a union, so that the compiler reports a missing case. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${String(value)}`);
 }

@@ -1,7 +1,7 @@
 /** Binary search. */
 import { must } from "./assert.ts";
 
-/** The length of the prefix whose items pass `test`. No later item may pass it. */
+/** Counts the leading items that pass `test`. All passing items must precede all failing ones. */
 export function prefixLength<T>(items: readonly T[], test: (item: T) => boolean): number {
   let from = 0;
   let to = items.length;

@@ -1,8 +1,8 @@
 import { assert } from "./assert.ts";
 
 /**
- * Integers up to 2^53 - 1 as 8 bytes, little-endian: log positions, versions and times. Priorities
- * need all 64 bits and use `bigint` instead.
+ * Writes an integer up to 2^53 - 1 as 8 bytes, little-endian. Used for log positions, versions and
+ * times; priorities need all 64 bits and use `bigint` instead.
  */
 export function writeU64(target: Buffer, value: number, offset: number): void {
   assert(value >= 0, "a u64 must not be negative");

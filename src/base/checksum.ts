@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 
-/** Keeps the zeros of an empty disk from passing as the checksum of no bytes, or of zeros. */
+/** XORed into every checksum, so that a zeroed disk region does not pass as a valid record. */
 const mask = 0x5452_5542;
 
 /** CRC-32 (ISO-HDLC) of the bytes, masked. 32 bits, unsigned. */
@@ -13,11 +13,11 @@ export function checksumNext(previous: number, bytes: Uint8Array): number {
   return (crc32(bytes, (previous ^ mask) >>> 0) ^ mask) >>> 0;
 }
 
-/** Up to this length, a view of the bytes and a native call cost more than the sum. */
+/** Up to this length, computing the CRC in JavaScript is cheaper than a view and a native call. */
 const shortMaxBytes = 256;
 const remainders = makeRemainders();
 
-/** As {@link checksum}, of the bytes from `start` up to `end`; faster for a few bytes. */
+/** Like {@link checksum}, for the bytes from `start` up to `end`. Faster for short ranges. */
 export function checksumIn(view: DataView, start: number, end: number): number {
   if (end - start > shortMaxBytes)
     return checksum(new Uint8Array(view.buffer, view.byteOffset + start, end - start));
@@ -36,7 +36,7 @@ export function checksumIn(view: DataView, start: number, end: number): number {
   return (~crc ^ mask) >>> 0;
 }
 
-/** At 256 × n + byte: the remainder of that byte with n zero bytes behind it (slicing by four). */
+/** Slicing-by-4 table: entry 256 × n + b is the remainder of byte b followed by n zero bytes. */
 function makeRemainders(): Int32Array {
   return new Int32Array(1_024).map((_, index) => {
     let crc = index & 255;

@@ -9,14 +9,14 @@ export const consoleLogger: Logger = {
   error: (fields, message) => console.error(...line(fields, message)),
 };
 
-/** Messages quote users' text, which must neither steer the terminal nor forge a line. */
+/** Escapes the line, because user text must not control the terminal or forge a log line. */
 function line(fields: object, message: string): [string, object] {
   const safe = Object.entries(fields).map(([name, value]) => [name, safeValue(value)] as const);
-  // The console reads its first argument as a format.
+  // The console treats its first argument as a format string.
   return [`truba: ${escaped(message).replaceAll("%", "%%")}`, Object.fromEntries(safe)];
 }
 
-/** The console escapes strings, but prints the stack of an error as it is, even of a nested one. */
+/** The console escapes strings, but prints error stacks unescaped, including nested ones. */
 function safeValue(value: unknown): unknown {
   if (typeof value !== "object" || value === null || value instanceof Date) return value;
   try {

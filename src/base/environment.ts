@@ -4,7 +4,7 @@ import type { Logger } from "./logger.ts";
 import type { Network } from "./network/network.ts";
 import type { Random } from "./random.ts";
 
-/** The four seams to the world, and the logger. Always passed in, never global. */
+/** The clock, randomness, file system, network and logger. Always passed in, never global. */
 export interface Environment {
   readonly clock: Clock;
   readonly random: Random;

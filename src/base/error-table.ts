@@ -1,18 +1,18 @@
 /**
- * Every error that a caller can meet. Codes are stable: clients branch on them, texts may be
- * reworded. `docs/reference/errors.md` is made from this table.
+ * Every error that a caller can receive. Codes are stable, so clients can branch on them; messages
+ * may be reworded. `docs/reference/errors.md` is generated from this table.
  */
 
 export interface ErrorKind {
   /** HTTP status (RFC 9110). */
   readonly status: number;
-  /** Whether the request had no effect, and may succeed later unchanged. */
+  /** Whether the request had no effect, and may succeed if it is retried unchanged. */
   readonly retryable: boolean;
-  /** Cause and remedy: the text of docs/reference/errors.md. */
+  /** Cause and remedy. Its first clause is also the `title` of an HTTP error response. */
   readonly meaning: string;
-  /** Code of the same error in TaskFlux (`ErrorType`), or of a policy violation there. */
+  /** The equivalent TaskFlux error code (`ErrorType`) or policy violation code. */
   readonly taskFlux?: { readonly error: number } | { readonly policy: number };
-  /** Code of the same error in mpy6a. */
+  /** The equivalent mpy6a error code. */
   readonly mpy6a?: number;
 }
 
@@ -21,138 +21,142 @@ export const errorKinds = {
   ERR: {
     status: 400,
     retryable: false,
-    meaning: "The command is unknown, incomplete or malformed. Mend the request.",
+    meaning: "The command is unknown, incomplete or malformed. Correct the request.",
   },
   BADKEY: {
     status: 400,
     retryable: false,
     meaning:
-      "The key is not 1 to 512 bytes. The line protocol and the prompt need a UUID of version 4 (RFC 9562), with an optional {tag} before it.",
+      "The key is invalid. A key has 1 to 512 bytes. The line protocol and the REPL require a version 4 UUID (RFC 9562), optionally preceded by a {tag}.",
   },
   BADVALUE: {
     status: 400,
     retryable: false,
     meaning:
-      "An argument is not of the right form or outside its range; the text names it, its value and the limit.",
+      "An argument is malformed or out of range. The message names the argument, its value and the limit.",
   },
   TOOLARGE: {
     status: 413,
     retryable: false,
-    meaning: "A value, request or atomic group is larger than its limit; nothing of it was done.",
+    meaning: "A value, request or atomic group exceeds its size limit. Nothing was changed.",
   },
   CROSSSLOT: {
     status: 400,
     retryable: false,
     meaning:
-      "The keys of an atomic group are not on one partition. Give them one {tag}, or create the database with --partitions 1.",
+      "The keys of an atomic group belong to different partitions. Give them the same {tag}, or create the database with --partitions 1.",
   },
   EXECABORT: {
     status: 409,
     retryable: false,
-    meaning: "An atomic group was not applied; the text names the first failure.",
+    meaning: "The atomic group was not applied. The message describes the first failure.",
   },
   NOTSUPPORTED: {
     status: 501,
     retryable: false,
     meaning:
-      "The protocol or option is known and this node does not offer it, or it needs `truba upgrade finish` first.",
+      "This node does not support the protocol or option. If the feature is new, run `truba upgrade finish` first.",
   },
   // Conditions
   EXISTS: {
     status: 409,
     retryable: false,
     meaning:
-      "The record exists and the request said NX, a run has the id with another input, or another kind has the number.",
+      "The item already exists. Either NX was given for an existing record, a run with this id has a different input, or another session kind has this number.",
   },
   NOTFOUND: {
     status: 404,
     retryable: false,
-    meaning: "The record does not exist and the request needs it.",
+    meaning: "The record does not exist.",
   },
   VERSIONCONFLICT: {
     status: 409,
     retryable: false,
-    meaning: "The record's version differs from IFVERSION. Read it again.",
+    meaning: "The record's version does not match IFVERSION. Read the record again, then retry.",
   },
   // Queues
   BADQUEUENAME: {
     status: 400,
     retryable: false,
-    meaning: "A queue's name is printable ASCII (33 to 126) of 1 to 255 bytes.",
+    meaning:
+      "The queue name is invalid. It must be 1 to 255 printable ASCII characters (codes 33 to 126).",
     taskFlux: { error: 1 },
   },
   NOQUEUE: {
     status: 404,
     retryable: false,
-    meaning: "There is no queue of this name. Make it first; only `default` makes itself.",
+    meaning:
+      "The queue does not exist. Create it first; only the queue `default` is created automatically.",
     taskFlux: { error: 2 },
   },
   QUEUEEXISTS: {
     status: 409,
     retryable: false,
-    meaning: "A queue of this name exists; with IFABSENT, it has another type.",
+    meaning:
+      "A queue with this name already exists. With IFABSENT, this means that the existing queue has a different type.",
     taskFlux: { error: 3 },
   },
   BADPRIORITYRANGE: {
     status: 400,
     retryable: false,
     meaning:
-      "The lowest priority is above the highest, one of them is missing, or the range is too wide for its type.",
+      "The priority range is invalid. Its minimum exceeds its maximum, a bound is missing, or it is too wide for the queue type.",
     taskFlux: { error: 4 },
   },
   BADMAXSIZE: {
     status: 400,
     retryable: false,
-    meaning: "A queue's greatest size is a whole number from 0 to 2,147,483,647.",
+    meaning: "The queue's maximum size is invalid. It must be an integer from 0 to 2,147,483,647.",
     taskFlux: { error: 5 },
   },
   BADMAXPAYLOAD: {
     status: 400,
     retryable: false,
-    meaning: "A queue's greatest payload is a whole number of bytes from 0 to the limit of values.",
+    meaning:
+      "The queue's maximum payload size is invalid. It must be an integer from 0 to the limit `valueMaxBytes`.",
     taskFlux: { error: 6 },
   },
   NOPRIORITYRANGE: {
     status: 400,
     retryable: false,
-    meaning: "A queue of type range needs its lowest and highest priority.",
+    meaning: "A queue of type `range` requires a minimum and a maximum priority.",
     taskFlux: { error: 7 },
   },
   BADIMPLEMENTATION: {
     status: 400,
     retryable: false,
-    meaning: "A queue's type is fifo, priority or range.",
+    meaning: "The queue type is invalid. It must be `fifo`, `priority` or `range`.",
     taskFlux: { error: 8 },
   },
   QUEUEFULL: {
     status: 429,
     retryable: true,
-    meaning: "The queue has reached its maximum size; nothing was added.",
+    meaning: "The queue has reached its maximum size. Nothing was added.",
     taskFlux: { policy: 1 },
   },
   PAYLOADTOOLARGE: {
     status: 413,
     retryable: false,
-    meaning: "The payload is larger than the queue allows; nothing was added.",
+    meaning: "The payload is larger than the queue allows. Nothing was added.",
     taskFlux: { policy: 2 },
   },
   PRIORITYOUTOFRANGE: {
     status: 400,
     retryable: false,
     meaning:
-      "The priority is outside the queue's range, or the queue takes none; nothing was added.",
+      "The priority is outside the queue's range, or the queue does not use priorities. Nothing was added.",
     taskFlux: { policy: 3 },
   },
   LEASELOST: {
     status: 409,
     retryable: false,
     meaning:
-      "The lease ended, or the task was given back, acknowledged or deleted. Another consumer may have the task.",
+      "The lease is no longer valid. It expired, or the task was released, acknowledged or deleted. Another consumer may hold the task.",
   },
   NOTASK: {
     status: 404,
     retryable: false,
-    meaning: "The queue has no task of this number, and keeps nothing about its end.",
+    meaning: "The queue has no task with this number, and no stored result for it.",
   },
   TASKLEASED: {
     status: 409,
@@ -163,307 +167,320 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The awaited task is dead, or was cancelled, expired or moved. The cause has its state and reason.",
+      "The awaited task is dead, or was cancelled, expired or moved. The error's cause contains its state and the reason.",
   },
   NOEVENTS: {
     status: 409,
     retryable: false,
-    meaning: "The queue keeps no events. Create or alter it with the option keep.",
+    meaning: "The queue does not keep events. Create or alter it with the `keep` option.",
   },
   TOOMANY: {
     status: 409,
     retryable: false,
-    meaning: "A count has reached its limit; the text names both.",
+    meaning: "A count has reached its limit. The message names the count and the limit.",
   },
   // Sessions
   BADSESSION: {
     status: 400,
     retryable: false,
-    meaning: "A session's id is {tag} and 16 hexadecimal digits.",
+    meaning: "The session id is invalid. It must be a {tag} followed by 16 hexadecimal digits.",
     mpy6a: 4000,
   },
   NOSESSION: {
     status: 404,
     retryable: false,
-    meaning: "There is no such session; it was deleted, or never was.",
+    meaning: "The session does not exist. It may have been deleted.",
   },
   FENCED: {
     status: 409,
     retryable: false,
-    meaning: "The epoch is stale: the session was stored, or has another owner. Stop work on it.",
+    meaning:
+      "The epoch is stale. The session was stored or has a new owner, so stop working on it.",
   },
   SESSIONTOOLONG: {
     status: 413,
     retryable: false,
-    meaning: "The records of the session would be longer than its kind allows; nothing was added.",
+    meaning: "The session's records would exceed the limit of its kind. Nothing was added.",
     mpy6a: 2000,
   },
   REPEATLIMIT: {
     status: 409,
     retryable: false,
     meaning:
-      "The session has reached the repeat limit of its kind and is among the dead. Revive it to go on.",
+      "The session has reached the repeat limit of its kind and is dead. Revive it to continue.",
     mpy6a: 2001,
   },
   NOTDEAD: {
     status: 409,
     retryable: false,
-    meaning:
-      "The session is not among the dead: it was revived already, or never died. Nothing was changed.",
+    meaning: "The session is not dead. It may already have been revived. Nothing was changed.",
   },
   SIGNALLED: {
     status: 409,
     retryable: false,
-    meaning: "More signals wait than the session's owner has seen. Nothing was changed.",
+    meaning: "The session has signals that its owner has not seen yet. Nothing was changed.",
   },
   NOWORKFLOW: {
     status: 404,
     retryable: false,
-    meaning: "No worker has defined a workflow of this name.",
+    meaning: "No worker has defined a workflow with this name.",
   },
   NORUN: {
     status: 404,
     retryable: false,
-    meaning: "The workflow has no run with this id: it never started, was removed, or has expired.",
+    meaning:
+      "The workflow has no run with this id. The run was never started, was removed, or has expired.",
   },
   RUNSTATE: {
     status: 409,
     retryable: false,
-    meaning: "The state of the run does not allow this signal or retry. Nothing was changed.",
+    meaning: "The run's current state does not allow this signal or retry. Nothing was changed.",
   },
   RUNFAILED: {
     status: 409,
     retryable: false,
-    meaning: "The awaited run has failed or was cancelled. The cause has its state and error.",
+    meaning:
+      "The awaited run failed or was cancelled. The error's cause contains its state and its error.",
   },
   NOKIND: {
     status: 404,
     retryable: false,
-    meaning: "There is no kind of sessions of this name in the configuration.",
+    meaning: "No session kind with this name is configured.",
   },
   KINDCLOSED: {
     status: 409,
     retryable: false,
-    meaning: "The kind takes no new sessions: a command closed it, or no node names it any more.",
+    meaning:
+      "The session kind does not accept new sessions. It was closed by a command, or removed from every node's configuration.",
   },
   // Schedules
   NOSCHEDULE: {
     status: 404,
     retryable: false,
-    meaning: "This queue or kind has no schedule of this name.",
+    meaning: "The queue or session kind has no schedule with this name.",
   },
   // Documents
   BADDOCUMENTNAME: {
     status: 400,
     retryable: false,
-    meaning: "A document's name is 1 to 128 of the characters A-Z a-z 0-9 . _ ~ -",
+    meaning:
+      "The document name is invalid. It must be 1 to 128 characters from A-Z a-z 0-9 . _ ~ -",
   },
   NODOCUMENT: {
     status: 404,
     retryable: false,
-    meaning: "There is no document of this name. The first patch makes it.",
+    meaning: "The document does not exist. The first patch creates it.",
   },
   DOCUMENTSOFF: {
     status: 409,
     retryable: false,
-    meaning: "The log is in PostgreSQL, and the configuration lacks `documents: {keep: disk}`.",
+    meaning:
+      "Documents are disabled. With a PostgreSQL log, enable them with `documents: {keep: disk}`.",
   },
   BADPATCH: {
     status: 400,
     retryable: false,
-    meaning: "It is not a JSON Patch (RFC 6902); the text names the operation and its fault.",
+    meaning:
+      "The patch is not a valid JSON Patch (RFC 6902). The message names the invalid operation and the problem.",
   },
   PATCHFAILED: {
     status: 409,
     retryable: false,
-    meaning:
-      "An operation of the patch fails at the present state of the document; nothing was changed.",
+    meaning: "A patch operation cannot be applied to the current document. Nothing was changed.",
   },
   HASHCONFLICT: {
     status: 412,
     retryable: false,
-    meaning: "The document does not have the expected hash. Read it again.",
+    meaning: "The document does not have the expected hash. Read the document again, then retry.",
   },
   DOCUMENTDAMAGED: {
     status: 500,
     retryable: false,
     meaning:
-      "This document's files are damaged; the text names file and offset. They were not changed, and other documents work.",
+      "The document's files are damaged. The message names the file and offset. The files were left unchanged, and other documents are not affected.",
   },
   HISTORYTRIMMED: {
     status: 410,
     retryable: false,
-    meaning: "That part of the document's history was trimmed (`history-days`).",
+    meaning: "The requested part of the document's history has been trimmed. See `history-days`.",
   },
   NOMEMBER: {
     status: 404,
     retryable: false,
-    meaning: "No node of this name takes part in the document, or is a member of the cluster.",
+    meaning: "No member of the cluster, or participant in the document, has this name.",
   },
   SOURCECONFLICT: {
     status: 409,
     retryable: false,
     meaning:
-      "Two nodes write under one name, or two transactions have one Id. Give one of the nodes another name.",
+      "Two nodes write under the same source name, or two transactions have the same Id. Rename one of the nodes.",
   },
   // Request ids
   REQUESTAHEAD: {
     status: 400,
     retryable: true,
     meaning:
-      "The time in the request id, a UUID of version 7, is more than 60 s ahead of the server; the text says how far. Nothing was done. Set the clocks right, or use ids without a time.",
+      "The request id's timestamp is too far in the future. A version 7 UUID may be at most 60 s ahead of the server. Nothing was changed. Correct the clocks, or use ids without a timestamp.",
   },
   REQUESTTOOOLD: {
     status: 409,
     retryable: false,
     meaning:
-      "The request id is unknown and too old, so the request was not done now. On a first attempt, the clocks differ as the text says. An earlier attempt may have been done.",
+      "The request id is too old to check for duplicates. This attempt was not executed, but an earlier one may have been. If this was the first attempt, correct the clock difference that the message reports.",
   },
   REQUESTDONE: {
     status: 409,
     retryable: false,
     meaning:
-      "This request was done before, and its answer was too large to keep. It was not done again; read the changed data.",
+      "The request was already executed, but its response was too large to store. It was not executed again; read the data to see the result.",
   },
   REQUESTREUSED: {
     status: 409,
     retryable: false,
     meaning:
-      "The request id was used before with another operation. Make a new id for each request.",
+      "The request id was already used for a different operation. Generate a new id for each request.",
   },
   // Access
   NOAUTH: {
     status: 401,
     retryable: false,
-    meaning: "The node wants a token: AUTH, HELLO … AUTH, or Authorization: Bearer.",
+    meaning:
+      "Authentication is required. Send a token with AUTH, HELLO … AUTH, or Authorization: Bearer.",
   },
-  WRONGPASS: { status: 401, retryable: false, meaning: "The node does not know the token." },
+  WRONGPASS: { status: 401, retryable: false, meaning: "The token is not valid on this node." },
   NOPERM: {
     status: 403,
     retryable: false,
-    meaning: "The token's role does not allow this; the text names the role that does.",
+    meaning: "The token's role does not permit this request. The message names the required role.",
   },
   BADORIGIN: {
     status: 403,
     retryable: false,
-    meaning:
-      "The request comes from a page of another origin, which the configuration does not allow.",
+    meaning: "The request comes from a web origin that the configuration does not allow.",
   },
   // HTTP
-  BADJSON: { status: 400, retryable: false, meaning: "The body is not JSON, or not in UTF-8." },
+  BADJSON: { status: 400, retryable: false, meaning: "The request body is not valid UTF-8 JSON." },
   BADCONTENTTYPE: {
     status: 415,
     retryable: false,
-    meaning: "This address does not take the body's content type.",
+    meaning: "The endpoint does not accept this content type.",
   },
-  NOROUTE: { status: 404, retryable: false, meaning: "There is nothing at this address." },
-  BADMETHOD: { status: 405, retryable: false, meaning: "The address does not take this method." },
+  NOROUTE: { status: 404, retryable: false, meaning: "No endpoint exists at this path." },
+  BADMETHOD: {
+    status: 405,
+    retryable: false,
+    meaning: "The endpoint does not support this method.",
+  },
   NOSUBSCRIPTION: {
     status: 404,
     retryable: false,
-    meaning: "There is no stream of events of this id; it has ended.",
+    meaning: "No event stream has this id. The stream may have ended.",
   },
   SLOWREQUEST: {
     status: 408,
     retryable: true,
-    meaning: "The request did not arrive whole in time; nothing of it was done.",
+    meaning: "The complete request did not arrive in time. It was not executed.",
   },
   // The client
   NOCONNECTION: {
     status: 503,
     retryable: true,
-    meaning: "The client reached no node within its timeout; nothing was changed.",
+    meaning: "The client could not reach any node before its timeout. Nothing was changed.",
   },
   CLOSED: {
     status: 503,
     retryable: false,
-    meaning: "The client, or an object opened from it, is closed.",
+    meaning: "The client, or an object obtained from it, is closed.",
   },
   BADANSWER: {
     status: 502,
     retryable: false,
-    meaning: "The client does not understand the node's answer.",
+    meaning: "The client cannot understand the node's response.",
   },
   // The node
   OVERLOADED: {
     status: 429,
     retryable: true,
-    meaning: "The node is at a limit of its load; nothing was done.",
+    meaning: "The node is overloaded. Nothing was changed; retry later.",
   },
   DISKFULL: {
     status: 507,
     retryable: true,
-    meaning: "New data has no room; nothing was done. Reads, pops and deletions go on.",
+    meaning:
+      "There is not enough disk space for new data. Nothing was changed. Reads, pops and deletions still work.",
   },
   MEMORYFULL: {
     status: 507,
     retryable: true,
     meaning:
-      "A node is at its memory limit; nothing was done. Reads, pops, deletions and begun work go on.",
+      "A node has reached its memory limit. Nothing was changed. Reads, pops, deletions and work in progress continue.",
   },
   NOQUORUM: {
     status: 503,
     retryable: true,
     meaning:
-      "A majority of the partition's voters, or the log's database, cannot be reached; nothing was done.",
+      "A majority of the partition's voters, or the PostgreSQL database, is unreachable. Nothing was changed.",
   },
   BADCHANGE: {
     status: 409,
     retryable: false,
     meaning:
-      "This change of the members or of the feature level is not possible now; the text says why.",
+      "The membership or feature level change is not currently possible. The message explains why.",
   },
   NOTLEADER: {
     status: 421,
     retryable: true,
-    meaning: "This node has no replica of the partition; nothing was done.",
+    meaning:
+      "This node cannot serve the partition at the moment. It has no replica of it, or the leader is changing. Nothing was changed.",
   },
   LOADING: {
     status: 503,
     retryable: true,
-    meaning: "The node has started and is being brought up to date; nothing was done.",
+    meaning: "The node is still starting or catching up. Nothing was changed.",
   },
   UNKNOWNOUTCOME: {
     status: 504,
     retryable: false,
-    meaning: "The write may or may not have happened. Repeat it only with the same request id.",
+    meaning: "The write may or may not have been applied. Retry it only with the same request id.",
   },
   SHUTTINGDOWN: {
     status: 503,
     retryable: true,
-    meaning: "The node is stopping and takes no new requests; nothing of this one was done.",
+    meaning: "The node is shutting down and does not accept new requests. Nothing was changed.",
   },
   MAXCONNECTIONS: {
     status: 503,
     retryable: true,
-    meaning: "The node is at its limit of connections, and closes this one; nothing was done.",
+    meaning:
+      "The node has reached its connection limit. It closes the connection without executing any request.",
   },
   STOPPED: {
     status: 503,
     retryable: true,
     meaning:
-      "The node has stopped because it can no longer make writes durable; nothing of the request was done.",
+      "The node has stopped because it can no longer make writes durable. The request was not executed.",
   },
   // Data at rest
   DATALOCKED: {
     status: 500,
     retryable: true,
-    meaning: "Another process uses the data directory; the text names it. Nothing was opened.",
+    meaning:
+      "Another process is using the data directory. The message identifies that process. Nothing was opened.",
   },
   DATADAMAGED: {
     status: 500,
     retryable: false,
     meaning:
-      "Acknowledged data on disk is damaged or missing. The node refuses to start; the text names the data and the place.",
+      "Acknowledged data on disk is damaged or missing. The node refuses to start, and the message says which data is affected and where.",
   },
   DATAVERSION: {
     status: 500,
     retryable: false,
-    meaning: "The data was written by a version of Truba that this one cannot read.",
+    meaning: "The data was written by an incompatible version of Truba.",
   },
   BADCONFIG: {
     status: 500,
     retryable: false,
-    meaning: "The configuration has problems; all of them are listed.",
+    meaning: "The configuration is invalid. The message lists every problem.",
   },
 } as const satisfies Record<string, ErrorKind>;

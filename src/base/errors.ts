@@ -1,12 +1,12 @@
 /**
- * Errors of the world as programs meet them. Which there are: `error-table.ts`.
+ * Operational errors that callers can handle. `error-table.ts` lists the codes.
  *
  * On the wire: `-CODE text; retry after N ms` (RESP), `Error: text` (line protocol), RFC 9457 with
  * `code` (HTTP).
  */
 import { type ErrorKind, errorKinds } from "./error-table.ts";
 
-/** A code of the error table, for programs to branch on. */
+/** A stable error code that programs can branch on. */
 export type ErrorCode = keyof typeof errorKinds;
 
 export const errorTable: Readonly<Record<ErrorCode, ErrorKind>> = errorKinds;
@@ -14,11 +14,11 @@ export const errorTable: Readonly<Record<ErrorCode, ErrorKind>> = errorKinds;
 /** All codes in the order of the table. */
 export const errorCodes = Object.keys(errorKinds) as readonly ErrorCode[];
 
-/** An error of the world, with a code of the table. */
+/** An operational error, identified by its `code`. */
 export class TrubaError extends Error {
   override readonly name = "TrubaError";
   readonly code: ErrorCode;
-  /** When to come back, in milliseconds from now, if the server knows. */
+  /** How many milliseconds to wait before retrying, if the server gave a hint. */
   readonly retryAfterMs: number | undefined;
   /** Whether the same call may succeed later, without the risk of taking effect twice. */
   readonly retryable: boolean;
@@ -31,14 +31,14 @@ export class TrubaError extends Error {
     super(text, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.retryAfterMs = options.retryAfterMs;
-    // The table in the bundles for browsers leaves out `false`.
+    // The browser bundle's error table omits `retryable: false`.
     const kind: Partial<ErrorKind> = errorKinds[code];
     this.retryable = options.retryable ?? kind.retryable ?? false;
   }
 }
 
-// Each entry point of the package bundles its own class. A shared mark makes `instanceof` work
-// across them.
+// Each entry point of the package bundles its own copy of the class. A shared symbol makes
+// `instanceof` work across the copies.
 const mark = Symbol.for("truba.TrubaError");
 const isInstance = Function.prototype[Symbol.hasInstance];
 Object.defineProperty(TrubaError.prototype, mark, { value: true });
@@ -55,24 +55,24 @@ export function systemErrorCode(error: unknown): string | undefined {
   return typeof error.code === "string" ? error.code : undefined;
 }
 
-/** An error with the same `code` as the operating system's. */
+/** Creates an error that imitates an operating system error with this `code`. */
 export function systemError(code: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code });
 }
 
-/** The disk has no room, or its user's quota has none. */
+/** Whether the disk is full or the user's disk quota is exhausted. */
 export function isOutOfSpace(error: unknown): boolean {
   const code = systemErrorCode(error);
   return code === "ENOSPC" || code === "EDQUOT";
 }
 
-/** The process or the system has as many open files as it may. */
+/** Whether the process or the system has run out of file descriptors. */
 export function isOutOfFiles(error: unknown): boolean {
   const code = systemErrorCode(error);
   return code === "EMFILE" || code === "ENFILE";
 }
 
-/** The message of whatever was thrown. */
+/** The message of any thrown value. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -4,7 +4,7 @@
  * docs/operations/upgrading.md.
  */
 
-/** The level of version 0.4.0. Data and messages that name no level have this one. */
+/** The level of version 0.4.0, and the default for data and messages that state no level. */
 export const firstLevel = 1;
 
 /** The highest level that this version supports. */
@@ -17,10 +17,10 @@ export interface Build {
   readonly maxLevel: number;
 }
 
-/** The only version with peers that does not know feature levels. */
+/** The only release that supports clusters but predates feature levels. */
 export const firstLevelVersion = "0.4.0";
 
-/** Fills in the fields that version 0.4.0 leaves out. */
+/** Supplies defaults for the fields that version 0.4.0 does not send. */
 export function buildOf(facts: Partial<Build>): Build {
   return { version: facts.version ?? firstLevelVersion, maxLevel: facts.maxLevel ?? firstLevel };
 }

@@ -1,14 +1,14 @@
-/** A FIFO on a growing ring: constant time, no garbage, no references to removed items. */
+/** A FIFO queue on a growing ring buffer: constant time, and no references to removed items. */
 import { must } from "./assert.ts";
 
-const roomAtFirst = 8;
-/** An empty queue with more room than this gives it back. */
-const roomKeptMax = 1_024;
+const initialCapacity = 8;
+/** When the queue becomes empty, a ring with more than this capacity is released. */
+const keptCapacityMax = 1_024;
 
 export class Fifo<T> {
-  /** A power of two of places. */
-  #ring: (T | undefined)[] = room(roomAtFirst);
-  #mask = roomAtFirst - 1;
+  /** Its length is a power of two. */
+  #ring: (T | undefined)[] = emptyRing(initialCapacity);
+  #mask = initialCapacity - 1;
   #head = 0;
   #length = 0;
 
@@ -22,18 +22,18 @@ export class Fifo<T> {
     this.#length++;
   }
 
-  /** Takes the oldest; `undefined` when there is none. */
+  /** Removes and returns the oldest item, or `undefined` if the queue is empty. */
   shift(): T | undefined {
     if (this.#length === 0) return undefined;
     const item = this.#ring[this.#head];
     this.#ring[this.#head] = undefined;
     this.#head = (this.#head + 1) & this.#mask;
     this.#length--;
-    if (this.#length === 0 && this.#mask >= roomKeptMax) this.clear();
+    if (this.#length === 0 && this.#mask >= keptCapacityMax) this.clear();
     return item;
   }
 
-  /** Takes the newest; `undefined` when there is none. */
+  /** Removes and returns the newest item, or `undefined` if the queue is empty. */
   pop(): T | undefined {
     if (this.#length === 0) return undefined;
     this.#length--;
@@ -43,33 +43,33 @@ export class Fifo<T> {
     return item;
   }
 
-  /** The oldest, which stays. */
+  /** The oldest item, without removing it. */
   get first(): T | undefined {
     return this.#length === 0 ? undefined : this.#ring[this.#head];
   }
 
-  /** By age, from 0; must be there. */
-  at(place: number): T {
-    return must(this.#ring[(this.#head + place) & this.#mask], "a place of the queue is empty");
+  /** The item at an index that must exist; 0 is the oldest. */
+  at(index: number): T {
+    return must(this.#ring[(this.#head + index) & this.#mask], "queue index is out of range");
   }
 
   clear(): void {
-    this.#ring = room(roomAtFirst);
-    this.#mask = roomAtFirst - 1;
+    this.#ring = emptyRing(initialCapacity);
+    this.#mask = initialCapacity - 1;
     this.#head = 0;
     this.#length = 0;
   }
 
   #grow(): void {
-    const grown = room<T>(2 * (this.#mask + 1));
-    for (let place = 0; place < this.#length; place++)
-      grown[place] = this.#ring[(this.#head + place) & this.#mask];
+    const grown = emptyRing<T>(2 * (this.#mask + 1));
+    for (let index = 0; index < this.#length; index++)
+      grown[index] = this.#ring[(this.#head + index) & this.#mask];
     this.#ring = grown;
     this.#mask = grown.length - 1;
     this.#head = 0;
   }
 }
 
-function room<T>(places: number): (T | undefined)[] {
-  return Array.from({ length: places }, () => undefined);
+function emptyRing<T>(capacity: number): (T | undefined)[] {
+  return Array.from({ length: capacity }, () => undefined);
 }

@@ -4,7 +4,7 @@ import { must } from "./assert.ts";
 export class Histogram {
   /** Upper bounds, ascending. A value above the last adds only to `sum` and `count`. */
   readonly bounds: readonly number[];
-  /** How many were at most the bound and above the one before. */
+  /** The count for each bucket, not cumulative: above the previous bound, up to this one. */
   readonly counts: number[];
   count = 0;
   sum = 0;

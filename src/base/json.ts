@@ -1,12 +1,12 @@
-/** JSON values: plain objects and arrays, changed in place by their owner only. */
+/** JSON values: plain objects and arrays. Only a value's owner may mutate it. */
 
-/** Any JSON. Numbers are IEEE 754 doubles (RFC 8259 §6). */
+/** Any JSON value. Numbers are IEEE 754 doubles (RFC 8259 §6). */
 export type Json = null | boolean | number | string | JsonArray | JsonObject;
 
-/** An array of JSON. */
+/** A JSON array. */
 export type JsonArray = readonly Json[];
 
-/** An object of JSON. */
+/** A JSON object. */
 export interface JsonObject {
   readonly [name: string]: Json;
 }

@@ -1,662 +1,662 @@
 /**
- * Every limit of P8, units in the names. `docs/reference/limits.md` is made from this file.
+ * All limits (P8). Each name ends in its unit. `docs/reference/limits.md` is generated from here.
  */
 export const limits = {
   // Requests
-  /** Largest value of a record. */
+  /** Maximum size of a record's value. */
   valueMaxBytes: 1_048_576,
-  /** Longest key of a record. */
+  /** Maximum length of a record's key. */
   recordKeyMaxBytes: 512,
-  /** Longest `{tag}` of a session or before a case-insensitive UUID, without the braces. */
+  /** Maximum length of the `{tag}` in a session id or before a UUID key, without the braces. */
   tagMaxBytes: 64,
-  /** Longest request id. */
+  /** Maximum length of a request id. */
   requestIdMaxBytes: 64,
-  /** Largest expiry of a record: 100 years. */
+  /** Maximum time to live of a record: 100 years. */
   expiryMaxSeconds: 3_155_760_000,
-  /** Operations of one atomic group. */
+  /** Maximum operations in one atomic group. */
   groupMaxOperations: 1_024,
-  /** Largest COUNT of SCAN. */
+  /** Maximum COUNT for SCAN. */
   scanMaxCount: 10_000,
-  /** Keys in the answer of KEYS. */
+  /** Maximum keys in a reply to KEYS. */
   keysMaxCount: 100_000,
 
   // Queues
-  /** Longest name of a queue. */
+  /** Maximum length of a queue name. */
   queueNameMaxBytes: 255,
-  /** Queues of one partition. */
+  /** Maximum queues per partition. */
   queuesMaxCount: 65_536,
-  /** Greatest size that a queue may be given. */
+  /** Highest size limit, in tasks, that can be set on a queue. */
   queueSizeMaxCount: 2_147_483_647,
-  /** Priorities of a queue of type range. */
+  /** Maximum number of distinct priorities in a queue of type `range`. */
   priorityRangeMaxCount: 65_536,
-  /** Shortest lease. */
+  /** Minimum lease duration. */
   leaseMinMs: 100,
-  /** Longest lease: twelve hours. */
+  /** Maximum lease duration: twelve hours. */
   leaseMaxMs: 43_200_000,
-  /** Lease of a queue unless it says otherwise. */
+  /** Default lease duration of a queue. */
   leaseDefaultMs: 30_000,
-  /** Deliveries of a task unless its queue says otherwise. */
+  /** Default number of deliveries after which a task becomes dead. */
   deliveriesDefaultCount: 20,
-  /** Most deliveries that a queue may ask for. */
+  /** Highest delivery limit that can be set on a queue. */
   deliveriesMaxCount: 1_000_000,
-  /** Longest delay of a task or a session: ten years. */
+  /** Maximum delay of a task or a session: ten years. */
   delayMaxMs: 315_576_000_000,
-  /** Longest dedup id. */
+  /** Maximum length of a deduplication id. */
   dedupIdMaxBytes: 128,
-  /** How long a dedup id is remembered unless its queue says otherwise. */
+  /** Default time for which a queue remembers a deduplication id. */
   dedupDefaultMs: 300_000,
-  /** How long a dedup id may be remembered: a week. */
+  /** Maximum time for which a queue remembers a deduplication id: one week. */
   dedupMaxMs: 604_800_000,
-  /** Tasks of one bulk push. */
+  /** Maximum tasks in one bulk push. */
   pushMaxCount: 5_000,
-  /** Payloads of one bulk push. */
+  /** Maximum total payload size of one bulk push. */
   pushMaxBytes: 4_194_304,
-  /** Longest name of a group of tasks. */
+  /** Maximum length of a task group name. */
   taskGroupMaxBytes: 128,
-  /** Groups of one queue that have tasks; over it a push with a group is QUEUEFULL. */
+  /** Maximum non-empty task groups per queue. Beyond it, a push with a group gets QUEUEFULL. */
   taskGroupsMaxCount: 2_000_000,
-  /** Longest progress of a task. */
+  /** Maximum size of a task's progress value. */
   progressMaxBytes: 1_024,
-  /** Failures that are kept with a task: the last ones. */
+  /** Number of most recent failures that are kept with a task. */
   failuresKeptCount: 10,
-  /** Highest rate of a queue, in deliveries for each period. */
+  /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,
-  /** How long a result is kept unless its queue says otherwise. */
+  /** Default retention time of task results. */
   keepDefaultMs: 3_600_000,
-  /** How long events and results may be kept, and the longest period of a rate: 30 days. */
+  /** Maximum retention time of events and results, and maximum rate limit period: 30 days. */
   keepMaxMs: 2_592_000_000,
-  /** Events that one queue keeps; over it the oldest goes. */
+  /** Maximum events kept per queue. Beyond it, the oldest are dropped. */
   keptEventsMaxCount: 1_000_000,
-  /** Tasks or sessions in one pop, take or acknowledgement. */
+  /** Maximum tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,
-  /** Payloads of one pop; its first task comes at any size. */
+  /** Maximum total payload size of one pop. The first task is returned regardless of its size. */
   takeMaxBytes: 4_194_304,
-  /** How long a pop or take may wait. */
+  /** Maximum time that a pop or take can wait for work. */
   waitMaxMs: 60_000,
-  /** Subscriptions of one connection. */
+  /** Maximum subscriptions per connection. */
   connectionSubscriptionsMaxCount: 1_024,
-  /** Results of runs that one connection awaits. They do not count as its subscriptions. */
+  /** Maximum workflow results that one connection can await, in addition to its subscriptions. */
   connectionResultsMaxCount: 65_536,
-  /** Waiters (pops, takes, subscriptions) of one node; over it OVERLOADED. */
+  /** Maximum waiting pops, takes and subscriptions per node. Further ones get OVERLOADED. */
   waitersMaxCount: 100_000,
-  /** Streams of events on one shared connection (`/v1/streams`). */
+  /** Maximum event streams on one shared connection (`/v1/streams`). */
   sharedStreamsMaxCount: 1_024,
-  /** Tasks that one subscription may have at one time. */
+  /** Maximum credit of a subscription: how many tasks it can receive before it asks for more. */
   creditMaxCount: 10_000,
-  /** Rows that one operation drops, revives or gives back; a request with more takes several. */
+  /** Maximum rows that one operation deletes, revives or releases. Larger requests are split. */
   sweepMaxRows: 1_024,
-  /** Tasks, queues or sessions in one answer that lists them. */
+  /** Maximum tasks, queues or sessions in one page of a listing. */
   listMaxCount: 1_000,
 
   // Sessions
-  /** Kinds of sessions in a configuration. */
+  /** Maximum session kinds in a configuration. */
   kindsMaxCount: 256,
-  /** Longest name of a kind. */
+  /** Maximum length of a session kind's name. */
   kindNameMaxBytes: 64,
-  /** Records of one session. */
+  /** Maximum records in one session. */
   sessionRecordsMaxCount: 4_096,
-  /** Bytes of all records of a session unless its kind says otherwise. */
+  /** Default limit on the total size of a session's records. */
   sessionDefaultBytes: 1_048_576,
-  /** Most bytes of all records of a session that a kind may allow. */
+  /** Highest limit on the total size of a session's records that can be set on a kind. */
   sessionMaxBytes: 16_777_216,
-  /** Repeats of a session unless its kind says otherwise. */
+  /** Default number of repeats after which a session becomes dead. */
   repeatsDefaultCount: 20,
-  /** Delay of a stored session unless its kind says otherwise. */
+  /** Default delay before a stored session is due again. */
   repeatDelayDefaultMs: 5_000,
-  /** Random spread of that delay unless its kind says otherwise. */
+  /** Default random jitter for `repeatDelayDefaultMs`. */
   repeatSpreadDefaultMs: 1_000,
-  /** Silence after which an active session counts as hung unless its kind says otherwise. */
+  /** Default silence timeout: an active session whose owner is silent this long counts as hung. */
   silenceDefaultMs: 30_000,
-  /** Shortest silence that a kind may ask for. */
+  /** Minimum silence timeout that can be set on a kind. */
   silenceMinMs: 1_000,
 
   // Workflows
-  /** Longest id of a run. Without a `{tag}` it is its own tag, and has that limit. */
+  /** Maximum length of a run id. An id without a `{tag}` is limited to `tagMaxBytes`. */
   runIdMaxBytes: 200,
-  /** Longest name of a step, a child or a signal. */
+  /** Maximum length of the name of a step, a child workflow or a signal. */
   callNameMaxBytes: 100,
-  /** Highest version of a workflow. */
+  /** Maximum version number of a workflow. */
   workflowVersionMax: 1_000_000_000,
-  /** Largest input, result or signal of a run, and result of a step, as JSON. */
+  /** Maximum JSON size of a run's input, its result, a signal or a step result. */
   runValueMaxBytes: 1_000_000,
-  /** Records of one history. */
+  /** Maximum records in a run's history. */
   historyRecordsMaxCount: 4_096,
-  /** Bytes of one history unless its workflow says otherwise. */
+  /** Default limit on the size of a run's history. */
   historyDefaultBytes: 4_194_304,
-  /** Most bytes of one history that a workflow may allow. */
+  /** Highest limit on the size of a run's history that can be set on a workflow. */
   historyMaxBytes: 14_680_064,
-  /** Further bytes of a history, for its failure, cancel and undos. */
+  /** Extra history space reserved for recording a run's failure, cancellation and undo steps. */
   historyReserveBytes: 2_097_152,
-  /** Further records of a history, for the same. */
+  /** Extra history records reserved for a run's failure, cancellation and undo steps. */
   historyReserveCount: 8_192,
-  /** Bytes of finished histories that a partition keeps for one workflow, by default. */
+  /** Default total size of finished histories that each partition keeps per workflow. */
   historiesKeepDefaultBytes: 4_194_304,
-  /** How long the id and result of a finished run are kept, by default: a day. */
+  /** Default retention time of a finished run's id and result: one day. */
   runKeepDefaultMs: 86_400_000,
-  /** Unused signals of one run. */
+  /** Maximum unconsumed signals per run. */
   runSignalsMaxCount: 1_024,
-  /** Bytes of their values. */
+  /** Maximum total size of a run's unconsumed signals. */
   runSignalsMaxBytes: 4_194_304,
-  /** Attempts of a step unless it says otherwise. */
+  /** Default number of attempts for a step. */
   stepAttemptsDefaultCount: 10,
-  /** Most attempts that a step may ask for. */
+  /** Highest number of attempts that can be set on a step. */
   stepAttemptsMaxCount: 1_000,
-  /** Runs that a worker holds at one time, by default. */
+  /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
-  /** How often a worker asks for the signals of a run that it holds, in case a notice was lost. */
+  /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
-  /** Longest delay of a run that a worker gave back because its version is too high. */
+  /** Maximum delay before retrying a run whose workflow version was too new for its worker. */
   runVersionDelayMaxMs: 10_000,
-  /** Longest name of a receipt for `ctx.atomic`. */
+  /** Maximum length of the receipt name that makes a `ctx.atomic` group apply only once. */
   receiptMaxBytes: 255,
-  /** How long after its worker's last turn a group with a receipt is accepted: an hour. */
+  /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */
   receiptWindowMs: 3_600_000,
-  /** Longest reason of a failure; the rest is cut off. */
+  /** Maximum length of a failure reason. Longer reasons are truncated. */
   reasonMaxBytes: 1_024,
 
-  // Handlers over HTTP
-  /** Time for one request to a handler unless its settings say otherwise. */
+  // HTTP handlers
+  /** Default timeout of one request to a handler. */
   handlerTimeoutDefaultMs: 30_000,
-  /** Longest `timeout` of a handler, and longest Retry-After that is heeded. */
+  /** Maximum `timeout` of a handler, and the longest Retry-After that is honored. */
   handlerWaitMaxMs: 3_600_000,
-  /** Deliveries that a node runs at once for one handler unless its settings say otherwise. */
+  /** Default `concurrency` of a handler: how many deliveries each node runs at once. */
   handlerSlotsDefaultCount: 16,
-  /** Largest `concurrency` of a handler. */
+  /** Maximum `concurrency` of a handler. */
   handlerSlotsMaxCount: 1_024,
-  /** Longest answer of a handler: the largest record with every byte escaped. */
+  /** Maximum size of a handler's response. It fits the largest record with every byte escaped. */
   handlerAnswerMaxBytes: 8_388_608,
-  /** The back-off after failed deliveries doubles up to this, unless `delay` is longer. */
+  /** Cap on the exponential back-off after failed deliveries, unless `delay` is longer. */
   handlerBackoffMaxMs: 300_000,
-  /** Requests in a row that find a handler down before its breaker opens. A refusal opens it. */
+  /** Consecutive failures that open a handler's circuit breaker. One 429 or refusal is enough. */
   breakerFailuresCount: 5,
-  /** Pause before the first probe of a handler that is down. */
+  /** Delay before the first probe of a handler that is down. */
   probeMinMs: 250,
-  /** Longest pause between two probes. */
+  /** Maximum delay between two probes of a handler that is down. */
   probeMaxMs: 5_000,
-  /** How long the node searches for fresh work to probe with. */
+  /** How long a node looks for a task or session that has not failed yet, to use as a probe. */
   probeSearchMs: 250,
-  /** Tasks or sessions that it takes for that search, at most. */
+  /** Maximum tasks or sessions that a node takes while it looks for a probe. */
   probeSearchMaxCount: 64,
-  /** Failed tasks or sessions that a node remembers for one handler. */
+  /** Maximum failed tasks or sessions that a handler's circuit breaker remembers. */
   breakerMemoryMaxCount: 10_000,
-  /** A warning is logged if a handler still runs so long after its timeout. */
+  /** A warning is logged if a handler is still running this long after its timeout. */
   timeoutGraceMs: 1_000,
 
   // Schedules
-  /** Schedules of one partition. */
+  /** Maximum schedules per partition. */
   schedulesMaxCount: 10_000,
-  /** Payload of a schedule. */
+  /** Maximum size of a schedule's payload. */
   schedulePayloadMaxBytes: 65_536,
-  /** Characters of a schedule's pattern, of its time zone and of its placeholder. */
+  /** Maximum characters in each of a schedule's cron pattern, time zone and placeholder. */
   scheduleTextMaxCount: 512,
-  /** Failing schedules that the status names; the others are only counted. */
+  /** Maximum failing schedules that the status lists by name. The rest are only counted. */
   schedulesShownMaxCount: 20,
-  /** With catch-up `none`, a due time still fires if it is no later than this. */
+  /** With catch-up `none`, a schedule still fires if it is at most this late. */
   scheduleGraceMs: 10_000,
-  /** First wait before a refused firing is tried again. */
+  /** Initial delay before a schedule retries a firing that was rejected. */
   scheduleRetryMinMs: 1_000,
-  /** Longest such wait. */
+  /** Maximum delay before a schedule retries a firing that was rejected. */
   scheduleRetryMaxMs: 60_000,
 
   // Documents
-  /** Longest name of a source of documents, in UTF-8. */
+  /** Maximum UTF-8 length of a source name, which identifies the author of a document change. */
   documentSourceMaxBytes: 128,
-  /** Longest name of a document. */
+  /** Maximum length of a document name. */
   documentNameMaxBytes: 128,
-  /** Documents of one node; over it OVERLOADED. */
+  /** Maximum documents per node. Creating more gets OVERLOADED. */
   documentsMaxCount: 10_000,
-  /** Largest document, as canonical text; an operation beyond it fails on all nodes alike. */
+  /** Maximum size of a document as canonical JSON. A patch that exceeds it fails on every node. */
   documentMaxBytes: 16_777_216,
-  /** Largest patch. */
+  /** Maximum size of a patch. */
   documentPatchMaxBytes: 1_048_576,
-  /** Operations of one patch. */
+  /** Maximum operations in one patch. */
   documentPatchMaxOperations: 10_000,
-  /** Up to this size the answer to a change has the document's hash. */
+  /** The response to a change includes the document's hash if the document is at most this size. */
   documentHashedMaxBytes: 262_144,
-  /** How deep a document may nest. */
+  /** Maximum nesting depth of a document. */
   documentDepthMaxCount: 256,
-  /** Undoable transactions of one document; an arrival before them forces a fresh fold. */
+  /** Transactions per document that stay undoable. An older late arrival forces a full rebuild. */
   documentTailMaxCount: 200_000,
-  /** Operations in one change sent to watchers; a longer change becomes a snapshot. */
+  /** Maximum operations in one change sent to watchers. A larger change is sent as a snapshot. */
   documentChangeMaxOperations: 1_000,
-  /** Idle time after which a document leaves memory. */
+  /** Idle time after which a document is unloaded from memory. */
   documentIdleMs: 60_000,
-  /** How often nodes tell each other their clocks. */
+  /** How often nodes exchange their document clocks. */
   documentHeartbeatMs: 1_000,
-  /** Silence after which the link to a Truba node is closed. */
+  /** A document link to another Truba node is closed after it has been silent this long. */
   documentLinkSilenceMs: 10_000,
-  /** Unread output of one link; over it sending pauses. */
+  /** Sending on a document link pauses when this much output is buffered. */
   documentLinkBufferMaxBytes: 1_048_576,
-  /** Transactions in one message between Truba nodes; the first goes at any size. */
+  /** Maximum size of a transaction batch between Truba nodes. A larger transaction goes alone. */
   documentBatchMaxBytes: 262_144,
-  /** Longest message that a node reads from another one; a longer one closes the link. */
+  /** Maximum size of an incoming message on a document link. A larger one closes the link. */
   documentMessageMaxBytes: 8_388_608,
-  /** Longest message that a plain peer reads; a longer one is not sent to it. */
+  /** Maximum message size that a plain peer can read. Larger messages are not sent to it. */
   documentPlainMaxBytes: 32_768,
-  /** Watchers of all documents of one node; over it OVERLOADED. */
+  /** Maximum document watchers per node. Further ones get OVERLOADED. */
   documentWatchersMaxCount: 1_000,
-  /** Links of one node. */
+  /** Maximum document links per node. */
   documentLinksMaxCount: 256,
-  /** Truba nodes that a node knows as members of its documents. */
+  /** Maximum Truba nodes that a node tracks as members of its documents. */
   documentNodesMaxCount: 1_024,
-  /** How far the logged ceiling is ahead of the clock; after a restart, stamps begin there. */
+  /** How far ahead a node reserves timestamps on disk, so that they increase across a restart. */
   documentClockReserveMs: 5_000,
-  /** After a start, how long changes of documents wait for the reports of all members. */
+  /** After startup, how long document changes wait for every member to report its state. */
   documentFirstReportsMs: 2_000,
-  /** How long readiness waits for a member's documents without a link, or without progress. */
+  /** How long readiness waits for the documents of a member that is unreachable or stalled. */
   documentCatchUpStallMs: 10_000,
-  /** Shortest pause before a node redials a peer. */
+  /** Minimum delay before a node reconnects to a document peer. */
   documentRedialMinMs: 250,
-  /** Longest pause before a node redials a peer. */
+  /** Maximum delay before a node reconnects to a document peer. */
   documentRedialMaxMs: 30_000,
-  /** Transactions in one page of a document's history. */
+  /** Maximum transactions in one page of a document's history. */
   documentHistoryMaxCount: 1_000,
-  /** Idempotency keys of changes of documents that a node remembers; over it OVERLOADED. */
+  /** Maximum idempotency keys of document changes per node. Further ones get OVERLOADED. */
   documentKeysMaxCount: 500_000,
-  /** Transactions of one source buffered after a gap; more are dropped and requested again. */
+  /** Out-of-order transactions buffered per source. Further ones are dropped and fetched again. */
   documentGapMaxCount: 10_000,
 
   // Protocol
-  /** Arguments of one RESP command. */
+  /** Maximum arguments in one RESP command. */
   respArgumentsMaxCount: 32_768,
-  /** Longest RESP command; a longer one is skipped and refused. */
+  /** Maximum size of a RESP command. A larger one is skipped and answered with an error. */
   respCommandMaxBytes: 8_388_608,
-  /** Longest RESP argument: a value plus slack, so that the command itself refuses a near miss. */
+  /** Maximum size of a RESP argument. It exceeds `valueMaxBytes` to allow a more specific error. */
   respArgumentMaxBytes: 1_114_112,
-  /** Longest RESP bulk that is skipped; a longer one closes the connection. */
+  /** Largest oversized RESP bulk string that is skipped. A larger one closes the connection. */
   respSkipMaxBytes: 536_870_912,
-  /** Longest inline RESP command. */
+  /** Maximum length of an inline RESP command. */
   respInlineMaxBytes: 65_536,
-  /** How deep the aggregates of a RESP reply may nest. */
+  /** Maximum nesting depth of a RESP reply. */
   respReplyMaxDepth: 32,
-  /** From this size on, a value in an answer is kept as a separate buffer. */
+  /** Values of at least this size get their own buffer in a RESP reply. */
   respAnswerTextMaxBytes: 16_384,
-  /** Longest line of the line protocol: a value with its command and key. */
+  /** Maximum line length in the line protocol. It fits a value with its command and key. */
   lineMaxBytes: 1_049_600,
-  /** Bytes within which a connection's protocol is detected. */
+  /** Maximum bytes read from a new connection to detect its protocol. */
   firstBytesMaxBytes: 1_024,
 
   // Connections
   /** File descriptors reserved for the log, checkpoints and merges. */
   ownFilesMaxCount: 128,
-  /** Client connections, within 3/4 of the unreserved descriptors; over it MAXCONNECTIONS. */
+  /** Maximum client connections, capped at 3/4 of unreserved descriptors. See MAXCONNECTIONS. */
   connectionsMaxCount: 12_000,
-  /** Unanswered requests of one connection; over it the connection is not read. */
+  /** The node stops reading from a connection that has this many unanswered requests. */
   connectionPendingMaxCount: 16_384,
-  /** Unread answers of one client; over it the connection is not read. */
+  /** The node stops reading from a connection that has this much unread output. */
   connectionOutputPauseBytes: 1_048_576,
-  /** Values in the answer to a read of several records; over it the command is refused. */
+  /** Maximum total size of the values in a multi-record read. A larger read is rejected. */
   answerMaxBytes: 33_554_432,
-  /** Values that one connection's pipelined reads fetch from other nodes at once. */
+  /** Maximum data that one connection's pipelined reads fetch from other nodes at a time. */
   recordQueryMaxBytes: 2_097_152,
-  /** Keys that those reads ask for at once, unless one command has more. */
+  /** Maximum keys that pipelined reads fetch at a time, unless a single command has more. */
   recordQueryMaxKeys: 1_024,
-  /** Unread answers of one client; over it the connection is closed. */
+  /** The node closes a connection that has this much unread output. */
   connectionOutputMaxBytes: 67_108_864,
-  /** Unread answers of all clients on all ports; over it slow readers are sent nothing more. */
+  /** Maximum unread output across all clients. Beyond it, output to slow readers is paused. */
   unreadAnswersMaxBytes: 268_435_456,
-  /** How long a client may read nothing while others wait for that memory; then it is closed. */
+  /** A client that reads nothing this long is disconnected if others need its buffer memory. */
   unreadStallMaxMs: 5_000,
-  /** Partial requests and MULTI queues of all connections; over it the last sender is closed. */
+  /** Memory for all partial requests and MULTI queues. The connection that exceeds it is closed. */
   requestsHeldMaxBytes: 268_435_456,
-  /** How long a started request may take to arrive whole. */
+  /** Maximum time from the first to the last byte of a request. */
   requestArrivalMaxMs: 60_000,
-  /** Longest name of a connection, and longest name or version of its library. */
+  /** Maximum length of a connection's name, library name or library version. */
   clientNameMaxBytes: 256,
-  /** Failed attempts of one connection to authenticate; after them it is closed. */
+  /** Failed authentication attempts after which a connection is closed. */
   authenticationFailuresMaxCount: 8,
-  /** Delay of the answer to a failed attempt, times the connection's failures so far. */
+  /** Delay of the reply to a failed authentication, multiplied by the failures so far. */
   authenticationFailureDelayMs: 200,
-  /** How long a connection may stay without having authenticated, where a token is wanted. */
+  /** Time within which a connection must authenticate, if the node requires a token. */
   authenticationMaxMs: 30_000,
-  /** Requests that a connection may send before it has authenticated; after them it is closed. */
+  /** Requests after which a connection that has not authenticated is closed. */
   unauthenticatedMaxRequests: 64,
-  /** Partial request of an unauthenticated connection; over it the connection is closed. */
+  /** Maximum partial request size before authentication. A larger one closes the connection. */
   unauthenticatedHeldMaxBytes: 16_384,
-  /** How long a TLS handshake may take. */
+  /** Timeout of a TLS handshake. */
   tlsHandshakeMaxMs: 10_000,
-  /** Commands queued by MULTI. */
+  /** Maximum total size of the commands queued in one MULTI. */
   multiMaxBytes: 4_194_304,
 
   // The client
-  /** Requests of one client that have no answer yet; over it OVERLOADED. */
+  /** Maximum unanswered requests per client. Further calls get OVERLOADED. */
   clientPendingMaxCount: 65_536,
-  /** Writes of one client in flight; further writes wait. */
+  /** Maximum writes in flight per client. Further writes wait. */
   clientWritesMaxCount: 16_384,
-  /** Unsent requests of one client; over it OVERLOADED. */
+  /** Maximum total size of a client's unsent requests. Further calls get OVERLOADED. */
   clientPendingMaxBytes: 67_108_864,
-  /** Unread changes of a document's subscription; over it a snapshot replaces them. */
+  /** Maximum unread changes of a document subscription. Beyond it, a snapshot replaces them. */
   clientDocumentPendingMaxCount: 1_024,
-  /** Approximate size of those changes. */
+  /** Approximate size limit of a document subscription's unread changes, with the same effect. */
   clientDocumentPendingMaxBytes: 16_777_216,
-  /** How long a client tries a request again unless its option says otherwise. */
+  /** Default `timeout` of a client call, including its retries. */
   clientTimeoutMs: 30_000,
-  /** A client's pause before its second attempt; it doubles for each later attempt. */
+  /** Delay before a client's first retry. It doubles with each further retry. */
   clientRetryMinMs: 20,
-  /** A client's longest pause between two attempts. */
+  /** Maximum delay between a client's retries. */
   clientRetryMaxMs: 2_000,
-  /** How long one attempt to reach a node may take. */
+  /** Timeout of one attempt to connect to a node. */
   clientConnectMaxMs: 5_000,
-  /** After so long without an answer, an HTTP client of a cluster checks the node's cluster id. */
+  /** An HTTP client verifies the node's cluster id again after this long without a response. */
   clientClusterCheckAfterMs: 500,
-  /** Silence after which a client pings its node; after twice as long the connection is lost. */
+  /** A client pings a node that is silent this long, and disconnects after twice as long. */
   clientSilenceMs: 5_000,
 
   // HTTP
-  /** HTTP connections, within 1/4 of the unreserved descriptors; over it MAXCONNECTIONS. */
+  /** Maximum HTTP connections, capped at 1/4 of unreserved descriptors. See MAXCONNECTIONS. */
   httpConnectionsMaxCount: 4_096,
-  /** Request line and headers of one request. */
+  /** Maximum size of a request line and its headers. */
   httpHeadersMaxBytes: 16_384,
-  /** JSON body of one request. */
+  /** Maximum size of a JSON request body. */
   httpBodyMaxBytes: 8_388_608,
-  /** How long the headers of a request may take to arrive. */
+  /** Timeout for receiving the headers of a request. */
   httpHeadersArrivalMaxMs: 20_000,
-  /** Unanswered requests of one connection; over it the connection is not read. */
+  /** The node stops reading from an HTTP connection that has this many unanswered requests. */
   httpPipelinedMaxCount: 64,
-  /** How often slow requests are looked for. */
+  /** How often the server checks for requests that are arriving too slowly. */
   httpSlowCheckEveryMs: 5_000,
-  /** Silence after which TCP probes the other end of a connection. */
+  /** Idle time before TCP keep-alive probes are sent. */
   tcpKeepAliveMs: 60_000,
-  /** How long a connection may stay without a request. */
+  /** Idle time after which an HTTP connection is closed. */
   httpKeepAliveMs: 75_000,
-  /** How often a stream of events sends a keep-alive, for proxies. */
+  /** How often an event stream sends a keep-alive, so that proxies do not close it. */
   eventKeepAliveMs: 15_000,
-  /** How long the client of a stream of events may read nothing; then the stream is closed. */
+  /** An event stream is closed if its client reads nothing for this long. */
   eventStallMaxMs: 60_000,
-  /** Tasks or sessions that a stream of events prefetches for its client. */
+  /** Tasks or sessions that an event stream prefetches for its client. */
   eventWindowCount: 32,
-  /** Queues listed singly in metrics and in the status; the others count only in the sums. */
+  /** Maximum queues listed individually in metrics and status. The rest count only in totals. */
   queuesShownMaxCount: 200,
-  /** How long status waits for partitions on other nodes, before it reports without them. */
+  /** How long a status request waits for remote partitions before it responds without them. */
   statusWaitMaxMs: 1_000,
-  /** A queue is unattended when its tasks were ready for so long, and no worker has held one. */
+  /** A queue is reported as unattended if tasks are ready this long and no worker holds any. */
   unattendedAfterMs: 30_000,
-  /** Queues that a search may skip. A partition's ranking must fit into one peer frame. */
+  /** Maximum `offset` of a queue search, so that a partition's results fit in one peer frame. */
   queueSearchOffsetMaxCount: 30_000,
   /** Length of one interval of `/v1/activity`. */
   activityIntervalMs: 10_000,
-  /** Intervals that `/v1/activity` keeps: one hour. */
+  /** Number of intervals that `/v1/activity` keeps: one hour. */
   activityIntervalsCount: 360,
 
-  // Pipeline
-  /** A batch is sealed when it holds this much. */
+  // Write pipeline
+  /** A batch is sealed when it reaches this size. */
   batchMaxBytes: 1_048_576,
-  /** A batch is sealed when it holds so many. */
+  /** A batch is sealed when it reaches this many operations. */
   batchMaxOperations: 8_192,
-  /** Uncommitted bytes of a node; over it writing connections are not read, and callers wait. */
+  /** Maximum uncommitted data per node. Beyond it, writers wait and their sockets are not read. */
   pipelineMaxBytes: 67_108_864,
-  /** Uncommitted operations of a node, with the same effect. */
+  /** Maximum uncommitted operations per node. Beyond it, writers wait. */
   pipelineMaxOperations: 262_144,
-  /** The wait that OVERLOADED advises. */
+  /** The retry delay suggested with OVERLOADED. */
   overloadedRetryAfterMs: 50,
-  /** An apply turn yields after this; with a slice of background work it takes 5 ms. */
+  /** Time spent applying entries before yielding to the event loop; 5 ms with background work. */
   applyTurnMaxMs: 3,
-  /** How long a node gathers for one sync while writes keep coming. */
+  /** Maximum time that a node collects incoming writes so that they share one sync. */
   turnPatienceMs: 1,
-  /** Rows one `due` operation handles. */
+  /** Maximum expired or due rows that one background operation processes. */
   dueMaxRows: 1_024,
-  /** Operations of a partition between two digests. */
+  /** Operations between two comparisons of a partition's digest across its replicas. */
   digestEveryOperations: 65_536,
-  /** While log time is ahead of the wall clock it goes slower by this part. */
+  /** Fraction by which log time slows down while it is ahead of the wall clock. */
   logTimeSlewRatio: 1 / 16,
-  /** An unexpected advance of log time beyond this counts as a jump. */
+  /** An unexpected advance of log time by more than this is treated as a clock jump. */
   logTimeJumpMs: 1_000,
-  /** Pause of all deadlines after a jump of log time, so that timely requests are read first. */
+  /** Deadlines are paused this long after a clock jump, so that waiting requests are read first. */
   logTimeRestMs: 100,
-  /** How often log time is written into a log with deadlines while the wall clock is behind it. */
+  /** How often log time is recorded while it is ahead of the wall clock and deadlines are set. */
   logTimeNoteMs: 60_000,
 
-  // Once
-  /** How long a request id is known, whatever the clocks do meanwhile. */
+  // Request ids
+  /** How long a request id is remembered, regardless of clock changes. */
   onceWindowMs: 600_000,
-  /** Default memory of one node for request ids; over it new ids wait. */
+  /** Default memory for request ids per node. When it is full, requests with a new id wait. */
   requestIdsBytes: 536_870_912,
-  /** Least memory for request ids that the option may ask for. */
+  /** Lowest configurable memory for request ids. */
   requestIdsMinBytes: 1_048_576,
-  /** Most memory for request ids that the option may ask for. */
+  /** Highest configurable memory for request ids. */
   requestIdsMaxBytes: 68_719_476_736,
-  /** How long that memory may stay full before requests with a new id get OVERLOADED. */
+  /** How long the request id memory can stay full before requests with a new id get OVERLOADED. */
   requestIdWaitMaxMs: 5_000,
-  /** The wait that OVERLOADED advises then. */
+  /** The retry delay suggested with OVERLOADED when the request id memory is full. */
   requestIdRetryAfterMs: 1_000,
-  /** Largest answer that is remembered; beyond it a repeat gets REQUESTDONE. */
+  /** Largest response stored with a request id. If it is larger, a retry gets REQUESTDONE. */
   requestAnswerMaxBytes: 4_096,
-  /** How far a request id's time may be ahead of log time. */
+  /** How far the timestamp in a request id can be ahead of log time. */
   requestAheadMaxMs: 60_000,
 
   // Log
-  /** Size of a log segment unless the option says otherwise. */
+  /** Default size of a log segment. */
   walSegmentBytes: 67_108_864,
-  /** Smallest log segment that the option may ask for. */
+  /** Lowest configurable size of a log segment. */
   walSegmentMinBytes: 16_777_216,
-  /** Live segments of the log, the open one included, that start a round of checkpoints. */
+  /** Number of live log segments, including the open one, that triggers checkpoints. */
   checkpointSegmentsCount: 3,
-  /** A round that would mostly write overwritten rows waits, at most for so many segments. */
+  /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
-  /** A log that has begun no segment for so long keeps only two spare ones. */
+  /** After this long without starting a new segment, the log keeps only two spare segments. */
   walIdleAfterMs: 300_000,
-  /** Largest log segment that the option may ask for. */
+  /** Highest configurable size of a log segment. */
   walSegmentMaxBytes: 1_073_741_824,
-  /** Bytes of one sync; a turn with more takes several. */
+  /** Maximum data written per sync. Larger writes use several syncs. */
   walBatchMaxBytes: 8_388_608,
-  /** Disk space kept free, besides the log's next segment, for operations that make room. */
+  /** Disk space reserved for operations that free space, in addition to the next log segment. */
   diskReserveBytes: 268_435_456,
-  /** The largest part of a small disk that this reserve takes. */
+  /** Maximum fraction of a small disk that `diskReserveBytes` reserves. */
   diskReserveMaxRatio: 1 / 8,
-  /** On a disk below this size, log segments default to `walSegmentMinBytes`. */
+  /** On a disk smaller than this, the log segment size defaults to `walSegmentMinBytes`. */
   smallDiskBytes: 4_294_967_296,
-  /** How often free disk space is looked at. */
+  /** How often free disk space is checked. */
   diskCheckEveryMs: 1_000,
-  /** A synchronous fdatasync slower than this on average moves to the thread pool. */
+  /** Log syncs move from the main thread to the thread pool if they average more than this. */
   walSyncSlowMs: 2,
-  /** A pooled fdatasync faster than this on average comes back. */
+  /** Log syncs move back to the main thread if they average less than this. */
   walSyncFastMs: 0.7,
-  /** After so long in the thread pool, one such fdatasync is enough. */
+  /** After this long in the thread pool, one fast sync moves log syncs back to the main thread. */
   walSyncRetryMs: 250,
-  /** A write and fdatasync that took so long was a stall. */
+  /** A log write and sync that takes this long counts as a disk stall. */
   walSyncStallMs: 100,
-  /** How long after a stall syncs stay in the thread pool. */
+  /** How long log syncs stay in the thread pool after a disk stall. */
   walSyncWaryMs: 10_000,
-  /** Time with pending batches but no commit before the emergency stop. */
+  /** A node stops if it has pending writes and commits none of them for this long. */
   confirmSilenceMaxMs: 60_000,
 
   // State
-  /** Event loop time that a checkpoint or a merge takes at once. */
+  /** Time that a checkpoint or merge runs before yielding to the event loop. */
   backgroundSliceMs: 2,
-  /** Rows, with their headers, in one block of a run. */
+  /** Size of one block in a checkpoint file (run), including row headers. */
   runBlockBytes: 65_536,
-  /** One write of a run file. */
+  /** Size of one write to a checkpoint file. */
   runWriteBytes: 1_048_576,
-  /** One read of a run file; a run that is read takes two such buffers. */
+  /** Size of one read from a checkpoint file. Each reader uses two buffers of this size. */
   runReadBytes: 524_288,
-  /** A run is synced whenever so much was written, so that no sync of it is long. */
+  /** A checkpoint file is synced each time this much is written, so that no sync takes long. */
   runSyncEveryBytes: 2_097_152,
-  /** Deltas of a partition before small ones are merged among themselves. */
+  /** Delta checkpoints that a partition accumulates before the small ones are merged. */
   deltasMaxCount: 16,
-  /** After a delta of this size, twice as many deltas are allowed. */
+  /** If the latest delta checkpoint is at least this large, `deltasMaxCount` is doubled. */
   deltaLargeBytes: 8_388_608,
-  /** Runs that one merge reads at once. */
+  /** Maximum checkpoint files that one merge reads at a time. */
   mergeRunsMaxCount: 64,
-  /** Longest manifest of a partition's runs. */
+  /** Maximum size of a partition's checkpoint manifest. */
   manifestMaxBytes: 1_048_576,
-  /** Disk space of a partition's runs before a merge is considered. */
+  /** A partition's checkpoint files are merged once they exceed twice its live data plus this. */
   mergeMinBytes: 1_048_576,
 
   // Memory
-  /** Lowest `--max-memory` of a server. */
+  /** Minimum `--max-memory` of a server. */
   memoryMinBytes: 268_435_456,
-  /** Lowest `maxMemory` of an embedded database. */
+  /** Minimum `maxMemory` of an embedded database. */
   memoryEmbeddedMinBytes: 16_777_216,
-  /** The part of `--max-memory` for Node.js, the code and the heap. */
+  /** Part of `--max-memory` that is reserved for Node.js, the code and the JavaScript heap. */
   memoryProcessBytes: 184_549_376,
-  /** The share of the rest that data may use. */
+  /** Fraction of `--max-memory`, minus `memoryProcessBytes`, that data can use. */
   memoryDataRatio: 0.7,
-  /** The share of the limit, or of the machine, from which a process takes no new data. */
+  /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */
   memoryResidentMaxRatio: 0.9,
-  /** The `retryAfterMs` of MEMORYFULL. */
+  /** The retry delay suggested with MEMORYFULL. */
   memoryRetryAfterMs: 1_000,
 
   // Backups
-  /** Bytes of a file in one record of a backup. */
+  /** Maximum file data in one backup record. */
   backupPieceBytes: 262_144,
-  /** Rows of the inbox in one record of a backup. It ends with the row that fills a piece. */
+  /** Maximum inbox rows in one backup record. A record also ends at `backupPieceBytes`. */
   backupInboxPageMaxCount: 2_000,
-  /** One such record: a row of the size of a log entry fits, however its text is escaped. */
+  /** Maximum size of a backup record of inbox rows. It fits the largest row, fully escaped. */
   backupInboxPageMaxBytes: 67_108_864,
-  /** While its node applies writes, a backup pauses after so long. */
+  /** While the node is applying writes, a backup pauses after working this long. */
   backupSliceMs: 10,
-  /** The length of that pause. Writes then keep half of their rate, even on two cores. */
+  /** Length of a backup's pause. It leaves writes half their throughput, even on two cores. */
   backupPauseMs: 30,
-  /** A backup that is not read for so long is cancelled, and its files are unpinned. */
+  /** A backup that is not read for this long is cancelled, and its files are released. */
   backupStallMaxMs: 60_000,
-  /** Longest wait of `truba backup` for a node's next bytes; the first follow a checkpoint. */
+  /** How long `truba backup` waits for data. The node writes checkpoints before it sends any. */
   backupSilenceMaxMs: 600_000,
 
   // Cluster
-  /** Partitions of a cluster. Only a restore changes their count. */
+  /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */
   partitionsMaxCount: 1_024,
-  /** Highest replication factor. */
+  /** Maximum replication factor. */
   replicationFactorMax: 7,
-  /** The default replication factor grows with the nodes up to this. */
+  /** If no replication factor is set, it grows with the number of nodes up to this value. */
   replicationFactorUnnamedMax: 3,
-  /** Members of a cluster, dead ones included. */
+  /** Maximum members per cluster, including dead ones. */
   membersMaxCount: 64,
-  /** One frame between two nodes. */
+  /** Maximum size of one frame between two nodes. */
   peerFrameMaxBytes: 10_485_760,
-  /** Bytes that wait for a node that reads slowly; further messages are dropped and sent again. */
+  /** Maximum output buffered for a slow peer. Further messages are dropped and resent later. */
   peerOutputMaxBytes: 16_777_216,
-  /** Silence after which the link to a node ends, and the node counts as down. */
+  /** A peer that is silent this long is disconnected and counts as down. */
   peerSilenceMaxMs: 3_000,
-  /** The messages between a gateway and a host travel in pieces of at most this size. */
+  /** Forwarded requests and their responses are split into pieces of at most this size. */
   forwardPieceBytes: 1_048_576,
-  /** Unanswered writes that a gateway sends to the host of one partition; further ones gather. */
+  /** Maximum unanswered writes that a node forwards per partition. Further writes are queued. */
   forwardWindowBytes: 4_194_304,
-  /** The same for queries that do not wait. It bounds the answers that a host buffers. */
+  /** Maximum unanswered non-blocking reads forwarded per partition. It bounds buffered replies. */
   forwardQueriesMaxCount: 128,
-  /** Pause before a gateway asks a node again that has refused a route, or was not reached. */
+  /** Delay before forwarding again to a node that was unreachable or rejected the partition. */
   forwardRetryMs: 100,
-  /** Forwarded requests wait this long for a host, and then get NOQUORUM. */
+  /** How long a forwarded request waits for a node that serves its partition, before NOQUORUM. */
   hostlessMaxMs: 3_000,
-  /** Longest wait of a stopping node for the transfer of its leadership. */
+  /** How long a stopping node waits for its leadership transfers to finish. */
   leadershipTransferMaxMs: 1_000,
-  /** A stopping node waits this long for another member to receive its document changes. */
+  /** How long a stopping node waits for another member to receive its document changes. */
   documentHandOverMaxMs: 2_000,
-  /** A stopping member refuses requests this long, so that its clients move before it closes. */
+  /** A stopping member rejects requests this long before closing, so that its clients fail over. */
   stopLingerMs: 300,
   /** Longest pause between two attempts to reach a node. */
   peerRedialMaxMs: 5_000,
-  /** Default `--dead-after`: silence after which a node's leases and sessions return. */
+  /** Default `--dead-after`: how long a node is silent before its leases and sessions are freed. */
   deadAfterMs: 10_000,
-  /** Default `--rebuild-after`: silence after which a node's replicas are rebuilt on others. */
+  /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
   rebuildAfterMs: 300_000,
-  /** Default `--rebalance-after`: how long all nodes must be up before replicas are evened out. */
+  /** Default `--rebalance-after`: how long all nodes must be up before replicas are rebalanced. */
   rebalanceAfterMs: 60_000,
-  /** A leader whose sync takes longer hands the lead over. */
+  /** A leader whose disk sync takes longer than this transfers its leadership. */
   leaderSyncMaxMs: 500,
-  /** Segments of the log that a leader keeps while it sends a checkpoint. */
+  /** Maximum log segments that a leader retains while it sends a checkpoint. */
   transferSegmentsMaxCount: 16,
-  /** One tick of Raft, the unit of election timeouts and heartbeats. */
+  /** Length of a Raft tick, the unit of election timeouts and heartbeat intervals. */
   raftTickMs: 50,
-  /** Least ticks without a leader before a replica campaigns; at random up to twice as many. */
+  /** Minimum election timeout in ticks. The actual timeout is random, up to twice this. */
   raftElectionTicks: 10,
-  /** Ticks between two heartbeats. */
+  /** Ticks between two Raft heartbeats. */
   raftHeartbeatTicks: 2,
   /**
-   * The only voter skips up to this many terms at its start, at random. So a node that is started
-   * from an old copy of its folder does not use a term for the second time.
+   * At startup, a sole voter skips a random number of terms up to this. That keeps a node started
+   * from an old copy of its data directory from reusing a term.
    */
   raftTermSkipMaxCount: 65_536,
-  /** Terms whose first entries a checkpoint records, so that a replica can compare its log. */
+  /** Number of terms whose first position a checkpoint records, so that logs can be compared. */
   checkpointTermsMaxCount: 64,
-  /** Entries in one append to another replica; a larger entry goes alone. */
+  /** Maximum size of the entries in one Raft append. A larger entry is sent alone. */
   raftMessageMaxBytes: 1_048_576,
-  /** Unanswered appends to one replica. */
+  /** Maximum unacknowledged Raft appends per follower. */
   raftInflightMaxMessages: 256,
-  /** Bytes of the unanswered appends to one replica. */
+  /** Maximum total size of the unacknowledged Raft appends per follower. */
   raftInflightMaxBytes: 8_388_608,
   /**
-   * Uncommitted bytes of one group; over it OVERLOADED. It exceeds `pipelineMaxBytes` plus the
-   * largest operation, so that all of a node's accepted writes fit.
+   * Maximum uncommitted data per partition. Further writes get OVERLOADED. It exceeds
+   * `pipelineMaxBytes` plus the largest operation, so that all of a node's accepted writes fit.
    */
   raftUncommittedMaxBytes: 100_663_296,
-  /** Committed entries of one group that wait to be applied. */
+  /** Maximum size of the committed entries per partition that are queued to be applied. */
   raftApplyingMaxBytes: 8_388_608,
-  /** Durable and applied entries of one group that stay in memory for other replicas. */
+  /** Size of the applied entries per partition that stay cached in memory for followers. */
   raftCacheBytes: 1_048_576,
-  /** Largest batch of a group. It fits the smallest log segment, and so every replica. */
+  /** Maximum size of a log entry. It fits the smallest segment, so every replica can store it. */
   raftEntryMaxBytes: 8_384_512,
-  /** After so many ticks without leading, a write that is not decided has an unknown outcome. */
+  /** Ticks after losing leadership until a write that is still undecided gets UNKNOWNOUTCOME. */
   raftUndecidedMaxTicks: 60,
-  /** Checks in a row, one a second, that find no leader before operations stop waiting. */
+  /** Consecutive one-second checks that find no leader before waiting operations fail. */
   leaderlessMaxLooks: 3,
-  /** How long a node leaves a ready task to the waiters of other nodes, when it is their turn. */
+  /** How long a node leaves a ready task to consumers on other nodes when it is their turn. */
   popYieldMs: 20,
-  /** The wait that NOTLEADER advises. */
+  /** The retry delay suggested with NOTLEADER. */
   notLeaderRetryAfterMs: 100,
-  /** How long a stop may take before the process ends anyway. */
+  /** Default time allowed for a graceful shutdown before the process exits anyway. */
   shutdownMaxMs: 10_000,
-  /** How often a stopping node checks whether its holders have settled their work. */
+  /** How often a stopping node checks whether its clients have finished the work they hold. */
   finishWorkCheckMs: 10,
 
-  // A log in PostgreSQL
-  /** Bytes that one round trip appends, and that it reads; at least one entry of each log. */
+  // PostgreSQL log
+  /** Data appended, and data read, per round trip. At least one entry per partition always fits. */
   storeExchangeBytes: 4_194_304,
-  /** Growth of a partition's log between two checkpoints. */
+  /** How much a partition's log grows between two checkpoints. */
   storeCheckpointBytes: 16_777_216,
-  /** One row of a checkpoint in the database. */
+  /** Checkpoint data stored in one database row. */
   storePieceBytes: 1_048_576,
-  /** Largest table that a node vacuums after a checkpoint; its heartbeats wait meanwhile. */
+  /** Largest table that a node vacuums after a checkpoint. Vacuuming delays its heartbeats. */
   storeVacuumMaxBytes: 1_073_741_824,
-  /** Longest delay of a checkpoint for a node that is catching up. */
+  /** Maximum time that a checkpoint is deferred for a node that is catching up. */
   storeHoldBackMaxMs: 600_000,
-  /** Between two polls, where notifications do not arrive. */
+  /** Polling interval when LISTEN/NOTIFY is unavailable. */
   storePollMs: 50,
-  /** Longest pause between two attempts to reach the database. */
+  /** Maximum delay between attempts to reconnect to the database. */
   storeRetryMaxMs: 500,
-  /** Longest wait for a connection to one host. */
+  /** Timeout for connecting to one database host. */
   storeConnectMaxMs: 5_000,
-  /** Longest silence of the database during a query; then the node connects anew. */
+  /** A node reconnects if the database is silent this long during a query. */
   storeAnswerMaxMs: 10_000,
-  /** Largest query that a connection sends before it has measured the speed of its line. */
+  /** Largest query that a connection sends before it has measured its upload speed. */
   storeUnmeasuredBytes: 131_072,
-  /** How long a dead node stays in the list of nodes. */
+  /** How long a dead node stays in the node list. */
   storeNodeKeptMs: 600_000,
-  /** Rows of the inbox that one round trip reads. */
+  /** Maximum inbox rows read per round trip. */
   inboxReadMaxCount: 500,
-  /** Their payloads; at least one row is read. */
+  /** Maximum inbox payload data read per round trip. At least one row is always read. */
   inboxReadBytes: 1_048_576,
-  /** A row that commits after so many later ones is found by the next summary, not at once. */
+  /** How many row numbers an inbox read looks back for late commits. A full scan finds the rest. */
   inboxLookBackCount: 1_000,
-  /** Longest pause between two summaries of the inbox. Only slow ones are over a second apart. */
+  /** Maximum interval between full inbox scans. They run every second unless they are slow. */
   inboxSummaryMaxMs: 30_000,
-  /** A node takes over when the first row of the inbox has not moved for so long. */
+  /** Another node takes over reading the inbox if its first row has not changed for this long. */
   inboxStalledMs: 200,
-  /** Longest pause between two reads of a busy inbox. */
+  /** Maximum pause between two reads of a busy inbox. */
   inboxGatherMaxMs: 10,
-  /** How long pushes send no notifications after a read has found several rows. */
+  /** How long SQL pushes skip NOTIFY after an inbox read has found several rows. */
   inboxQuietMs: 25,
-  /** The status warns when a row has waited for so long. */
+  /** The status shows a warning when an inbox row has waited this long. */
   inboxLateMs: 10_000,
-  /** Targets with refused rows that the status lists. */
+  /** Maximum targets with rejected inbox rows that the status lists. */
   inboxShownTargetsMaxCount: 20,
-  /** The error that a refused row keeps. */
+  /** Maximum length of the error stored with a rejected inbox row. */
   inboxErrorMaxBytes: 500,
 
   // Configuration
-  /** Largest configuration file. */
+  /** Maximum size of a configuration file. */
   configurationMaxBytes: 65_536,
-  /** Longest name of a cluster or of a node. */
+  /** Maximum length of a cluster name or node name. */
   nameMaxBytes: 64,
-  /** Longest path that an option may name. */
+  /** Maximum length of a path in an option. */
   pathMaxBytes: 4_096,
-  /** Tokens in a configuration. */
+  /** Maximum access tokens in a configuration. */
   tokensMaxCount: 256,
-  /** Largest certificate, key or list of authorities. */
+  /** Maximum size of a certificate, key or CA file. */
   certificateMaxBytes: 1_048_576,
-  /** Origins of pages that the configuration may allow. */
+  /** Maximum allowed HTTP origins in a configuration. */
   originsMaxCount: 64,
-  /** Longest wait for a data directory that the option may ask for. */
+  /** Maximum `--wait-for-data`: how long a node can wait for a locked data directory. */
   dataWaitMaxMs: 86_400_000,
-  /** Longest stop that the option may allow. */
+  /** Highest configurable shutdown timeout. */
   shutdownOptionMaxSeconds: 3_600,
 } as const;

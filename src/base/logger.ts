@@ -6,10 +6,10 @@ export interface Logger {
   error(fields: object, message: string): void;
 }
 
-/** Says nothing. */
+/** Discards all messages. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Wraps a logger so that it never throws: a failed line is lost, and the work goes on. */
+/** Wraps a logger so that it never throws. A line that cannot be logged is dropped. */
 export function unfailingLogger(logger: Logger): Logger {
   const safely =
     (level: keyof Logger) =>
@@ -17,7 +17,7 @@ export function unfailingLogger(logger: Logger): Logger {
       try {
         logger[level](fields, message);
       } catch {
-        // There is nowhere else to tell it.
+        // A failure of the logger cannot be reported anywhere.
       }
     };
   return {

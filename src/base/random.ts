@@ -1,15 +1,15 @@
 /** Randomness: `SystemRandom`, or `SeededRandom` for repeatable tests and simulations. */
 export interface Random {
-  /** A whole number from 0 to 2^32 - 1, each as likely as any other. */
+  /** A uniformly distributed integer from 0 to 2^32 - 1. */
   u32(): number;
 }
 
-/** A whole number from 0 to `below - 1`; `below` is at most 2^32. */
+/** An integer from 0 to `below - 1`; `below` is at most 2^32. */
 export function randomBelow(random: Random, below: number): number {
   return Math.floor((random.u32() / 0x1_0000_0000) * below);
 }
 
-/** A whole number from 0 to 2^53 - 1. */
+/** An integer from 0 to 2^53 - 1. */
 export function randomSafeInteger(random: Random): number {
   return (random.u32() >>> 11) * 0x1_0000_0000 + random.u32();
 }
@@ -26,7 +26,7 @@ export function randomHex(random: Random, bytes: number): string {
   return text;
 }
 
-/** A UUID of version 4. */
+/** A version 4 UUID. */
 export function randomUuid(random: Random): string {
   return randomHex(random, 16).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
 }

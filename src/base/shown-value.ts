@@ -1,6 +1,6 @@
-/** Outside values in error messages: short, on one line, and safe for a terminal. */
+/** Formats untrusted values for error messages: short, on one line, and safe for a terminal. */
 
-/** Characters of a value that an error shows; the rest is an ellipsis. */
+/** Longer values are truncated to this many characters and an ellipsis. */
 const shownMaxLength = 64;
 
 /** Quotes and escapes text, names the type of objects, and prints the rest. Never throws. */

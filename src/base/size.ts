@@ -1,5 +1,5 @@
 /**
- * The size parser of all surfaces. It takes whole bytes (`1024` or `1,024`) and sizes with units:
+ * Parses sizes for every interface. Accepts byte counts (`1024` or `1,024`) and sizes with units:
  * `64MiB` (powers of 1,024) and `64MB` (powers of 1,000).
  */
 
@@ -17,20 +17,20 @@ const unitsBytes = {
 
 const withUnit = new RegExp(String.raw`^(\d+(?:\.\d+)?)(${Object.keys(unitsBytes).join("|")})$`);
 
-/** For texts that say how a size is written. */
+/** Examples of valid sizes, for help and error messages. */
 export const sizeExamples = "67108864 or 64MiB";
 
-/** Longest text that is looked at. */
+/** Longer input is rejected without parsing. */
 const textMaxLength = 64;
 
-/** A whole number from 0, `1024` or `1,024`; `undefined` for all else, and beyond 15 digits. */
+/** Parses a non-negative integer of up to 15 digits, `1024` or `1,024`; otherwise `undefined`. */
 export function readWhole(text: string): number | undefined {
   if (text.length > textMaxLength) return undefined;
   const digits = /^[1-9]\d{0,2}(?:,\d{3})+$/.test(text) ? text.replaceAll(",", "") : text;
   return /^(?:0|[1-9]\d{0,14})$/.test(digits) ? Number(digits) : undefined;
 }
 
-/** Text as bytes; `undefined` if it is no size, or no whole number of them. */
+/** Parses a size into bytes; `undefined` if it is invalid or not a whole number of bytes. */
 export function readSize(text: string): number | undefined {
   const [, number, unit] = (text.length <= textMaxLength && withUnit.exec(text)) || [];
   if (number === undefined) return readWhole(text);
@@ -38,7 +38,7 @@ export function readSize(text: string): number | undefined {
   return Number.isSafeInteger(bytes) ? bytes : undefined;
 }
 
-/** `; did you mean 64MiB?` for spellings such as `64 mb`, `64M` or `64m`; else empty. */
+/** Returns a hint, `; did you mean 64MiB?`, for spellings such as `64 mb` or `64M`, or else "". */
 export function meantSize(given: string): string {
   const [, number = "", prefix = ""] =
     /^\W*(\d+(?:\.\d+)?)\W*([kmgt])?(?:i?b|i|bytes?)?\W*$/i.exec(given.slice(0, textMaxLength)) ??
@@ -47,7 +47,7 @@ export function meantSize(given: string): string {
   return text === given || readSize(text) === undefined ? "" : `; did you mean ${text}?`;
 }
 
-/** For people: `512 bytes`, `1.5 MiB`, `640 MiB`. */
+/** Formats a size for display: `512 bytes`, `1.5 MiB`, `640 MiB`. */
 export function sizeText(bytes: number): string {
   const units = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
   if (bytes === 1) return "1 byte";

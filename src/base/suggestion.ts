@@ -1,14 +1,14 @@
-/** Suggestions for misspelled options, fields and commands, the same on every surface. */
+/** Spelling suggestions for options, fields and commands, shared by all interfaces. */
 
-/** `; did you mean "x"?` when one of the known words is near, else nothing. */
+/** Returns `; did you mean x?` if one of the known words is similar, or else "". */
 export function suggestion(given: string, known: readonly string[]): string {
-  const wanted = plain(given);
+  const wanted = kebabCase(given);
   if (wanted.length > 64) return "";
   let best: string | undefined;
   // Short words allow one edit only, or SET would suggest DEL.
   let bestDistance = wanted.length <= 3 ? 2 : Math.max(2, Math.floor(wanted.length / 3)) + 1;
   for (const word of known) {
-    const candidate = plain(word);
+    const candidate = kebabCase(word);
     const isBeginning = wanted.length >= 3 && candidate.startsWith(wanted);
     const isLonger = wanted.startsWith(`${candidate}-`) || isBeginning;
     const distance = isLonger ? 1 : editDistance(wanted, candidate);
@@ -19,8 +19,8 @@ export function suggestion(given: string, known: readonly string[]): string {
   return best === undefined ? "" : `; did you mean ${best}?`;
 }
 
-/** `delay-ms` of `delayMs`, `DELAY_MS` and `delay-ms`. */
-function plain(name: string): string {
+/** Normalizes `delayMs`, `DELAY_MS` and `delay-ms` to `delay-ms`. */
+function kebabCase(name: string): string {
   return name
     .replace(/([a-z\d])(?=[A-Z])/g, "$1-")
     .toLowerCase()

@@ -1,19 +1,19 @@
 /**
- * UUIDs (RFC 9562) as 16 bytes and as 36 characters. Many keys and request ids are UUIDs, so
- * parsing goes from bytes to bytes by table, without making a string.
+ * UUIDs (RFC 9562) as 16 bytes and as 36 characters. Many keys and request ids are UUIDs, so the
+ * parser converts bytes to bytes with a lookup table, without allocating a string.
  */
 
 import type { Random } from "./random.ts";
 
-/** Bytes of a UUID. */
+/** The length of a binary UUID. */
 export const uuidBytes = 16;
 
-/** Characters of a UUID's text, hyphens included. */
+/** The length of a UUID as text, including hyphens. */
 export const uuidTextBytes = 36;
 
 const hyphen = 0x2d;
 
-/** The value of each hexadecimal digit by its character; -1 for all other characters. */
+/** Maps a character code to its hexadecimal digit value, or to -1 if it is not a digit. */
 const digitValues = new Int8Array(256).fill(-1);
 for (let value = 0; value < 16; value++) {
   const digit = value.toString(16);
@@ -91,7 +91,7 @@ export function makeUuidV7(ms: number, random: Random): Uint8Array {
   return bytes;
 }
 
-/** A new UUID of version 4, 122 bits random (§5.4). */
+/** A new version 4 UUID, with 122 random bits (§5.4). */
 export function makeUuidV4(random: Random): Uint8Array {
   return randomUuidBytes(random, 4);
 }

@@ -1,11 +1,14 @@
 /**
- * An empty node that waits for its cluster. It answers other nodes, so that nodes with one shared
- * `--join` list can find out that there is no cluster yet. A node founds the cluster only if:
+ * An empty node that is waiting for its cluster. It answers other nodes, so that nodes with the
+ * same `--join` list can discover that no cluster exists yet.
  *
- *     1. it advertises the first address, so no other node can found one;
- *     2. all others have just answered that they are empty and have the same list. Silence never
- *        counts: a node that is down may hold the data;
- *     3. no member of a cluster has called it.
+ * Creating a second cluster by mistake would split the data, and both halves would acknowledge
+ * writes. So a node creates ("founds") the cluster only if all of these hold:
+ *
+ * 1. It advertises the first address of the list. At most one node does, so two cannot race.
+ * 2. Every other listed node has just answered that it is empty and has the same list. A timeout
+ *    never counts, because a node that is down may hold the data.
+ * 3. No member of a cluster has contacted it. Such a contact proves that the cluster exists.
  */
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
@@ -16,20 +19,20 @@ import { checkSecret } from "./hello-check.ts";
 import { Link, answerHello } from "./link.ts";
 import { type PeerHello, PeerRefusal, helloStart } from "./messages.ts";
 
-/** The text of `NO BUSY`, on which nodes of every version ask again. */
+/** An empty node's reply: its address and its list. Sent as `NO BUSY`, which all versions retry. */
 const emptyAnswer = /^empty (\S+) (\S+)$/;
 
-const waitingText = "the node is empty, and is waiting for the nodes of --join";
+const waitingText = "the node is empty and is waiting for the nodes listed in --join";
 
 export class Bootstrap {
-  /** Times that this node has told the first address that it is empty. */
+  /** How often this node has told the node at the first address that it is empty. */
   answersToFounder = 0;
   readonly #environment: Environment;
   readonly #options: ClusterOptions;
   readonly #list: readonly string[];
   readonly #own: string | undefined;
   #listener: Listener | undefined;
-  #wasCalled = false;
+  #wasContacted = false;
   #isClosed = false;
 
   constructor(environment: Environment, options: ClusterOptions) {
@@ -39,7 +42,7 @@ export class Bootstrap {
     this.#own = options.port && addressText(options.port.advertised);
   }
 
-  /** Throws the system's error. */
+  /** Listens on the client port. Rejects with the system's error. */
   async listen(): Promise<void> {
     this.#listener = await this.#options.port?.listen((connection) => {
       const link = new Link(connection, this.#environment.clock, "hello");
@@ -47,7 +50,7 @@ export class Bootstrap {
       const greeted = (line: string): void => {
         if (line.startsWith(helloStart))
           answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
-        // A client of the line protocol would read an error of RESP as a value.
+        // A line protocol client would mistake a RESP error for a value.
         else link.say(`${line.startsWith("*") ? "-LOADING" : "Error:"} ${waitingText}`, true);
       };
       link.line.then(greeted, () => {});
@@ -59,11 +62,12 @@ export class Bootstrap {
     await this.#listener?.close();
   }
 
-  /** `refusals`: the answers of one round over the other addresses. */
+  /** Checks the three rules above. `refusals` are the replies from one round of `--join`. */
   mayFound(refusals: readonly PeerRefusal[]): boolean {
     const list = this.#list;
-    if (this.#wasCalled || list[0] !== this.#own) return false;
-    // Two addresses of the list may lead to one node.
+    if (this.#wasContacted || list[0] !== this.#own) return false;
+    // Count nodes by the address that they advertise. Two listed addresses may reach the same node,
+    // and its reply must not stand in for a node that is down.
     const empty = new Set([this.#own]);
     for (const { message } of refusals) {
       const [, address, theirs] = emptyAnswer.exec(message) ?? [];
@@ -72,25 +76,29 @@ export class Bootstrap {
     return empty.size === list.length;
   }
 
-  /** Another node's answer, for the log. */
+  /** Describes another node's reply for the log. */
   explain(error: Error): string {
     const [, , theirs] = emptyAnswer.exec(error.message) ?? [];
     if (theirs === undefined) return errorText(error);
     if (theirs !== this.#list.join())
-      return `it is empty too, but has another --join list: ${theirs}`;
-    return `it is empty too; the node that advertises ${this.#list[0]} creates the cluster once all listed nodes are running`;
+      return `that node is also empty, but has a different --join list: ${theirs}`;
+    return `that node is also empty; the node that advertises ${this.#list[0]} creates the cluster once all listed nodes are running`;
   }
 
-  /** Throws {@link PeerRefusal} for a wrong secret. */
+  /** Returns the reply to a hello. Throws {@link PeerRefusal} if the secret is wrong. */
   #answer(hello: PeerHello): PeerRefusal {
     checkSecret(hello, this.#options);
     if (this.#isClosed) return new PeerRefusal("BUSY", "the node is starting");
-    if (hello.cluster !== "" && !this.#wasCalled) {
-      this.#wasCalled = true;
-      const text = "a member of a cluster has called, so this node will not create a new cluster";
+    if (hello.cluster !== "" && !this.#wasContacted) {
+      this.#wasContacted = true;
+      const text =
+        "contacted by a member of an existing cluster; this node will not create a new one";
       this.#environment.logger.info({ cluster: hello.cluster, from: hello.address }, text);
     }
-    if (this.#wasCalled) return new PeerRefusal("BUSY", "it is waiting to join its cluster");
+    // Once the cluster is known to exist, stop reporting "empty", or the founder could create
+    // a second one.
+    if (this.#wasContacted)
+      return new PeerRefusal("BUSY", "that node is waiting to join its cluster");
     if (hello.address === this.#list[0]) this.answersToFounder++;
     return new PeerRefusal("BUSY", `empty ${this.#own} ${this.#list.join()}`);
   }

@@ -1,7 +1,8 @@
 /**
- * A checkpoint on its way from a leader to a replica that the log cannot bring up to date. It has a
- * connection of its own, so that no heartbeat waits behind it. The receiver answers each section
- * with `taken`, which is the flow control. Any failure ends the connection, and Raft begins anew.
+ * Transfers a checkpoint from a leader to a replica that needs entries the log has already dropped.
+ * The transfer uses a dedicated connection, so it cannot delay heartbeats. The receiver
+ * acknowledges each section with `taken`, which provides flow control. Any failure closes the
+ * connection, and Raft starts the transfer again.
  *
  *     raft (the snapshot message)   manifest   { file (its name)   piece … } …   end
  */
@@ -16,7 +17,7 @@ import type { Link } from "./link.ts";
 
 const pieceBytes = 1_048_576;
 /** A failure is reported after this delay, or Raft would retry in a tight loop. */
-const failureToldAfterMs = 500;
+const failureReportDelayMs = 500;
 
 interface Section {
   readonly kind: number;
@@ -25,11 +26,11 @@ interface Section {
 }
 
 export class Checkpoints {
-  /** Checkpoints of other nodes that took the place of a state here. */
+  /** How many checkpoints from other nodes have been installed here. */
   installed = 0;
   readonly #environment: Environment;
   readonly #node: ClusterNode;
-  /** By partition and receiving replica: the share that has been sent, from 0 to 1. */
+  /** The fraction sent so far (0 to 1) of each transfer, by partition and receiving replica. */
   readonly #sending = new Map<string, number>();
   readonly #receiving = new Set<number>();
   readonly #links = new Set<Link>();
@@ -43,12 +44,14 @@ export class Checkpoints {
     return this.#sending.size > 0;
   }
 
-  /** `undefined` unless a checkpoint is on its way to the replica. */
+  /** The fraction sent so far; `undefined` if no checkpoint is being sent to the replica. */
   sentShare(partition: number, replica: ReplicaId): number | undefined {
     return this.#sending.get(keyOf(partition, replica));
   }
 
-  /** Sends the checkpoint that `message` announces, and tells Raft the end. Never rejects. */
+  /**
+   * Sends the checkpoint that `message` announces and reports the result to Raft. Never rejects.
+   */
   async send(partition: number, message: Message, dial: () => Promise<Link>): Promise<void> {
     const { clock, logger } = this.#environment;
     const key = keyOf(partition, message.to);
@@ -57,61 +60,64 @@ export class Checkpoints {
     let hasArrived = true;
     try {
       const link = await dial();
-      await this.#over(link, (next) => this.#write(link, next, partition, message));
+      await this.#withLink(link, (next) => this.#write(link, next, partition, message));
     } catch (error) {
-      logger.info({ partition, why: errorText(error) }, "a checkpoint was not sent");
+      logger.info({ partition, why: errorText(error) }, "failed to send checkpoint");
       hasArrived = false;
-      await delay(clock, failureToldAfterMs);
+      await delay(clock, failureReportDelayMs);
     }
     this.#sending.delete(key);
     this.#node.groups[partition]?.snapshotSent(message.to, hasArrived);
   }
 
-  /** Never rejects. */
+  /** Receives and installs one checkpoint. Never rejects. */
   async receive(link: Link): Promise<void> {
     try {
-      await this.#over(link, (next) => this.#read(link, next));
+      await this.#withLink(link, (next) => this.#read(link, next));
     } catch (error) {
-      this.#environment.logger.warn({ why: errorText(error) }, "a checkpoint was not received");
+      this.#environment.logger.warn({ why: errorText(error) }, "failed to receive checkpoint");
     }
   }
 
   stop(): void {
-    for (const link of this.#links) link.close("this node stops");
+    for (const link of this.#links) link.close("this node is stopping");
   }
 
-  async #over(link: Link, work: (next: () => Promise<Section>) => Promise<void>): Promise<void> {
+  async #withLink(
+    link: Link,
+    work: (next: () => Promise<Section>) => Promise<void>,
+  ): Promise<void> {
     this.#links.add(link);
     try {
       await work(sectionsOf(link));
     } finally {
       this.#links.delete(link);
-      link.close("the transfer is over");
+      link.close("the checkpoint transfer has ended");
     }
   }
 
   async #write(
     link: Link,
-    taken: () => Promise<Section>,
+    awaitAck: () => Promise<Section>,
     partition: number,
     message: Message,
   ): Promise<void> {
-    const hand = (kind: number, body?: Uint8Array | string): Promise<Section> => {
+    const sendSection = (kind: number, body?: Uint8Array | string): Promise<Section> => {
       link.send(kind, body);
-      return taken();
+      return awaitAck();
     };
     link.gather(partition, message);
     link.flush();
-    await taken();
+    await awaitAck();
     const exported = await this.#node.exportCheckpoint(partition);
     const totalBytes = exported.files.reduce((sum, { bytes }) => sum + bytes, 0);
     let sentBytes = 0;
     try {
-      await hand(sectionKinds.manifest, exported.manifest);
+      await sendSection(sectionKinds.manifest, exported.manifest);
       for (const { name, bytes } of exported.files) {
-        await hand(sectionKinds.file, name);
+        await sendSection(sectionKinds.file, name);
         for (let at = 0; at < bytes; at += pieceBytes) {
-          await hand(sectionKinds.piece, await exported.read(name, at, pieceBytes));
+          await sendSection(sectionKinds.piece, await exported.read(name, at, pieceBytes));
           sentBytes += Math.min(pieceBytes, bytes - at);
           this.#sending.set(keyOf(partition, message.to), sentBytes / totalBytes);
         }
@@ -119,7 +125,7 @@ export class Checkpoints {
     } finally {
       exported.release();
     }
-    await hand(sectionKinds.end);
+    await sendSection(sectionKinds.end);
   }
 
   async #read(link: Link, next: () => Promise<Section>): Promise<void> {
@@ -130,6 +136,8 @@ export class Checkpoints {
     };
     const { partition, body } = await next();
     const message = decodeMessage(body);
+    // A checkpoint addressed to another replica id must not replace this replica's state, and two
+    // transfers must not write the same partition's files at once.
     if (node.groups[partition]?.replica !== message.to || this.#receiving.has(partition)) return;
     const receiver = node.receiveCheckpoint(partition);
     this.#receiving.add(partition);
@@ -142,7 +150,7 @@ export class Checkpoints {
       }
       if (await node.installCheckpoint(partition, await receiver.finish(), message)) {
         this.installed++;
-        this.#environment.logger.info({ partition }, "a checkpoint of the leader was installed");
+        this.#environment.logger.info({ partition }, "installed checkpoint from the leader");
       }
       link.send(sectionKinds.taken);
     } finally {
@@ -156,14 +164,15 @@ function keyOf(partition: number, replica: ReplicaId): string {
   return `${partition} ${replica}`;
 }
 
-/** Opens a link on which the two sides take turns. The function gives the peer's next section. */
+/** Opens a link on which the sides alternate. The returned function awaits the next section. */
 export function sectionsOf(link: Link): () => Promise<Section> {
   let arrived: Section | undefined;
   let failure: Error | undefined;
   let wake: (() => void) | undefined;
   link.open({
     section: (kind, partition, body) => {
-      if (arrived !== undefined) throw new TrubaError("DATADAMAGED", "a node speaks out of turn");
+      if (arrived !== undefined)
+        throw new TrubaError("DATADAMAGED", "the peer sent a section before the last one was read");
       arrived = { kind, partition, body };
       wake?.();
     },

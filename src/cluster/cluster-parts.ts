@@ -1,4 +1,4 @@
-/** The options of a node among others, and the node as its cluster sees it. */
+/** The options of a cluster member, and the interface through which the cluster uses its node. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address, Connection, Listener, Network } from "../base/network/network.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
@@ -17,48 +17,48 @@ import type { Link } from "./link.ts";
 import type { PartitionReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
-  /** Of Truba. */
+  /** The Truba version. */
   readonly version: string;
-  /** Nodes of the cluster to begin with. */
+  /** The addresses of `--join`: the nodes to contact first. */
   readonly join: readonly Address[];
-  /** After so long a silence, the leases and sessions of a node's clients return. */
+  /** When a node has been silent this long, its clients' leases and sessions are released. */
   readonly deadAfterMs: number;
-  /** Spread: after so long a silence, a node's replicas are rebuilt. Default in the limits. */
+  /** Spread placement: when a node has been silent this long, its replicas are rebuilt. */
   readonly rebuildAfterMs?: number | undefined;
-  /** Spread: replicas are evened out once all nodes have been up so long. Default in the limits. */
+  /** Spread placement: replicas are rebalanced once all nodes have been up this long. */
   readonly rebalanceAfterMs?: number | undefined;
-  /** Dials other nodes: plain, or by TLS. */
+  /** Connects to other nodes, over plain TCP or TLS. */
   readonly network: Network;
-  /** Absent while the address is unknown: the node then replaces no member and founds nothing. */
+  /** Absent if the address is unknown. The node then cannot replace a member or found a cluster. */
   readonly port?: OwnPort | undefined;
 }
 
-/** The node's client port, before the node is open. */
+/** The node's client port, as used before the node is open. */
 export interface OwnPort {
   readonly advertised: Address;
-  /** `accept` gets each connection with its TLS removed. Throws the system's error. */
+  /** `accept` receives each connection already decrypted. Rejects with the system's error. */
   listen(accept: (connection: Connection) => void): Promise<Listener>;
 }
 
-/** The state of a node's document links. Polled with each tick. */
+/** The state of a node's document links. Polled on every tick. */
 export interface DocumentProgress {
-  /** Another member that stays has every document transaction of this node. */
+  /** Whether a member that is not leaving has every document transaction of this node. */
   isDrained(): boolean;
-  /** This node has the documents of the members that are up. */
+  /** Whether this node has the documents of all members that are up. */
   isCaughtUp(): boolean;
 }
 
-/** A cluster that had this node's name and address before its disk was wiped. */
+/** The cluster that this node's name and address belonged to before its disk was wiped. */
 export interface FormerCluster {
   readonly clusterId: string;
-  /** Of the member that called. */
+  /** The address of the member that contacted this node. */
   readonly address: string;
 }
 
-/** The part of `node.json` that a node has from its first contact with another one. */
+/** The part of `node.json` that is written when a node first joins, or is joined by, another. */
 export interface ClusterMembership {
   readonly roster: Roster;
-  /** The others can go on without this node's replicas, so damaged ones may be retired. */
+  /** Whether the cluster can continue without this node's replicas, so damaged ones can retire. */
   readonly isReplaceable: boolean;
 }
 
@@ -114,16 +114,16 @@ export interface ClusterNode {
 
 export interface ClusterParts {
   readonly node: ClusterNode;
-  /** The node has others from now on: its replicas need ticks, its reads barriers. */
+  /** The node now has peers, so its replicas need Raft ticks and its reads need barriers. */
   joined(): void;
-  /** See `Roster.expected`; told whenever it may have changed. */
+  /** Reports `Roster.expected` whenever it may have changed. */
   expects(nodes: number | undefined): void;
-  /** A new replica begins here, empty. `order`: see `seatOf`. */
+  /** Creates an empty replica on this node. `order` is its rank among the partition's holders. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
-  /** A gateway has connected; `run` is the run of its node. */
+  /** A gateway has connected to forward requests. `run` identifies the gateway's process. */
   hosts(link: Link, run: number): void;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;
-  /** A leader has told its log time. */
+  /** A leader has reported its log time. */
   heardTime(logMs: number): void;
 }

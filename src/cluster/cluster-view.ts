@@ -1,4 +1,4 @@
-/** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
+/** A node's view of the nodes that share its log, on any engine. Reading it needs no quorum. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import type { InboxSummary } from "../log/inbox.ts";
@@ -11,38 +11,38 @@ export interface MemoryBudget {
   readonly limitBytes: number;
   /** The part of the limit that data may use. */
   readonly dataBytes: number;
-  /** Whether it leaves headroom for the transfer of the largest partition's checkpoint. */
+  /** Whether the budget leaves headroom for transferring the largest partition's checkpoint. */
   readonly reservesTransfer: boolean;
 }
 
 export interface MemoryReport extends MemoryBudget {
   readonly isFull: boolean;
-  /** How full the node is; 1 is full. Version 0.4.0 reports none. */
+  /** Memory usage, where 1 means full. Version 0.4.0 does not report it. */
   readonly ratio?: number;
 }
 
 export interface KnownNode extends Build {
-  /** As another node has last reported it; version 0.4.0 reports none. */
+  /** The node's last memory report. Absent for this node and for version 0.4.0. */
   readonly memory?: MemoryReport | undefined;
   readonly node: number;
   readonly name: string;
-  /** The port for clients and peers; `undefined`: it has none, or has not named it yet. */
+  /** The address for clients and peers; `undefined` if the node has none or has not reported it. */
   readonly address: Address | undefined;
   readonly http: Address | undefined;
   readonly isSelf: boolean;
-  /** It is this node, or was heard within the last seconds. */
+  /** Whether it is this node, or has been heard from in the last few seconds. */
   readonly isUp: boolean;
-  /** `leader`: it leads a partition. */
+  /** `leader` if the node leads at least one partition. */
   readonly role: "leader" | "follower";
-  /** Whether it counts towards a majority; in a spread cluster, of at least one partition. */
+  /** Whether the node is a voter; in a spread cluster, in at least one partition. */
   readonly votes: boolean;
-  /** The highest term of its replicas, as it last said. */
+  /** The highest term of its replicas, as last reported. */
   readonly term: number;
-  /** Committed entries, of all partitions, that it had not applied when it last said so. */
+  /** Committed entries that the node had not applied at its last report, over all partitions. */
   readonly lag: number;
-  /** Its name as an author of documents. It differs from `name` if an earlier member had that. */
+  /** Its name as a document author. Differs from `name` if an earlier member used that name. */
   readonly source: string;
-  /** Set while the member is being removed: the step that its removal waits for, as a phrase. */
+  /** Set while the member is being removed: a phrase that describes the current step. */
   readonly removal?: string | undefined;
 }
 
@@ -52,13 +52,13 @@ export interface ReplicaPlace {
   /** A leader also votes. */
   readonly role: "leader" | "voter" | "learner";
   readonly isUp: boolean;
-  /** `arriving`: it has not caught up yet. `draining`: it goes once it is not needed. */
+  /** `arriving`: not caught up yet. `draining`: to be deleted once it is not needed. */
   readonly move: "arriving" | "draining" | undefined;
-  /** While it is arriving: how much of the partition it has, in whole percent. */
+  /** While the replica is arriving: how much of the partition it has, in whole percent. */
   readonly percent: number | undefined;
-  /** Of its last applied entry, as last reported. */
+  /** The position of its last applied entry, as last reported. */
   readonly position: number;
-  /** Its memory, as last reported; in a full cluster, that of this node's replica. */
+  /** Its memory usage, as last reported. With placement `full`, that of the local replica. */
   readonly bytes: number;
 }
 
@@ -66,7 +66,7 @@ export interface PartitionPlace {
   readonly partition: number;
   /** The highest term that this node knows of. */
   readonly term: number;
-  /** The number of replicas that it has once all moves are done. */
+  /** The number of replicas that the partition will have once all moves are done. */
   readonly wanted: number;
   /** The leader first, if one is reachable; then voters, then learners. */
   readonly replicas: readonly ReplicaPlace[];
@@ -77,7 +77,7 @@ export interface PartitionPlace {
 export interface Replication {
   readonly count: number;
   readonly timeoutMs: number;
-  /** The partitions that were written; absent: all. */
+  /** The partitions that were written. Default: all. */
   readonly partitions?: readonly number[] | undefined;
 }
 
@@ -87,19 +87,19 @@ export interface DatabaseState {
   readonly schema?: string | undefined;
   /** Up to a second old. `undefined`: the schema has no inbox that this node can use. */
   readonly inbox?: InboxSummary | undefined;
-  /** The reason why it is unavailable; `undefined`: it answers. */
+  /** Why the database is unavailable; `undefined` while it responds. */
   readonly trouble: string | undefined;
   /** Whether notifications arrive; otherwise the node polls. */
   readonly notifies: boolean;
-  /** Times that a partition's log had lost entries, since the node started. */
+  /** How often a partition's log was found to have lost entries since the node started. */
   readonly losses: number;
-  /** Operations made through this node among them; a lower bound. */
+  /** A lower bound on the lost operations that were submitted through this node. */
   readonly lostOperations: number;
 }
 
 export interface Upgrade {
   readonly level: number;
-  /** Names of dead members whose version does not matter. */
+  /** The names of dead members to leave out of the version check. */
   readonly without: readonly string[];
 }
 
@@ -116,21 +116,22 @@ export interface ClusterView {
   readonly level: number;
   readonly replicationFactor: number;
   readonly placement: Placement;
-  /** Changes when replicas or leaders change. Only its equality has a meaning. */
+  /** Changes when replicas or leaders change. Compare it only for equality. */
   readonly placementVersion: number;
-  /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
+  /** How many nodes are guaranteed to hold an acknowledged write. At most the factor. */
   readonly replicas: number;
   /** The document sources of removed members, in the order of their removal. */
   readonly removedSources: readonly string[];
-  /** All members in the order of joining, this node and dead ones included. */
+  /** All members in join order, including this node and dead ones. */
   nodes(): readonly KnownNode[];
-  /** Running nodes that hold a partition and stay, its leader first; at most the factor. */
+  /** A partition's running, non-leaving holders, leader first. At most the replication factor. */
   holders(partition: number): readonly KnownNode[];
-  /** By partition. On PostgreSQL each lists only this node's cache. */
+  /** The replicas of each partition. On PostgreSQL, only this node's cache is listed. */
   places(): readonly PartitionPlace[];
   /**
-   * Waits until `count` replicas of each partition hold every write that this node has answered, or
-   * until the time is over. Resolves with the least such number of any partition. Never rejects.
+   * Waits until `count` replicas of each partition hold every write that this node has
+   * acknowledged, or until the timeout. Resolves with the lowest replica count of any partition.
+   * Never rejects.
    */
   replicated(wanted: Replication): Promise<number>;
   /**
@@ -141,14 +142,15 @@ export interface ClusterView {
   /** Resolves when the factor is durable. Rejects with a TrubaError. */
   setReplicationFactor(factor: number): Promise<void>;
   /**
-   * Resolves when partitions may be raised to the level. Rejects as `checkUpgrade` throws, or with
-   * the TrubaError of a write.
+   * Resolves when the partitions may be raised to the feature level. Rejects with the errors of
+   * `checkUpgrade`, or with the TrubaError of a write.
    */
   agreeOnLevel(upgrade: Upgrade): Promise<void>;
   /**
-   * Begins a removal, which cannot be cancelled, and resolves with the member's node id once that
-   * is durable. The removal is complete when {@link nodes} no longer lists the id. May be repeated
-   * meanwhile. Rejects as `checkRemoval` throws, or with the TrubaError of a write.
+   * Starts a removal, which cannot be cancelled, and resolves with the member's node id once that
+   * is durable. The removal is complete when {@link nodes} stops listing the id; until then the
+   * call may be repeated. Rejects with the errors of `checkRemoval`, or with the TrubaError of a
+   * write.
    */
   removeMember(removal: Removal): Promise<number>;
 }

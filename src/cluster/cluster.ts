@@ -1,10 +1,10 @@
 /**
- * A node among others (docs/operations/cluster.md): it carries Raft's messages over the links,
- * tells the others its status, and looks regularly for the next thing to do.
+ * A node's cluster runtime (docs/operations/cluster.md). It carries Raft messages over the peer
+ * links, reports the node's status, and drives membership from a periodic tick:
  *
- *     look   follow the roster → dial → plan and propose the next roster → the duties of a leader
+ *     follow the roster → dial peers → plan and propose the next roster → perform leader duties
  *
- * A node that is alone has no timer here, until another one calls.
+ * A standalone node does not tick until another node connects.
  */
 import { must } from "../base/assert.ts";
 import { type Timer, delay } from "../base/time/clock.ts";
@@ -45,8 +45,8 @@ import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
 import { Surveyor } from "./surveyor.ts";
 
-const lookEveryMs = 100;
-/** Below the silence that ends the link of the node that asks. */
+const tickEveryMs = 100;
+/** Shorter than `peerSilenceMaxMs`, after which the joining node would close its link. */
 const confirmMaxMs = 2_000;
 
 export class Cluster implements PeerSender, NodeWatch {
@@ -55,13 +55,13 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
   readonly deadAfterLooks: number;
-  /** Not a database in a program. */
+  /** False for an embedded database. */
   readonly isJoinable: boolean;
   readonly #environment: Environment;
   readonly #parts: ClusterParts;
   readonly #node: ClusterNode;
   readonly #join: readonly Address[];
-  readonly #seats: Seats;
+  readonly #local: Seats;
   readonly #peers: Peers;
   readonly #statuses: Statuses;
   readonly #duties: LeaderDuties;
@@ -71,7 +71,7 @@ export class Cluster implements PeerSender, NodeWatch {
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
   #isProposing = false;
-  /** The last refusal that only another configuration can end. */
+  /** The last refusal from a peer that only a configuration change can fix. */
   #refusal: TrubaError | undefined;
 
   constructor(environment: Environment, options: ClusterOptions, parts: ClusterParts) {
@@ -79,20 +79,20 @@ export class Cluster implements PeerSender, NodeWatch {
     const { deadAfterMs, network } = options;
     const { nodeId, clusterId, clusterName, partitions } = node.identity;
     const self = { node: nodeId, run: node.run, clusterId, clusterName, partitions };
-    const seats = new Seats(parts, environment.logger);
+    const local = new Seats(parts, environment.logger);
     const statuses = new Statuses(environment.clock);
     this.#environment = environment;
     this.#parts = parts;
     this.#node = node;
     this.#join = options.join;
     this.isJoinable = options.version !== "";
-    this.#seats = seats;
+    this.#local = local;
     this.#statuses = statuses;
-    const directory = new Directory(seats, statuses);
+    const directory = new Directory(local, statuses);
     this.directory = directory;
     this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
     this.checkpoints = new Checkpoints(environment, node);
-    const known = { node, seats, statuses, directory };
+    const known = { node, local, statuses, directory };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
     const changes = new MemberChanges({ ...known, duties: this.#duties });
@@ -101,12 +101,12 @@ export class Cluster implements PeerSender, NodeWatch {
     this.own = new OwnMembership({ ...environment, ...known, changes });
     this.#peers = new Peers({ ...environment, network }, options, {
       build: node.build,
-      welcome: () => ({ ...self, roster: seats.roster }),
-      address: () => seats.facts.address,
+      welcome: () => ({ ...self, roster: local.roster }),
+      address: () => local.facts.address,
       called: (hello) => this.own.called(hello),
       confirmRoster: () => this.#confirmRoster(),
-      up: (other) => this.#up(other),
-      down: (other, byPeer) => this.#down(other, byPeer),
+      up: (other) => this.#peerUp(other),
+      down: (other, byPeer) => this.#peerDown(other, byPeer),
       section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
       checkpoint: (link) => void this.checkpoints.receive(link),
       forward: (link, run) => parts.hosts(link, run),
@@ -127,26 +127,26 @@ export class Cluster implements PeerSender, NodeWatch {
   }
 
   /**
-   * The node listens at these addresses. Throws TrubaError BADCONFIG when the other members could
-   * not dial the first.
+   * Starts once the node is listening on these addresses. Throws TrubaError BADCONFIG if other
+   * members could not dial `address`.
    */
   start({ address, http }: { address: Address; http: Address | undefined }): void {
-    const seats = this.#seats;
+    const local = this.#local;
     if (this.#state === "stopped") return;
-    if (!seats.isAlone && isWildcard(address)) {
-      const text = `other nodes cannot reach ${addressText(address)}; name this node's address by --advertise HOST:PORT`;
+    if (!local.isAlone && isWildcard(address)) {
+      const text = `other nodes cannot reach ${addressText(address)}; set this node's address with --advertise HOST:PORT`;
       throw new TrubaError("BADCONFIG", text);
     }
-    seats.facts = { ...seats.facts, address, http: http ?? noAddress };
+    local.facts = { ...local.facts, address, http: http ?? noAddress };
     this.#state = "started";
     this.#peers.start();
-    seats.follow();
-    if (!seats.isAlone) this.#look();
+    local.follow();
+    if (!local.isAlone) this.#tick();
   }
 
   /**
-   * Resolves when the node serves and the voters are complete, or after `maxMs`. Rejects with
-   * TrubaError BADCONFIG when the only answers of the others were refusals.
+   * Resolves when the node is serving and all voters are in place, or after `maxMs`. Rejects with
+   * TrubaError BADCONFIG if a peer refused this node and no peer accepted it.
    */
   async settled(maxMs: number): Promise<void> {
     const { clock } = this.#environment;
@@ -156,7 +156,7 @@ export class Cluster implements PeerSender, NodeWatch {
     if (this.#refusal !== undefined && this.#peers.count === 0) throw this.#refusal;
   }
 
-  /** A connection that begins with a hello. The caller hands its events on, from the first byte. */
+  /** Accepts a peer connection. The caller forwards all its events, from the first byte on. */
   accept(connection: Connection): ConnectionEvents {
     return this.#peers.accept(connection);
   }
@@ -166,11 +166,11 @@ export class Cluster implements PeerSender, NodeWatch {
    * that is done, when no other voter can lead, or after `leadershipTransferMaxMs`.
    */
   async transferLeadership(): Promise<void> {
-    if (!this.#isStarted || this.#seats.isAlone) return;
+    if (!this.#isStarted || this.#local.isAlone) return;
     const { clock } = this.#environment;
     const endMs = clock.monotonicMs() + limits.leadershipTransferMaxMs;
     this.#duties.resign();
-    // Otherwise a new leader would hand its partition back to the leader of the first.
+    // Announce the resignation first, or a new leader would hand its partition back to this node.
     this.#reporter.broadcast();
     while (this.#isStarted && this.#duties.awaitsSuccessor && clock.monotonicMs() < endMs) {
       this.#duties.perform();
@@ -187,23 +187,23 @@ export class Cluster implements PeerSender, NodeWatch {
     this.checkpoints.stop();
   }
 
-  /** Entries may have been applied. */
+  /** Called after each turn, in which entries may have been applied. */
   turnEnded(): void {
     this.#reporter.turnEnded();
   }
 
-  /** Whether the log has room to keep entries for members that lag, behind its checkpoints. */
+  /** Whether the log has space to retain checkpointed entries for lagging members. */
   get keepsLog(): boolean {
     const { wal, condition, checkpoints } = this.#node;
     const { isSending } = this.checkpoints;
     const max = isSending ? limits.transferSegmentsMaxCount : checkpoints.segmentsCount;
-    return !this.#seats.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
+    return !this.#local.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
   }
 
-  /** A connection of its own to a member. Rejects with the reason why there is none. */
+  /** Opens a dedicated connection to a member. Rejects with the reason if that fails. */
   async dial(node: number | undefined, purpose: Purpose): Promise<Link> {
-    const member = memberOf(this.#seats.roster, node ?? 0);
-    if (member === undefined) throw new Error("the roster does not name the node");
+    const member = memberOf(this.#local.roster, node ?? 0);
+    if (member === undefined) throw new Error("the node is not in the roster");
     return (await this.#peers.dial(this.view.factsOf(member), purpose)).link;
   }
 
@@ -211,7 +211,7 @@ export class Cluster implements PeerSender, NodeWatch {
 
   send(partition: number, messages: readonly Message[]): void {
     for (const message of messages) {
-      const member = this.#seats.holderOf(partition, message.to);
+      const member = this.#local.holderOf(partition, message.to);
       if (message.type === messageTypes.snapshot)
         void this.checkpoints.send(partition, message, () => this.dial(member?.node, "checkpoint"));
       else if (member !== undefined) this.#peers.linkTo(member.node)?.gather(partition, message);
@@ -237,7 +237,7 @@ export class Cluster implements PeerSender, NodeWatch {
   }
 
   get #isSettled(): boolean {
-    const { roster, isAlone } = this.#seats;
+    const { roster, isAlone } = this.#local;
     if (roster.expected !== undefined) return false;
     if (isAlone) return true;
     const { directory } = this;
@@ -246,55 +246,55 @@ export class Cluster implements PeerSender, NodeWatch {
       isLinked &&
       this.#node.partitions.every(({ id, serves }) => {
         if (directory.votersOf(id).length < votersDue(roster)) return false;
-        if (directory.hasReplica(this.#seats.facts.node, id)) return serves;
+        if (directory.hasReplica(this.#local.facts.node, id)) return serves;
         return directory.hostsOf(id).length > 0;
       })
     );
   }
 
-  #look(): void {
-    this.#timer = this.#environment.clock.after(lookEveryMs, () => this.#look());
-    this.#duties.pass(lookEveryMs);
-    this.#surveyor.pass(lookEveryMs);
+  #tick(): void {
+    this.#timer = this.#environment.clock.after(tickEveryMs, () => this.#tick());
+    this.#duties.pass(tickEveryMs);
+    this.#surveyor.pass(tickEveryMs);
     this.view.tick();
-    this.#seats.follow();
-    this.own.advance(lookEveryMs);
+    this.#local.follow();
+    this.own.advance(tickEveryMs);
     if (this.own.isRemoved) return;
     this.#disconnectOutdated();
-    this.#peers.reach(dialTargets(this.#seats, this.#statuses.current, this.#join));
+    this.#peers.reach(dialTargets(this.#local, this.#statuses.current, this.#join));
     this.#proposeRoster();
     this.#duties.perform();
     this.#boundClock();
     this.#reporter.tick();
   }
 
-  /** A link may be older than the level or a removal. The node learns why when it dials again. */
+  /** Applies the hello checks to existing links, which may predate an upgrade or a removal. */
   #disconnectOutdated(): void {
-    const { roster } = this.#seats;
+    const { roster } = this.#local;
     for (const { facts, roster: known } of this.#statuses.current) {
       const link = this.#peers.linkTo(facts.node);
       if (buildOf(facts).maxLevel < this.view.level)
-        link?.close("its version does not support the feature level");
-      // It is sent the roster first, so that it stops in order.
+        link?.close("the peer does not support the feature level");
+      // Wait until a removed node has the roster, so that it can shut down cleanly.
       else if (isRemoved(roster, facts.node) && known >= roster.version) link?.close("removed");
     }
   }
 
   async #confirmRoster(): Promise<boolean> {
-    if (this.#seats.isAlone) return true;
-    const confirmed = this.#seats.confirm().catch(() => undefined);
+    if (this.#local.isAlone) return true;
+    const confirmed = this.#local.confirm().catch(() => undefined);
     const late = delay(this.#environment.clock, confirmMaxMs).then(() => undefined);
     const roster = await Promise.race([confirmed, late]);
-    if (this.#isStarted) this.#seats.follow(roster);
+    if (this.#isStarted) this.#local.follow(roster);
     return roster !== undefined;
   }
 
-  /** The leader of the first partition brings the roster to the statuses of the nodes. */
+  /** On the leader of partition 0: proposes the roster that the nodes' statuses call for. */
   #proposeRoster(): void {
-    const seats = this.#seats;
+    const local = this.#local;
     if (this.#isProposing || must(this.#node.partitions[0]).ledTerm === 0) return;
-    const { roster } = seats;
-    const next = nextRoster(roster, [seats, ...this.#statuses.current], {
+    const { roster } = local;
+    const next = nextRoster(roster, [local, ...this.#statuses.current], {
       ...this.#changes.progress,
       planned: this.directory.forwards ? planned(roster, this.#surveyor.survey) : roster,
     });
@@ -303,45 +303,50 @@ export class Cluster implements PeerSender, NodeWatch {
     const ended = (): void => {
       this.#isProposing = false;
       if (!this.#isStarted) return;
-      seats.follow();
-      this.#peers.broadcast(sectionKinds.roster, JSON.stringify(seats.roster));
+      local.follow();
+      this.#peers.broadcast(sectionKinds.roster, JSON.stringify(local.roster));
     };
-    seats.propose(next).then(ended, ended);
+    local.propose(next).then(ended, ended);
   }
 
-  /** A node that hears no other clock trusts its own only if it needs no other node to lead. */
+  /**
+   * Caps log time at the peers' median clock, so that one fast clock cannot expire leases. A node
+   * without peers trusts its own clock only if it is a sole voter.
+   */
   #boundClock(): void {
     const isAlone = ({ id }: { id: number }): boolean =>
-      this.#seats.group(id)?.raft.isAlone === true;
+      this.#local.group(id)?.raft.isAlone === true;
     const wallMs =
       this.#statuses.medianWallMs ?? (this.#node.partitions.some(isAlone) ? Infinity : -Infinity);
     this.#parts.boundClock(wallMs + limits.logTimeJumpMs);
   }
 
-  #up(node: number): void {
+  #peerUp(node: number): void {
     this.#reporter.sendTo(node);
-    if (this.#timer === undefined) this.#look();
+    if (this.#timer === undefined) this.#tick();
   }
 
   /**
-   * Reacts without a timeout. The followers of an ended process campaign. A leader without a
-   * majority steps down, so that the next write is refused instead of left undecided in its log.
+   * Reacts to a lost link without waiting for a timeout. If the leader's process has exited, its
+   * followers start an election. A leader without a majority steps down, so that the next write is
+   * rejected instead of staying in its log with an unknown outcome.
    */
-  #down(node: number, byPeer: boolean): void {
-    const { roster, facts } = this.#seats;
+  #peerDown(node: number, byPeer: boolean): void {
+    const { roster, facts } = this.#local;
     this.#statuses.down(node);
     this.#reporter.down(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
-      const group = this.#seats.group(partition);
+      const group = this.#local.group(partition);
       if (group === undefined || replica === 0) continue;
       group.unreachable(replica);
       const { configuration, majority, leader } = group.raft;
-      const left = roster.members
+      const runningVoters = roster.members
         .filter((member) => member.node === facts.node || this.#statuses.isUp(member.node))
         .map(({ replicas }) => must(replicas[partition]))
         .filter((id) => configuration.voters.includes(id));
-      if (left.length < majority) group.stepDown();
-      if (byPeer && leader === replica) group.leaderEnded(Math.max(0, left.indexOf(group.replica)));
+      if (runningVoters.length < majority) group.stepDown();
+      if (byPeer && leader === replica)
+        group.leaderEnded(Math.max(0, runningVoters.indexOf(group.replica)));
     }
   }
 
@@ -357,15 +362,16 @@ export class Cluster implements PeerSender, NodeWatch {
     if (kind === sectionKinds.raft) this.#step(from, partition, decodeMessage(body));
     else if (kind === sectionKinds.status) this.#noteStatus(from, readStatus(body));
     else if (kind === sectionKinds.roster) {
-      this.#seats.follow(readRoster(body));
+      this.#local.follow(readRoster(body));
       this.#reporter.reportChanges();
     } else if (kind === sectionKinds.awaited)
       this.#reporter.sendWhenApplied(from, readPositions(body));
-    else throw new TrubaError("DATADAMAGED", `a frame between nodes has a section of kind ${kind}`);
+    else
+      throw new TrubaError("DATADAMAGED", `a peer frame has an unexpected section of kind ${kind}`);
   }
 
   #noteStatus(from: number, status: Status): void {
-    const { roster } = this.#seats;
+    const { roster } = this.#local;
     this.#statuses.note(from, status, this.view.applied);
     this.#boundClock();
     if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
@@ -377,12 +383,12 @@ export class Cluster implements PeerSender, NodeWatch {
     if (message.type === messageTypes.propose || message.type === messageTypes.readIndex)
       this.#peers.linkTo(from)?.noteWaiting();
     try {
-      this.#seats.group(partition)?.step(message);
+      this.#local.group(partition)?.step(message);
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
-      // This replica may hold the only copy of acknowledged writes.
+      // BADCONFIG: this replica may hold the only copy of acknowledged writes, so keep it and stop.
       if (error.code === "BADCONFIG") this.#node.fail(error);
-      else this.#seats.retire({ partition, replica: message.to }, error);
+      else this.#local.retire({ partition, replica: message.to }, error);
     }
   }
 }

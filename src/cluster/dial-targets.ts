@@ -1,4 +1,4 @@
-/** The addresses at which a node looks for the other members. Pure. */
+/** Computes the addresses at which a node dials the other members. Pure. */
 import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { Status } from "./messages.ts";
@@ -6,8 +6,8 @@ import type { Target } from "./peers.ts";
 import { type NodeFacts, type Roster, memberOf } from "./roster.ts";
 
 /**
- * When all members have moved, the roster is outdated until there is a leader again. Then `--join`
- * leads to one member, and that member's status to the others.
+ * If all members have changed address, the roster stays outdated until a leader is elected. In that
+ * case `--join` leads to one member, whose status supplies the addresses of the others.
  */
 export function dialTargets(
   { roster, facts }: { readonly roster: Roster; readonly facts: NodeFacts },
@@ -17,7 +17,7 @@ export function dialTargets(
   const own = addressText(facts.address);
   const reported = statuses.flatMap(({ linked = [] }) => linked);
   const members = [...roster.members, ...reported.filter(({ node }) => memberOf(roster, node))];
-  // A member that this node replaces has its address.
+  // Skip this node's own address, which a member that it replaces also has.
   const others = members.filter(
     ({ node, address }) => node !== facts.node && addressText(address) !== own,
   );

@@ -1,7 +1,7 @@
 /**
- * Where the partitions are, as this node knows it: holders by the roster, and leaders and voters by
- * its own replicas and the statuses of the others. Of two leaders the one with the higher term
- * counts. Any answer may be outdated, so nothing but the choice of a route may depend on it.
+ * This node's knowledge of where each partition is. Holders come from the roster; leaders and
+ * voters come from the local replicas and the statuses of peers. If two nodes claim to lead, the
+ * higher term wins. Any answer may be stale, so no safety decision may depend on it alone.
  */
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ReplicaReport } from "./replica-report.ts";
@@ -10,35 +10,35 @@ import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
 export class Directory {
-  readonly #seats: Seats;
+  readonly #local: Seats;
   readonly #statuses: Statuses;
 
-  constructor(seats: Seats, statuses: Statuses) {
-    this.#seats = seats;
+  constructor(local: Seats, statuses: Statuses) {
+    this.#local = local;
     this.#statuses = statuses;
   }
 
-  /** The cluster is spread, or has been. Otherwise every request is served by a local replica. */
+  /** Whether the cluster is or ever was spread. If not, local replicas serve every request. */
   get forwards(): boolean {
-    return !this.#seats.isAlone && this.#seats.roster.placement !== undefined;
+    return !this.#local.isAlone && this.#local.roster.placement !== undefined;
   }
 
-  /** By the roster. A node that it does not list may be joining, and counts as having one. */
+  /** According to the roster. An unlisted node may be joining, and counts as having a replica. */
   hasReplica(node: number, partition: number): boolean {
-    return memberOf(this.#seats.roster, node)?.replicas[partition] !== 0;
+    return memberOf(this.#local.roster, node)?.replicas[partition] !== 0;
   }
 
-  /** Whether this node has a replica that is to serve. One that goes serves while it votes. */
+  /** Whether this node has a replica that should serve. A departing one serves while it votes. */
   keeps(partition: number): boolean {
-    return this.#isKept(this.#seats.facts.node, partition);
+    return this.#isKept(this.#local.facts.node, partition);
   }
 
-  /** The node id of the leader, if it is this node or has a link to it. */
+  /** The leader's node id, if the leader is this node or a connected peer. */
   leaderOf(partition: number): number | undefined {
-    const own = this.#seats.leaderOf(partition)?.node;
+    const own = this.#local.leaderOf(partition)?.node;
     let leader = own !== undefined && this.isReachable(own) ? own : undefined;
-    let term = leader === undefined ? 0 : (this.#seats.group(partition)?.raft.term ?? 0);
-    for (const { node } of this.#seats.holdersOf(partition)) {
+    let term = leader === undefined ? 0 : (this.#local.group(partition)?.raft.term ?? 0);
+    for (const { node } of this.#local.holdersOf(partition)) {
       const report = this.#statuses.report(node, partition);
       if (report?.lead === undefined || report.term <= term || !this.isReachable(node)) continue;
       leader = node;
@@ -51,12 +51,12 @@ export class Directory {
   hostsOf(partition: number): number[] {
     const leader = this.leaderOf(partition);
     const voters = this.votersOf(partition);
-    // Two replicas that are only readable would otherwise send their requests to each other.
-    const takesReadable = !this.keeps(partition);
-    const ranked = this.#seats.holdersOf(partition).flatMap(({ node, replicas }) => {
+    // Otherwise two `readable` replicas would forward their requests to each other.
+    const acceptsReadable = !this.keeps(partition);
+    const ranked = this.#local.holdersOf(partition).flatMap(({ node, replicas }) => {
       if (!this.#statuses.isUp(node) || !this.#isKept(node, partition)) return [];
       const service = this.#statuses.report(node, partition)?.service;
-      if (service === "readable" && takesReadable) return [{ node, rank: 3 }];
+      if (service === "readable" && acceptsReadable) return [{ node, rank: 3 }];
       if (service !== "serving") return [];
       return [
         { node, rank: node === leader ? 0 : voters.includes(replicas[partition] ?? 0) ? 1 : 2 },
@@ -65,19 +65,19 @@ export class Directory {
     return ranked.sort((a, b) => a.rank - b.rank).map(({ node }) => node);
   }
 
-  /** Empty if no replica has been heard of. */
+  /** The partition's voters; empty if no replica has reported yet. */
   votersOf(partition: number): readonly ReplicaId[] {
-    const raft = this.#seats.group(partition)?.raft;
+    const raft = this.#local.group(partition)?.raft;
     const report = this.bestReport(partition);
     // A replica that is catching up knows the leader's term, but only an old configuration.
     const isOwn = raft !== undefined && (report === undefined || raft.leader === raft.id);
     return isOwn ? raft.configuration.voters : (report?.voters ?? []);
   }
 
-  /** Of the other holders' last reports: the latest leader's, or else one that serves. */
+  /** The most authoritative report of the other holders: the latest leader's, if there is one. */
   bestReport(partition: number): ReplicaReport | undefined {
     let best: ReplicaReport | undefined;
-    for (const { node } of this.#seats.holdersOf(partition)) {
+    for (const { node } of this.#local.holdersOf(partition)) {
       const report = this.#statuses.report(node, partition);
       if (report === undefined || (report.lead === undefined && report.service === "loading"))
         continue;
@@ -86,27 +86,27 @@ export class Directory {
     return best;
   }
 
-  /** Whether the member's replica is draining, or goes with the member. */
+  /** Whether the member's replica is draining, or the member itself is being removed. */
   isGoing(node: number, partition: number): boolean {
-    const seats = this.#seats;
-    const replica = seats.replicaOf(node, partition);
+    const local = this.#local;
+    const replica = local.replicaOf(node, partition);
     return (
-      isLeaving(seats.roster, node) || (replica !== 0 && replica === seats.drainingOf(partition))
+      isLeaving(local.roster, node) || (replica !== 0 && replica === local.drainingOf(partition))
     );
   }
 
   isReachable(node: number): boolean {
-    return node === this.#seats.facts.node || this.#statuses.isUp(node);
+    return node === this.#local.facts.node || this.#statuses.isUp(node);
   }
 
   #isKept(node: number, partition: number): boolean {
-    const replica = this.#seats.replicaOf(node, partition);
+    const replica = this.#local.replicaOf(node, partition);
     if (replica === 0) return false;
     return !this.isGoing(node, partition) || this.votersOf(partition).includes(replica);
   }
 }
 
-/** Within one term the leader knows best. */
+/** Ranks reports by term. Within a term, the leader's report ranks highest. */
 function rankOf({ term, lead, service }: ReplicaReport): number {
   if (lead !== undefined) return 2 * term + 1;
   return service === "readable" ? 0 : 2 * term;

@@ -1,10 +1,10 @@
 /**
- * The bytes between two nodes, behind their greeting. All little-endian.
+ * The wire format between two nodes, after the greeting. All integers are little-endian.
  *
  *     frame     0  u32 bytes of the sections    4  u32 their checksum    8  sections
  *     section   0  u16 kind    2  u16 partition    4  u32 bytes of the body    8  body
  *
- * The checksum stays under TLS and over TCP, whose own lets errors through.
+ * The checksum is used with and without TLS, because TCP's own checksum misses some errors.
  */
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -16,18 +16,18 @@ export const sectionKinds = {
   raft: 1,
   status: 2,
   roster: 3,
-  /** Positions by partition: the receiver sends its status when it has applied them. */
+  /** Log positions by partition. The receiver sends its status once it has applied them. */
   awaited: 4,
   /** Answered by a pong with the same body. */
   ping: 5,
   pong: 6,
-  /** These five carry a checkpoint: checkpoints.ts. */
+  /** The next five kinds carry a checkpoint; see checkpoints.ts. */
   manifest: 7,
   file: 8,
   piece: 9,
   end: 10,
   taken: 11,
-  /** Forwarded requests and their answers; pieces precede the last part: node/routing/. */
+  /** Forwarded requests and responses (node/routing/). Pieces precede a message's last part. */
   forward: 12,
   forwardPiece: 13,
 } as const;
@@ -38,11 +38,11 @@ export type SectionListener = (kind: number, partition: number, body: Buffer) =>
 const headerBytes = 8;
 const arenaBytes = 65_536;
 
-/** Builds one frame after the other. A frame that was taken is never written again. */
+/** Builds frames one after another. The memory of a frame that was taken is never reused. */
 export class FrameWriter {
   #buffer = Buffer.alloc(0);
   #start = 0;
-  /** Bytes of the sections since the last {@link take}. */
+  /** The size of the sections added since the last {@link take}. */
   bytes = 0;
 
   add(kind: number, partition: number, body: Uint8Array): void {
@@ -55,7 +55,7 @@ export class FrameWriter {
     writeMessage(message, this.#buffer, at);
   }
 
-  /** There must be a section. */
+  /** Finishes the current frame and returns it. At least one section must have been added. */
   take(): Buffer {
     const frame = this.#buffer.subarray(this.#start, this.#start + headerBytes + this.bytes);
     frame.writeUInt32LE(this.bytes, 0);
@@ -65,7 +65,7 @@ export class FrameWriter {
     return frame;
   }
 
-  /** Returns where the body begins. */
+  /** Appends a section header, and returns the offset at which the body begins. */
   #section(kind: number, partition: number, bodyBytes: number): number {
     const used = headerBytes + this.bytes;
     const needed = used + headerBytes + bodyBytes;
@@ -87,19 +87,19 @@ export class FrameWriter {
 export class FrameReader {
   readonly #listener: SectionListener;
   #chunks: Buffer[] = [];
-  #heldBytes = 0;
-  /** Nothing can be read before so many bytes are held. */
+  #bufferedBytes = 0;
+  /** Parsing resumes only once this many bytes are buffered. */
   #neededBytes = headerBytes;
 
   constructor(listener: SectionListener) {
     this.#listener = listener;
   }
 
-  /** Tells the sections of all frames that are whole. Throws TrubaError DATADAMAGED. */
+  /** Passes the sections of each complete frame to the listener. Throws TrubaError DATADAMAGED. */
   push(chunk: Buffer): void {
     this.#chunks.push(chunk);
-    this.#heldBytes += chunk.length;
-    if (this.#heldBytes < this.#neededBytes) return;
+    this.#bufferedBytes += chunk.length;
+    if (this.#bufferedBytes < this.#neededBytes) return;
     const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
     let at = 0;
     for (;;) {
@@ -110,14 +110,14 @@ export class FrameReader {
       if (bytes.length - at < this.#neededBytes) break;
       const sections = bytes.subarray(at + headerBytes, at + this.#neededBytes);
       if (checksum(sections) !== bytes.readUInt32LE(at + 4)) throw damaged("has a wrong checksum");
-      this.#tell(sections);
+      this.#emitSections(sections);
       at += this.#neededBytes;
     }
-    this.#heldBytes = bytes.length - at;
-    this.#chunks = this.#heldBytes === 0 ? [] : [bytes.subarray(at)];
+    this.#bufferedBytes = bytes.length - at;
+    this.#chunks = this.#bufferedBytes === 0 ? [] : [bytes.subarray(at)];
   }
 
-  #tell(sections: Buffer): void {
+  #emitSections(sections: Buffer): void {
     for (let at = 0; at < sections.length;) {
       const start = at + headerBytes;
       const end = start > sections.length ? start : start + sections.readUInt32LE(at + 4);
@@ -130,5 +130,5 @@ export class FrameReader {
 }
 
 function damaged(why: string): TrubaError {
-  return new TrubaError("DATADAMAGED", `a frame between nodes ${why}`);
+  return new TrubaError("DATADAMAGED", `a peer frame ${why}`);
 }

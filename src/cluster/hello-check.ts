@@ -1,37 +1,57 @@
-/** Decides whether a node may connect. Pure. The texts are read at the dialing node. */
+/**
+ * Decides whether a dialing node may connect. Pure.
+ *
+ * Raft trusts every message on a link, so these checks are what keeps foreign, copied and removed
+ * nodes out of it. The dialer prints the refusals: "this node" is the dialer, and "that node" is
+ * the one that refuses.
+ */
 import { type Build, buildOf, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
 import { type PeerHello, PeerRefusal, type Welcome } from "./messages.ts";
 import { isRemoved, levelOf } from "./roster.ts";
 
-/** The means by which nodes authenticate each other. */
+/** How nodes authenticate each other. */
 export interface Credentials {
-  /** Shown to the others. */
+  /** The secret that this node presents to its peers. */
   readonly secret: string | undefined;
-  /** Whether a node that shows this secret may connect; empty = it has shown none. */
+  /** Whether a node that presents this secret may connect. An empty string means no secret. */
   admits(secret: string): boolean;
 }
 
-/** Throws {@link PeerRefusal}. */
+/** Throws {@link PeerRefusal} unless the dialer's secret is accepted. */
 export function checkSecret({ secret }: PeerHello, credentials: Credentials): void {
   if (credentials.admits(secret)) return;
-  const fault = secret === "" ? "none was shown" : "another one was shown";
-  const text = `it wants the secret of its peers, and ${fault}: --peer-token-file`;
+  const fault = secret === "" ? "sent none" : "sent a different one";
+  const text = `that node requires the cluster secret, and this node ${fault}; check --peer-token-file`;
   throw new PeerRefusal("SECRET", text);
 }
 
-/** Throws {@link PeerRefusal}. */
+/** Checks the dialer's identity and version against `self`. Throws {@link PeerRefusal}. */
 export function checkHello(hello: PeerHello, self: Welcome, build: Build): void {
+  // Replica ids, terms and positions mean something only within one cluster, so another cluster's
+  // leader could overwrite this log. A node without a cluster may only ask for the welcome.
   if (hello.cluster !== "" ? hello.cluster !== self.clusterId : hello.purpose !== "ask") {
-    const text = `it belongs to the cluster "${self.clusterName}" (${self.clusterId}), and this data directory to another cluster (${hello.cluster}); check the address, and keep this directory, which may hold the only data of its cluster`;
+    const text = `that node belongs to cluster "${self.clusterName}" (${self.clusterId}), but this data directory belongs to another cluster (${hello.cluster}); check the address, and do not delete this directory, which may hold its cluster's only data`;
     throw new PeerRefusal("CLUSTER", text);
   }
+  // An address can be reassigned. The dialer would take this node for the one that it
+  // expected, and send it that node's messages.
   if (hello.to !== 0 && hello.to !== self.node)
-    throw new PeerRefusal("NODE", "the address belongs to another node now");
+    throw new PeerRefusal("NODE", "the address now belongs to another node");
+  // Two processes with one node id share their replica ids, and could vote twice in one term.
   if (hello.from === self.node)
-    throw hello.purpose === "ask" ? copied() : new PeerRefusal("NODE", "it is this node");
+    throw hello.purpose === "ask"
+      ? copied()
+      : new PeerRefusal("NODE", "the address leads to this node itself");
+  // The dialer has a committed roster, but this node believes that it is alone. It was started from
+  // an old copy of its data directory, and would act as a sole voter with a diverging log.
   if (hello.roster > 0 && self.roster.version === 0 && self.roster.members[0]?.node === self.node)
-    throw new PeerRefusal("NODE", "its data directory is a copy from before the cluster began");
+    throw new PeerRefusal(
+      "NODE",
+      "that node's data directory is a copy from before the cluster was formed",
+    );
   checkLevel(hello, build, levelOf(self.roster));
+  // A removed node keeps its old replicas, and their stale configurations must not disturb the
+  // cluster. This refusal also tells a node that was down during its removal to stop.
   if (isRemoved(self.roster, hello.from))
     throw new PeerRefusal("REMOVED", removalText(self.clusterId));
 }
@@ -40,7 +60,10 @@ export function removalText(clusterId: string): string {
   return `this node was removed from the cluster ${clusterId}; its files are kept; to join again, start it with a new data directory`;
 }
 
-/** Each side must support the other's level: it could not apply the log otherwise. */
+/**
+ * Each side must support the other's feature level, or it would fail on log entries that it cannot
+ * decode.
+ */
 function checkLevel(hello: PeerHello, own: Build, level: number): void {
   const { maxLevel } = buildOf(hello);
   const isUnknown = hello.maxLevel === undefined && hello.version !== firstLevelVersion;
@@ -48,15 +71,15 @@ function checkLevel(hello: PeerHello, own: Build, level: number): void {
     const text = `the cluster is at feature level ${level}, which this node's version does not support; install version ${own.version}`;
     throw new PeerRefusal("VERSION", text);
   }
-  // Not VERSION, which would end the start of the dialer: the outdated node is this one.
+  // The outdated node is the accepting one. VERSION would abort the dialer's startup, so use NODE.
   if ((hello.level ?? firstLevel) > own.maxLevel) {
-    const text = `its version ${own.version} does not support feature level ${hello.level}; upgrade it`;
+    const text = `that node runs version ${own.version}, which does not support feature level ${hello.level}; upgrade it`;
     throw new PeerRefusal("NODE", text);
   }
 }
 
 export function copied(): PeerRefusal {
-  const text = "a running node has the id of this one: the data directory was copied";
+  const text = "another running node has this node's id, so the data directory was copied";
   return new PeerRefusal(
     "COPIED",
     `${text}; stop the other node, or join with a new data directory`,

@@ -1,7 +1,7 @@
 /**
  * A starting node's first contact with the addresses of `--join`. This changes nothing in the
- * cluster. A new node learns the settings for its folder here; it becomes a member later, when it
- * listens and has a link.
+ * cluster. A new node learns the settings for its data directory here; it becomes a member later,
+ * once it is listening and has a link.
  */
 import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
@@ -17,8 +17,8 @@ import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } f
 import { namesakeOf, stayingMembers } from "./roster.ts";
 
 const pauseMs = 250;
-/** Refusals that a later attempt may not meet. */
-const passing: ReadonlySet<string> = new Set(["BUSY", "MAXCONNECTIONS"]);
+/** Refusal codes that are worth retrying. */
+const transientCodes: ReadonlySet<string> = new Set(["BUSY", "MAXCONNECTIONS"]);
 
 type Options = ClusterOptions & Build;
 
@@ -29,14 +29,14 @@ interface OwnIdentity {
   readonly membership?: ClusterMembership;
 }
 
-/** The node is to create the cluster, which then waits for `expected` nodes. */
+/** This node must create the cluster, which then waits for `expected` nodes. */
 export interface Founding {
   readonly expected: number;
 }
 
 /**
- * For a new folder: asks in turn until a member answers, or until this node may found the cluster.
- * Throws TrubaError BADCONFIG when the node is refused.
+ * For a new data directory: polls the addresses until a member answers, or until this node may
+ * found the cluster. Throws TrubaError BADCONFIG if the node is refused.
  */
 export async function findCluster(
   environment: Environment,
@@ -44,11 +44,11 @@ export async function findCluster(
   name: string | undefined,
 ): Promise<Welcome | Founding> {
   if (otherAddresses(options).length === 0) {
-    const text = `--join names only this node; name a member, or all nodes of a new cluster; a single node needs no --join`;
+    const text = `--join lists only this node; list an existing member or all nodes of a new cluster, or omit --join for a single node`;
     throw new TrubaError("BADCONFIG", text);
   }
   const bootstrap = new Bootstrap(environment, options);
-  const told = new Set<string>();
+  const logged = new Set<string>();
   await bootstrap.listen();
   try {
     for (;;) {
@@ -57,16 +57,18 @@ export async function findCluster(
         const { answersToFounder } = bootstrap;
         const answer = await ask(environment, options, address, {});
         if (!(answer instanceof Error)) {
-          // The founder has heard that this node is empty since, so the welcome may be outdated.
+          // While this request was in flight, this node told the founder that it is empty. The
+          // founder may create a new cluster because of that, so the welcome may be stale. Ask
+          // again.
           if (bootstrap.answersToFounder !== answersToFounder) break;
           checkCapacity(address, answer, name);
           return answer;
         }
-        if (isLasting(answer)) throw refusedAt(address, answer);
+        if (isPermanent(answer)) throw refusedAt(address, answer);
         if (answer instanceof PeerRefusal) refusals.push(answer);
         const why = `${addressText(address)}: ${bootstrap.explain(answer)}`;
-        if (!told.has(why)) environment.logger.warn({ why }, "--join: waiting for a member");
-        told.add(why);
+        if (!logged.has(why)) environment.logger.warn({ why }, "--join: waiting for a member");
+        logged.add(why);
       }
       if (bootstrap.mayFound(refusals)) return { expected: refusals.length + 1 };
       await delay(environment.clock, pauseMs);
@@ -77,8 +79,8 @@ export async function findCluster(
 }
 
 /**
- * For a used folder: asks once. Throws TrubaError BADCONFIG when the node is refused, and no node
- * of its own cluster accepts it.
+ * For an existing data directory: asks each address once. Throws TrubaError BADCONFIG if the node
+ * is refused and no node of its own cluster accepts it.
  */
 export async function checkCluster(
   environment: Environment,
@@ -98,16 +100,20 @@ export async function checkCluster(
     });
     if (!(answer instanceof Error)) return;
     const why = `${addressText(address)}: ${errorText(answer)}`;
-    environment.logger.warn({ why }, "--join: a node does not answer yet");
-    if (!isLasting(answer)) continue;
+    environment.logger.warn({ why }, "--join: could not contact a node; continuing");
+    if (!isPermanent(answer)) continue;
     if (isFatal(answer, own.clusterId)) throw refusedAt(address, answer);
-    // Another cluster at a member's address is that machine's mistake, not this one's.
+    // If a member's address now serves another cluster, that machine is misconfigured, not this
+    // one. It must not prevent this node from starting.
     if (member === undefined || answer.code !== "CLUSTER") refusal ??= refusedAt(address, answer);
   }
   if (refusal !== undefined) throw refusal;
 }
 
-/** Whether the node must stop at once, whatever other members answer. */
+/**
+ * Whether the node must stop immediately, whatever other members answer. A copied node could vote
+ * twice. REMOVED counts only if it names this node's own cluster.
+ */
 export function isFatal({ code, message }: PeerRefusal, clusterId: string): boolean {
   return code === "COPIED" || (code === "REMOVED" && message.includes(clusterId));
 }
@@ -116,7 +122,7 @@ export function refusedAt(address: Address, { message }: { message: string }): T
   return new TrubaError("BADCONFIG", `refused by ${addressText(address)}: ${message}`);
 }
 
-/** An address to listen on, which no other machine can dial. */
+/** Whether the address is a wildcard, which can be listened on but not dialed. */
 export function isWildcard({ host }: Address): boolean {
   return host === "0.0.0.0" || host === "::";
 }
@@ -149,11 +155,11 @@ async function ask(
   }
 }
 
-function isLasting(error: Error): error is PeerRefusal {
-  return error instanceof PeerRefusal && !passing.has(error.code);
+function isPermanent(error: Error): error is PeerRefusal {
+  return error instanceof PeerRefusal && !transientCodes.has(error.code);
 }
 
-/** A list that all nodes share names this node too. */
+/** The `--join` addresses without this node's own, which a shared list includes. */
 function otherAddresses({ join, port }: Options): Address[] {
   const others = new Map(join.map((address) => [addressText(address), address]));
   if (port !== undefined) others.delete(addressText(port.advertised));
@@ -168,6 +174,6 @@ function checkCapacity(address: Address, { roster }: Welcome, name = ""): void {
   }
   const hidden = members.find((member) => isWildcard(member.address));
   if (hidden === undefined) return;
-  const message = `its address for other nodes is ${addressText(hidden.address)}; start it with --advertise HOST:PORT`;
+  const message = `a member advertises ${addressText(hidden.address)}, which other nodes cannot dial; restart that member with --advertise HOST:PORT`;
   throw refusedAt(address, { message });
 }

@@ -1,14 +1,14 @@
 /**
- * Brings the Raft configuration of a partition to the roster, one change at a time. Pure: it
- * remembers no proposal, so a lost one is made again.
+ * Reconciles a partition's Raft configuration with the roster, one change at a time. Pure: it
+ * remembers no proposal, so a lost one is simply proposed again.
  *
- *     1. A new replica learns first, and votes only when it is level.
- *     2. Voters are odd in number: from one to three in one joint change, never two. They grow
- *        only when all of the new number are sound.
- *     3. A dead or lost voter is replaced, never merely removed.
- *     4. A leaving replica keeps its vote until another can take it, or fewer voters are due. A
- *        sole voter that leaves promotes its successor first: the one exception to rule 2.
- *     5. No change is proposed whose voters have no running majority.
+ * 1. A new replica starts as a learner, and is promoted only once it has caught up.
+ * 2. The number of voters is odd: it goes from one to three in one joint change, never through two.
+ *    It grows only when enough replicas are up and caught up.
+ * 3. A dead or lost voter is replaced, never just removed, so the number of voters does not shrink.
+ * 4. A leaving replica keeps its vote until another can take it, or fewer voters are needed. A
+ *    leaving sole voter promotes its successor first, which is the only exception to rule 2.
+ * 5. No change is proposed unless a majority of the new voters is running.
  */
 import {
   type ConfigurationChange,
@@ -18,53 +18,67 @@ import {
 import type { RaftStatus } from "../raft/options.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
-/** A replica that the roster names. */
+/** A replica that the roster assigns to the partition. */
 export interface Seat {
   readonly replica: ReplicaId;
-  /** `silent`: its node is not heard, and `dead-after` is not over yet. */
+  /** `silent`: its node is unreachable, but for less than `dead-after`. */
   readonly state: "up" | "silent" | "dead";
-  /** It is draining, or its member is being removed. */
+  /** Whether the replica is draining, or its member is being removed. */
   readonly isLeaving: boolean;
 }
 
 export interface Seating {
-  /** In the order of joining. */
+  /** In join order. */
   readonly seats: readonly Seat[];
   readonly voters: number;
   /**
-   * Replicas on the first partition's voters, its leader first: all partitions prefer these. Where
-   * leaders are spread, only the partition's own leader.
+   * The preferred voters: the replicas on the nodes that vote in partition 0, its leader first. If
+   * leaders are spread over the nodes, only the partition's own leader.
    */
   readonly preferred: readonly ReplicaId[];
-  /** Ids from here on belong to a later roster. */
+  /** Replica ids from this one on were assigned by a newer roster. */
   readonly nextReplica: ReplicaId;
 }
 
-/** A replica that lacks no more committed entries than these counts as level. */
-const levelEntries = 16;
+/** A replica counts as caught up if it lacks at most this many committed entries. */
+const caughtUpMaxLag = 16;
 
-/** `status` is the leader's. */
+/** Returns the next configuration change, if one is needed. `status` must be the leader's. */
 export function nextChange(status: RaftStatus, seating: Seating): ConfigurationChange | undefined {
   const { voters, learners, outgoing } = status.configuration;
   const present = [...voters, ...learners];
-  if (outgoing.length > 0 || present.some((id) => id >= seating.nextReplica)) return undefined;
-  const seated = seating.seats.map(({ replica }) => replica);
-  const missing = seated.find((id) => !present.includes(id));
+  // One change at a time: a joint configuration must end before the next change begins. Otherwise
+  // two configurations could have disjoint majorities, and each elect a leader (thesis §4.3).
+  if (outgoing.length > 0) return undefined;
+  // An id that this roster has not assigned yet proves that the roster is stale. Acting on it would
+  // remove a valid replica.
+  if (present.some((id) => id >= seating.nextReplica)) return undefined;
+  const assigned = seating.seats.map(({ replica }) => replica);
+  const missing = assigned.find((id) => !present.includes(id));
+  // Rule 1: a learner receives the log, but does not count toward the majority.
   if (missing !== undefined)
     return { transition: "auto", changes: [{ kind: changeKinds.addLearner, replica: missing }] };
+  // Promotions and demotions go into one joint change, so that replacing a voter never passes
+  // through a configuration that tolerates fewer failures.
   const chosen = chooseVoters(status, seating);
   const changes = present.flatMap((replica): MemberChange[] => {
     const votes = voters.includes(replica);
     if (chosen.includes(replica)) return votes ? [] : [{ kind: changeKinds.addVoter, replica }];
-    if (!seated.includes(replica)) return [{ kind: changeKinds.remove, replica }];
+    if (!assigned.includes(replica)) return [{ kind: changeKinds.remove, replica }];
     return votes ? [{ kind: changeKinds.addLearner, replica }] : [];
   });
   return changes.length === 0 ? undefined : { transition: "auto", changes };
 }
 
+/**
+ * Whether a replica is close enough to the leader to be promoted, or to take over leadership. A
+ * lagging voter counts toward the majority but cannot acknowledge new entries, so commits could
+ * stall until it catches up (thesis §4.2.1). The state must be `replicate`: in any other state the
+ * leader is still probing the replica's log or sending it a checkpoint.
+ */
 export function isLevel({ progress, hard }: RaftStatus, replica: ReplicaId): boolean {
   const known = progress.get(replica);
-  return known?.state === "replicate" && known.match + levelEntries >= hard.commit;
+  return known?.state === "replicate" && known.match + caughtUpMaxLag >= hard.commit;
 }
 
 function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
@@ -74,25 +88,34 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
     seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
   const running = replicas("up", seating.seats);
   const votes = (id: ReplicaId): boolean => voters.includes(id);
-  const isSound = (id: ReplicaId): boolean =>
+  const isHealthy = (id: ReplicaId): boolean =>
     replicas("up").includes(id) && (votes(id) || isLevel(status, id));
+  // Candidates, best first. A learner is listed only if it is up and caught up (rule 1). It
+  // outranks a dead voter but not a silent one, so a restart alone does not move a vote. The
+  // current voters come last, and stay until a better candidate exists (rules 3 and 4).
   const ranked = new Set([
     status.id,
-    ...seating.preferred.filter(isSound),
+    ...seating.preferred.filter(isHealthy),
     ...replicas("up").filter(votes),
     ...replicas("silent").filter(votes),
-    ...replicas("up").filter(isSound),
+    ...replicas("up").filter(isHealthy),
     ...replicas("dead").filter(votes),
     ...running.filter(votes),
     ...voters,
   ]);
   const leaves = seating.seats.some((seat) => seat.replica === status.id && seat.isLeaving);
-  // An only voter cannot hand over, so only the leader of all partitions makes the voters fewer.
+  // A sole voter cannot transfer leadership. So only the preferred leader may reduce the number of
+  // voters, or partitions would be stranded on different nodes. A leaving leader never does (rule
+  // 4).
   const least = seating.preferred[0] === status.id && !leaves ? 1 : voters.length;
-  const most = Math.max(voters.length, replicas("up").filter(isSound).length);
+  // Rule 2: grow only as far as there are healthy replicas, and round down to an odd number. Two
+  // voters would stop when either fails.
+  const most = Math.max(voters.length, replicas("up").filter(isHealthy).length);
   const count = Math.min(most, Math.max(least, seating.voters));
   const odd = count % 2 === 1 ? count : count - 1;
   const chosen = [...ranked].slice(0, leaves ? Math.max(2, odd) : odd);
+  // Rule 5: without a running majority of the new voters, the joint change could never commit, and
+  // every later write would wait behind it.
   const runningCount = chosen.filter((id) => running.includes(id)).length;
   return 2 * runningCount > chosen.length ? chosen : [...voters];
 }

@@ -1,19 +1,19 @@
-/** Spreads the leaders of the partitions over their voters, with few changes. Pure. */
+/** Distributes partition leadership evenly over the voters, with few transfers. Pure. */
 import { must } from "../base/assert.ts";
 
 export interface LeaderChoice<Node> {
-  /** One of the candidates, if it leads already. */
+  /** The candidate that currently leads, if any. */
   readonly current: Node | undefined;
   readonly candidates: readonly Node[];
 }
 
-/** A partition that one node would pass to the next. */
+/** A partition whose leadership one node would pass to the next. */
 interface Handover<Node> {
   readonly partition: number;
   readonly from: Node;
 }
 
-/** By partition: the node that is to lead. No other choice gives the busiest node fewer. */
+/** Returns the node that should lead each partition, minimizing the busiest node's share. */
 export function evenLeaders<Node>(choices: readonly LeaderChoice<Node>[]): (Node | undefined)[] {
   const led = new Map<Node, Set<number>>();
   for (const { candidates } of choices) for (const node of candidates) led.set(node, new Set());
@@ -36,8 +36,9 @@ export function evenLeaders<Node>(choices: readonly LeaderChoice<Node>[]): (Node
 }
 
 /**
- * Passes one partition of `busy` on, by the shortest chain of handovers to the idlest node in
- * reach, if that has at least two fewer. The nodes in between keep their number.
+ * Moves one leadership from `busy` to the least loaded reachable node, if that node leads at least
+ * two fewer partitions. Uses the shortest chain of handovers, in which each intermediate node gives
+ * one partition and receives one.
  */
 function maybeRelieve<Node>(
   busy: Node,

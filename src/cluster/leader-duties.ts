@@ -1,7 +1,7 @@
 /**
- * The duties of a node towards the partitions that it leads: their configurations follow the
- * roster, and the lead goes to another node when that is better. Unless the roster names
- * leaders, one node leads all partitions, so that they share a turn, a sync and a frame.
+ * What a node does for the partitions that it leads: it reconciles their Raft configurations with
+ * the roster, and transfers leadership when another node is better suited. Unless the roster
+ * assigns leaders, one node leads all partitions, so that they share a turn, a sync and a frame.
  */
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -16,12 +16,12 @@ import { type Member, isLeaving, isUniform, memberOf, votersDue } from "./roster
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
-/** A transfer holds writes up until it fails, so the next one waits this long. */
+/** The minimum time between transfers, because a failing transfer blocks writes while it lasts. */
 const transferPauseMs = 3_000;
 
 interface DutyParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly deadAfterMs: number;
@@ -30,15 +30,15 @@ interface DutyParts {
 export class LeaderDuties {
   readonly #environment: Environment;
   readonly #parts: DutyParts;
-  /** The sum of the times between looks: it stands still with the process. */
+  /** Time summed over ticks, so that a pause of this process is not mistaken for a dead peer. */
   #awakeMs = 0;
-  /** By node, in {@link #awakeMs}, as are the next three. */
+  /** When each node was last up. All timestamps in this class are values of {@link #awakeMs}. */
   readonly #upAtMs = new Map<number, number>();
-  /** By partition. */
+  /** When each partition's last leadership transfer began. */
   readonly #transferAtMs = new Map<number, number>();
-  /** By partition: the term in which a `touch` has followed the last change. */
+  /** For each partition, the term in which a `touch` committed after the last change. */
   readonly #touchedInTerm = new Map<number, number>();
-  #diskMovedAtMs = 0;
+  #diskProgressAtMs = 0;
   #stalledAtMs = -Infinity;
   #flushes = 0;
   #hasResigned = false;
@@ -48,87 +48,92 @@ export class LeaderDuties {
     this.#parts = parts;
   }
 
-  /** The node is not stopping or leaving, and its disk has space and has not stalled lately. */
+  /** Whether the node is not stopping or leaving, and its disk is not full or recently stalled. */
   get mayLead(): boolean {
-    const isCalm = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
-    const { node, seats } = this.#parts;
-    const stays = !this.#hasResigned && !isLeaving(seats.roster, seats.facts.node);
-    return isCalm && stays && node.condition === "serving";
+    const isDiskHealthy = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
+    const { node, local } = this.#parts;
+    const stays = !this.#hasResigned && !isLeaving(local.roster, local.facts.node);
+    return isDiskHealthy && stays && node.condition === "serving";
   }
 
-  /** See `Status.voters`. */
+  /**
+   * The voters of a partition that this node leads, once they are settled (see `Status.voters`). A
+   * replica may be deleted, and a member removed, only when the settled voters exclude it.
+   */
   settledVoters(partition: number): readonly ReplicaId[] | undefined {
-    const { seats, statuses } = this.#parts;
-    const raft = seats.group(partition)?.raft;
+    const { local, statuses } = this.#parts;
+    const raft = local.group(partition)?.raft;
     if (raft?.role !== roles.leader || this.#touchedInTerm.get(partition) !== raft.term)
       return undefined;
-    // A later leader needs the vote of one of these, and so hears of the roster before it acts.
+    // A majority of the voters must know the current roster. Any later leader needs a vote from one
+    // of them, and so learns of the roster before it could promote a departing replica again.
     const { voters } = raft.configuration;
     const informed = voters.filter((replica) => {
-      const node = seats.holderOf(partition, replica)?.node ?? 0;
-      return replica === raft.id || (statuses.last(node)?.roster ?? 0) >= seats.roster.version;
+      const node = local.holderOf(partition, replica)?.node ?? 0;
+      return replica === raft.id || (statuses.last(node)?.roster ?? 0) >= local.roster.version;
     });
     return informed.length >= raft.majority ? voters : undefined;
   }
 
-  /** Whether a partition that another voter could lead is led by this node, or by none. */
+  /** Whether some partition that another voter could lead is still led by this node, or by none. */
   get awaitsSuccessor(): boolean {
-    const { node, seats } = this.#parts;
+    const { node, local } = this.#parts;
     return node.groups.some((_, partition) => {
-      const leader = seats.leaderOf(partition)?.node ?? seats.facts.node;
+      const leader = local.leaderOf(partition)?.node ?? local.facts.node;
       return (
-        leader === seats.facts.node &&
-        seats.holdersOf(partition).some((member) => this.#maySucceed(member, partition))
+        leader === local.facts.node &&
+        local.holdersOf(partition).some((member) => this.#canTakeOver(member, partition))
       );
     });
   }
 
-  /** The node is about to stop: from now on it hands over every partition that it leads. */
+  /** Called before the node stops. From then on it transfers every leadership that it holds. */
   resign(): void {
     this.#hasResigned = true;
     this.#transferAtMs.clear();
   }
 
-  /** Called regularly, `passedMs` apart. */
+  /** Advances the timers by `passedMs`. Called on every tick. */
   pass(passedMs: number): void {
-    const { node, seats, statuses } = this.#parts;
+    const { node, local, statuses } = this.#parts;
     const { busy, flushes } = node.wal;
     this.#awakeMs += passedMs;
-    if (!busy || flushes !== this.#flushes) this.#diskMovedAtMs = this.#awakeMs;
+    if (!busy || flushes !== this.#flushes) this.#diskProgressAtMs = this.#awakeMs;
     this.#flushes = flushes;
-    if (this.#awakeMs - this.#diskMovedAtMs >= limits.leaderSyncMaxMs)
+    if (this.#awakeMs - this.#diskProgressAtMs >= limits.leaderSyncMaxMs)
       this.#stalledAtMs = this.#awakeMs;
-    for (const { node: other } of seats.roster.members)
+    for (const { node: other } of local.roster.members)
       if (statuses.isUp(other) || !this.#upAtMs.has(other)) this.#upAtMs.set(other, this.#awakeMs);
   }
 
   stateOf(node: number): Seat["state"] {
-    const { seats, statuses, deadAfterMs } = this.#parts;
-    if (node === seats.facts.node || statuses.isUp(node)) return "up";
+    const { local, statuses, deadAfterMs } = this.#parts;
+    if (node === local.facts.node || statuses.isUp(node)) return "up";
     return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
   }
 
   perform(): void {
-    const { node, seats } = this.#parts;
+    const { node, local } = this.#parts;
     for (const partition of node.groups.keys()) {
-      const group = seats.group(partition);
+      const group = local.group(partition);
       if (group?.raft.role !== roles.leader) continue;
-      if (!this.#maybeHandOver(partition, group)) this.#keep(partition, group);
+      if (!this.#maybeTransfer(partition, group)) this.#reconcile(partition, group);
     }
   }
 
-  #keep(partition: number, group: RaftGroup): void {
+  #reconcile(partition: number, group: RaftGroup): void {
     const { directory } = this.#parts;
-    const { roster } = this.#parts.seats;
-    // By an outdated roster it could promote a member that is leaving.
+    const { roster } = this.#parts.local;
+    // Wait while a peer has a newer roster. Acting on a stale one could promote a leaving member.
     if (this.#parts.statuses.current.some((status) => status.roster > roster.version)) return;
     const preferred = isUniform(roster) ? this.#preferred(partition) : [group.replica];
     const status = group.status();
-    // After the way back from a spread placement, sole voters must gather on one node again.
+    // After a switch from `spread` back to `full`, all sole voters must move to one node again. A
+    // sole voter on any other node is therefore treated as leaving.
     const [first = 0] = preferred;
     const yields =
       directory.forwards && group.raft.isAlone && first !== status.id && isLevel(status, first);
-    const seats = this.#parts.seats.holdersOf(partition).map(({ node, replicas }) => ({
+    const assigned = this.#parts.local.holdersOf(partition).map(({ node, replicas }) => ({
       replica: must(replicas[partition]),
       state: this.stateOf(node),
       isLeaving:
@@ -136,7 +141,7 @@ export class LeaderDuties {
         (yields && replicas[partition] === status.id && votersDue(roster) === 1),
     }));
     const seating = {
-      seats,
+      seats: assigned,
       preferred,
       voters: votersDue(roster),
       nextReplica: roster.nextReplica,
@@ -147,20 +152,22 @@ export class LeaderDuties {
       return;
     }
     this.#touchedInTerm.delete(partition);
-    // While one change is under way, Raft refuses the next.
+    // Raft rejects a change while another is in progress. The next tick proposes it again.
     group.propose(change).catch(() => {});
   }
 
   /** See `Seating.preferred`. */
   #preferred(partition: number): ReplicaId[] {
-    const { seats, directory } = this.#parts;
-    const voters = directory.votersOf(0).map((replica) => seats.holderOf(0, replica)?.node);
-    return [directory.leaderOf(0), ...voters].map((node) => seats.replicaOf(node ?? 0, partition));
+    const { local, directory } = this.#parts;
+    const voters = directory.votersOf(0).map((replica) => local.holderOf(0, replica)?.node);
+    return [directory.leaderOf(0), ...voters].map((node) => local.replicaOf(node ?? 0, partition));
   }
 
   /**
-   * A replica syncs its commit index only with a configuration entry (log/staging.ts). Without a
-   * further one, voters that restart could fall back to a configuration that needs a lost disk.
+   * Commits a no-op configuration entry (`touch`) after the last change. A replica syncs its commit
+   * index only together with a configuration entry (log/staging.ts). Without the extra entry,
+   * restarted voters could fall back to the previous configuration, and need a deleted replica for
+   * their majority.
    */
   #maybeTouch(partition: number, group: RaftGroup): void {
     const { term, id: replica, isChanging, configuration } = group.raft;
@@ -172,32 +179,34 @@ export class LeaderDuties {
     );
   }
 
-  #maySucceed({ node, replicas }: Member, partition: number): boolean {
-    const { seats, statuses } = this.#parts;
+  #canTakeOver({ node, replicas }: Member, partition: number): boolean {
+    const { local, statuses } = this.#parts;
     const replica = must(replicas[partition]);
-    const voters = seats.group(partition)?.raft.configuration.voters ?? [];
+    const voters = local.group(partition)?.raft.configuration.voters ?? [];
     const isWilling = statuses.isUp(node) && statuses.last(node)?.mayLead === true;
-    return isWilling && voters.includes(replica) && replica !== seats.drainingOf(partition);
+    return isWilling && voters.includes(replica) && replica !== local.drainingOf(partition);
   }
 
-  #maybeHandOver(partition: number, group: RaftGroup): boolean {
-    const { seats, directory } = this.#parts;
+  #maybeTransfer(partition: number, group: RaftGroup): boolean {
+    const { local, directory } = this.#parts;
     const sinceMs = this.#awakeMs - (this.#transferAtMs.get(partition) ?? -Infinity);
     if (sinceMs < transferPauseMs) return false;
+    // The successor must be a caught-up voter, because writes are blocked until it has the whole
+    // log.
     const isFit = (member: Member): boolean =>
-      this.#maySucceed(member, partition) &&
+      this.#canTakeOver(member, partition) &&
       isLevel(group.status(), must(member.replicas[partition]));
-    const holders = seats.holdersOf(partition);
-    const chosen = isUniform(seats.roster)
-      ? memberOf(seats.roster, directory.leaderOf(0) ?? 0)
-      : seats.holderOf(partition, seats.roster.leaders?.[partition] ?? 0);
-    const stays = this.mayLead && seats.drainingOf(partition) !== group.replica;
+    const holders = local.holdersOf(partition);
+    const chosen = isUniform(local.roster)
+      ? memberOf(local.roster, directory.leaderOf(0) ?? 0)
+      : local.holderOf(partition, local.roster.leaders?.[partition] ?? 0);
+    const stays = this.mayLead && local.drainingOf(partition) !== group.replica;
     const candidates = [chosen, ...(stays ? [] : holders)];
-    const heir = candidates.find((member) => member !== undefined && isFit(member));
-    if (heir === undefined) return false;
+    const successor = candidates.find((member) => member !== undefined && isFit(member));
+    if (successor === undefined) return false;
     this.#transferAtMs.set(partition, this.#awakeMs);
-    this.#environment.logger.info({ partition, to: heir.name }, "the lead is handed over");
-    group.transferLeadership(must(heir.replicas[partition]));
+    this.#environment.logger.info({ partition, to: successor.name }, "transferring leadership");
+    group.transferLeadership(must(successor.replicas[partition]));
     return true;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One connection between two nodes: a line of greeting each way, then frames. It ends by itself
- * when the peer is silent or sends anything malformed, and nothing else ends with it.
+ * One connection between two nodes: a greeting line in each direction, then frames. The link closes
+ * itself if the peer is silent or sends malformed data. That never affects other links or the node.
  */
 import { asBuffer } from "../base/bytes.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
@@ -19,43 +19,45 @@ import {
 } from "./messages.ts";
 
 export interface LinkEvents {
-  /** A TrubaError that it throws ends the link. */
+  /** If the listener throws a TrubaError, the link closes. */
   readonly section: SectionListener;
-  /** `byPeer`: the other side closed it, as a kernel does for a process that died. */
+  /** `byPeer`: the other side closed the connection, as the kernel does when a process dies. */
   closed(why: string, byPeer: boolean): void;
 }
 
 const noBytes = Buffer.alloc(0);
-const lookEveryMs = 500;
+const tickEveryMs = 500;
 const noticeMaxMs = 2;
-/** A welcome has the roster. A hello is short, and comes from a stranger. */
+/** A welcome contains the roster. A hello comes from an unauthenticated peer, so it is limited. */
 const lineMaxBytes = { hello: 8_192, welcome: 1_048_576 } as const;
 
 export class Link implements ConnectionEvents {
-  /** The peer's greeting. Rejects when the link ends before. */
+  /** The peer's greeting. Rejects if the link closes first. */
   readonly line: Promise<string>;
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #writer = new FrameWriter();
-  readonly #reader = new FrameReader((kind, partition, body) => this.#take(kind, partition, body));
+  readonly #reader = new FrameReader((kind, partition, body) =>
+    this.#receive(kind, partition, body),
+  );
   readonly #lineMaxBytes: number;
   #greeting: { resolve(line: string): void; reject(error: Error): void } | undefined;
-  /** Bytes that came before {@link open}. */
+  /** Bytes that arrived before {@link open}. */
   #early = noBytes;
   #events: LinkEvents | undefined;
   #timer: Timer;
-  /** Looks are counted, not time: a process that stood still has looked once. */
-  #silentLooks = 0;
-  #closed: string | undefined;
+  /** Counts ticks, not elapsed time, so a pause of this process is not taken for a silent peer. */
+  #silentTicks = 0;
+  #closeReason: string | undefined;
   #pings = 0;
-  /** Something has gathered that must leave with the next flush. */
-  #isDue = false;
-  /** Looks for which the peer still counts as one whose clients wait for commits. */
-  #eagerLooks = 0;
+  /** Whether queued messages must be sent by the next flush. */
+  #needsFlush = false;
+  /** For how many more ticks commit notices are sent without delay; see {@link noteWaiting}. */
+  #eagerTicks = 0;
   #holdsNotices = false;
   readonly #probes = new Map<string, (isAlive: boolean) => void>();
 
-  /** The caller binds the connection to this. */
+  /** The caller must bind the connection to this link. */
   constructor(connection: Connection, clock: Clock, expects: keyof typeof lineMaxBytes) {
     this.#connection = connection;
     this.#clock = clock;
@@ -63,57 +65,58 @@ export class Link implements ConnectionEvents {
     this.line = new Promise((resolve, reject) => {
       this.#greeting = { resolve, reject };
     });
-    this.#timer = clock.after(lookEveryMs, () => this.#look());
+    this.#timer = clock.after(tickEveryMs, () => this.#tick());
   }
 
   get isClosed(): boolean {
-    return this.#closed !== undefined;
+    return this.#closeReason !== undefined;
   }
 
-  /** How long nothing has come, in steps of half a second. */
+  /** How long the peer has been silent, in steps of half a second. */
   get silentMs(): number {
-    return this.#silentLooks * lookEveryMs;
+    return this.#silentTicks * tickEveryMs;
   }
 
-  /** `isLast`: the connection ends behind it. */
+  /** Sends a greeting line. With `isLast`, the connection is closed after it. */
   say(line: string, isLast = false): void {
     this.#connection.writeBytes(Buffer.from(`${line}\r\n`));
     if (isLast) this.#connection.end();
   }
 
-  /** The greetings are over: frames are read from here on. */
+  /** Ends the greeting phase and starts reading frames. */
   open(events: LinkEvents): void {
     this.#events = events;
-    if (this.#closed !== undefined) events.closed(this.#closed, false);
+    if (this.#closeReason !== undefined) events.closed(this.#closeReason, false);
     else this.data(this.#early);
     this.#early = noBytes;
   }
 
-  /** Leaves at once, with all that has gathered. */
+  /** Sends a section immediately, together with all queued messages. */
   send(kind: number, body: Uint8Array | string = noBytes): void {
     this.#writer.add(kind, 0, typeof body === "string" ? Buffer.from(body) : body);
     this.#write();
   }
 
-  /** Leaves with the next {@link flush}. Lost while the peer reads too slowly: Raft bears that. */
+  /** Queues a Raft message for {@link flush}. Drops it if the peer is too slow; Raft resends it. */
   gather(partition: number, message: Message): void {
     if (this.#connection.bufferedBytes > limits.peerOutputMaxBytes) return;
     this.#writer.addMessage(partition, message);
     if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.#write();
-    else if (message.type !== messageTypes.commitNotice || this.#eagerLooks > 0) this.#isDue = true;
+    else if (message.type !== messageTypes.commitNotice || this.#eagerTicks > 0)
+      this.#needsFlush = true;
     else if (!this.#holdsNotices) this.#holdNotices();
   }
 
   flush(): void {
-    if (this.#isDue) this.#write();
+    if (this.#needsFlush) this.#write();
   }
 
-  /** The peer has passed on a write or a read of its clients: commits are told to it at once. */
+  /** The peer's clients are waiting for a write or read, so notify it of commits without delay. */
   noteWaiting(): void {
-    this.#eagerLooks = 2;
+    this.#eagerTicks = 2;
   }
 
-  /** Resolves with whether the peer's process was alive after this call. */
+  /** Pings the peer. Resolves with true on its reply, or with false if the link closes first. */
   probe(): Promise<boolean> {
     if (this.isClosed) return Promise.resolve(false);
     const number = String(++this.#pings);
@@ -125,7 +128,7 @@ export class Link implements ConnectionEvents {
 
   close(why: string, byPeer = false): void {
     if (this.isClosed) return;
-    this.#closed = why;
+    this.#closeReason = why;
     this.#timer.cancel();
     this.#connection.destroy();
     this.#greeting?.reject(new Error(why));
@@ -138,10 +141,10 @@ export class Link implements ConnectionEvents {
   data(chunk: Uint8Array): void {
     if (this.isClosed) return;
     if (this.#events === undefined) {
-      this.#greet(chunk);
+      this.#readGreeting(chunk);
       return;
     }
-    this.#silentLooks = 0;
+    this.#silentTicks = 0;
     try {
       this.#reader.push(asBuffer(chunk));
     } catch (error) {
@@ -157,15 +160,15 @@ export class Link implements ConnectionEvents {
   }
 
   closed(): void {
-    this.close("the other side has closed the connection", true);
+    this.close("the peer closed the connection", true);
   }
 
   #write(): void {
-    this.#isDue = false;
+    this.#needsFlush = false;
     if (this.#writer.bytes > 0) this.#connection.writeBytes(this.#writer.take());
   }
 
-  /** Under load the next append takes the notices along, which saves the peer a turn. */
+  /** Delays commit notices briefly. Under load the next append carries them, saving a wake-up. */
   #holdNotices(): void {
     this.#holdsNotices = true;
     this.#clock.after(noticeMaxMs, () => {
@@ -174,7 +177,7 @@ export class Link implements ConnectionEvents {
     });
   }
 
-  #greet(chunk: Uint8Array): void {
+  #readGreeting(chunk: Uint8Array): void {
     this.#early = Buffer.concat([this.#early, chunk]);
     const end = this.#early.indexOf("\n");
     if (this.#greeting !== undefined && end >= 0) {
@@ -182,10 +185,10 @@ export class Link implements ConnectionEvents {
       this.#greeting = undefined;
       this.#early = this.#early.subarray(end + 1);
     } else if (this.#early.length > this.#lineMaxBytes)
-      this.close(`the greeting has more than ${this.#lineMaxBytes} bytes`);
+      this.close(`the peer's greeting exceeds ${this.#lineMaxBytes} bytes`);
   }
 
-  #take(kind: number, partition: number, body: Buffer): void {
+  #receive(kind: number, partition: number, body: Buffer): void {
     if (this.isClosed) return;
     if (kind === sectionKinds.ping) this.send(sectionKinds.pong, body);
     else if (kind === sectionKinds.pong) {
@@ -194,18 +197,18 @@ export class Link implements ConnectionEvents {
     } else this.#events?.section(kind, partition, body);
   }
 
-  #look(): void {
-    this.#timer = this.#clock.after(lookEveryMs, () => this.#look());
-    this.#silentLooks++;
-    this.#eagerLooks--;
+  #tick(): void {
+    this.#timer = this.#clock.after(tickEveryMs, () => this.#tick());
+    this.#silentTicks++;
+    this.#eagerTicks--;
     if (this.silentMs > limits.peerSilenceMaxMs)
-      this.close(`nothing came for ${limits.peerSilenceMaxMs} ms`);
-    // A pong that nobody has asked for is the sign of life.
+      this.close(`the peer sent nothing for ${limits.peerSilenceMaxMs} ms`);
+    // An unsolicited pong serves as the heartbeat.
     else if (this.#events !== undefined) this.send(sectionKinds.pong);
   }
 }
 
-/** Reads the hello of an accepted link. If `admit` rejects, the dialer is told why. */
+/** Reads the hello on an accepted link. If `admit` rejects, the reason is sent to the dialer. */
 export function answerHello(link: Link, admit: (hello: PeerHello) => Promise<void>): void {
   link.line
     .then((line) => admit(readHello(line.slice(helloStart.length))))
@@ -215,7 +218,7 @@ export function answerHello(link: Link, admit: (hello: PeerHello) => Promise<voi
     });
 }
 
-/** Connects and greets. Rejects with {@link PeerRefusal}, or the reason why nobody answered. */
+/** Connects and sends the hello. Rejects with {@link PeerRefusal} or a connection error. */
 export async function dial(
   { network, clock }: { readonly network: Network; readonly clock: Clock },
   address: Address,
@@ -226,29 +229,29 @@ export async function dial(
   try {
     const line = await link.line;
     if (line.startsWith("OK ")) return { link, welcome: readWelcome(line.slice(3)) };
-    // The second form is the port's own, also of versions without clusters.
+    // `-CODE` is a RESP error from the client port itself, or from a version without clustering.
     const [, code, text = ""] = /^(?:NO |-)([A-Z]+) (.*)$/.exec(line) ?? [];
     if (code !== undefined) throw new PeerRefusal(code, text);
-    throw new PeerRefusal("HELLO", "it is not the client port of a Truba node");
+    throw new PeerRefusal("HELLO", "the address is not the client port of a Truba node");
   } catch (error) {
     link.close("refused");
     throw error;
   }
 }
 
-/** The system waits minutes for a machine that is off. */
+/** Connects with a timeout, because the OS would wait minutes for a machine that is off. */
 function connect(network: Network, clock: Clock, address: Address): Promise<Link> {
   return new Promise((resolve, reject) => {
     let isLate = false;
     const timer = clock.after(limits.peerSilenceMaxMs, () => {
       isLate = true;
-      reject(new Error(`no connection within ${limits.peerSilenceMaxMs} ms`));
+      reject(new Error(`the connection attempt timed out after ${limits.peerSilenceMaxMs} ms`));
     });
     const connected = (connection: Connection): void => {
       const link = new Link(connection, clock, "welcome");
       connection.bind(link);
       link.line.catch(() => {});
-      if (isLate) link.close("too late");
+      if (isLate) link.close("connected after the timeout");
       else resolve(link);
     };
     void network

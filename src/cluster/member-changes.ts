@@ -1,6 +1,6 @@
 /**
- * How far changes of members have come, by the statuses of the leaders and of the members
- * concerned. Any node can tell; the leader of the first partition acts on it.
+ * Tracks the progress of membership changes, from the statuses of the leaders and of the affected
+ * members. Every node can compute it; the leader of partition 0 acts on it.
  */
 import { must } from "../base/assert.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
@@ -11,7 +11,7 @@ import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
 interface ChangeParts {
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly duties: LeaderDuties;
@@ -27,7 +27,7 @@ export class MemberChanges {
   }
 
   get progress(): RosterProgress {
-    const { roster } = this.#parts.seats;
+    const { roster } = this.#parts.local;
     const released = roster.members.filter((member) => this.removalStep(member) === lastStep);
     const hasVoters = must(roster.members[0]).replicas.every(
       (_, partition) => this.settledVoters(partition)?.length === votersDue(roster),
@@ -37,38 +37,43 @@ export class MemberChanges {
 
   /** See `KnownNode.removal`. */
   removalStep(member: Member): string | undefined {
-    const { seats, statuses, duties } = this.#parts;
+    const { local, statuses, duties } = this.#parts;
     const { node, name } = member;
-    if (!isLeaving(seats.roster, node)) return undefined;
+    if (!isLeaving(local.roster, node)) return undefined;
+    // The order matters: the member gives up its votes first, then hands over its documents, which
+    // are not in the log. A silent member is awaited because it may hold the only copy of them.
     if (!this.isReleased(member)) return this.#movingStep(member);
     const state = duties.stateOf(node);
     const status = statuses.last(node);
     if (status?.drained === true || state === "dead") return lastStep;
     if (state === "up") return "finishing its work and handing over its documents";
-    // A replaced member's disk is gone, so there is nothing to wait for.
-    if (namesakeOf(seats.roster, name) !== undefined) return lastStep;
+    // A member that has been replaced has lost its disk, so there is nothing to wait for.
+    if (namesakeOf(local.roster, name) !== undefined) return lastStep;
     return "waiting for it to return, or for dead-after to pass";
   }
 
-  /** Whether every partition could do without the member, even after a restart of all nodes. */
+  /**
+   * Whether the member is outside the settled voters of every partition. Only then is it safe to
+   * destroy its disk: no majority needs it, even after a restart of all nodes.
+   */
   isReleased({ replicas }: Member): boolean {
     return replicas.every((id, at) => id === 0 || this.settledVoters(at)?.includes(id) === false);
   }
 
   /**
-   * Whether the member votes wherever it is needed: as one more voter, or for an absent one. A
-   * spare member may be needed in any partition, others only in those that they hold.
+   * Whether the member is a voter wherever it is needed, as an additional voter or in place of an
+   * absent one. A spare member may be needed in any partition; others only in those that they hold.
    */
   hasDueVotes({ replicas }: Member, { isSpare }: { readonly isSpare: boolean }): boolean {
-    const { seats, directory } = this.#parts;
-    const { roster } = seats;
+    const { local, directory } = this.#parts;
+    const { roster } = local;
     return replicas.every((replica, partition) => {
       if (replica === 0 && !isSpare) return true;
       if (directory.forwards && directory.leaderOf(partition) === undefined) return true;
       const voters = this.settledVoters(partition);
       if (voters === undefined) return false;
       if (voters.includes(replica)) return true;
-      const running = seats
+      const running = local
         .holdersOf(partition)
         .filter(({ node }) => !isLeaving(roster, node) && this.#isLinkedToLeader(node, partition))
         .map((member) => member.replicas[partition]);
@@ -77,16 +82,19 @@ export class MemberChanges {
     });
   }
 
-  /** See `Status.voters`; `undefined` while they are not settled under this node's roster. */
+  /**
+   * See `Status.voters`. Returns `undefined` unless the leader has the same roster as this node: a
+   * report made under an older roster may predate a promotion.
+   */
   settledVoters(partition: number): readonly ReplicaId[] | undefined {
-    const { seats, statuses, directory, duties } = this.#parts;
+    const { local, statuses, directory, duties } = this.#parts;
     const leader = directory.leaderOf(partition) ?? 0;
-    if (leader === seats.facts.node) return duties.settledVoters(partition);
+    if (leader === local.facts.node) return duties.settledVoters(partition);
     const status = statuses.isUp(leader) ? statuses.last(leader) : undefined;
-    if (status?.roster !== seats.roster.version) return undefined;
+    if (status?.roster !== local.roster.version) return undefined;
     if (status.voters !== undefined) return status.voters[partition] ?? undefined;
-    // A leader of version 0.4.0 reports no voters, and removes no member.
-    const { configuration } = must(seats.group(partition)).raft;
+    // A leader of version 0.4.0 does not report voters, and never removes a member.
+    const { configuration } = must(local.group(partition)).raft;
     return configuration.outgoing.length === 0 ? configuration.voters : undefined;
   }
 
@@ -100,7 +108,7 @@ export class MemberChanges {
     return `moving its replicas to members with free memory and disk (${left.length} left)`;
   }
 
-  /** The leader's links count, because it chooses the voters. */
+  /** Uses the leader's links, because the leader chooses the voters. */
   #isLinkedToLeader(node: number, partition: number): boolean {
     const { statuses, directory, duties } = this.#parts;
     const leader = directory.leaderOf(partition) ?? 0;

@@ -1,10 +1,10 @@
 /**
- * The messages between nodes that are JSON. Raft's own are bytes: raft/message-codec.ts.
+ * The JSON messages between nodes. Raft messages are binary; see raft/message-codec.ts.
  *
  *     dialer     PEER 1 {hello}\r\n
- *     answer     OK {welcome}\r\n      or      NO CODE text\r\n and the end
+ *     reply      OK {welcome}\r\n      or      NO CODE text\r\n, then close
  *
- * Frames follow: frames.ts.
+ * Frames follow the greeting; see frames.ts.
  */
 import { TrubaError } from "../base/errors.ts";
 import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
@@ -16,28 +16,28 @@ import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts"
 export const helloStart = "PEER 1 ";
 
 export interface PeerHello {
-  /** `ask`: only for the welcome, before a join. After any other, frames follow. */
+  /** `ask` requests only the welcome, before a join. With any other purpose, frames follow. */
   readonly purpose: string;
   readonly version: string;
   /** The cluster's feature level as the dialer knows it. Version 0.4.0 sends neither level. */
   readonly level?: number;
   readonly maxLevel?: number;
-  /** Empty for a folder that belongs to no cluster yet. */
+  /** The cluster id; empty for a data directory that does not belong to a cluster yet. */
   readonly cluster: string;
   readonly from: number;
   readonly run: number;
-  /** 0 = any node. */
+  /** The id of the node that the dialer expects to reach; 0 accepts any node. */
   readonly to: number;
   /** Version of the dialer's roster. */
   readonly roster: number;
   readonly secret: string;
-  /** The member that the dialer's roster has at the dialed address: see {@link calleeText}. */
+  /** The member that the dialer's roster lists at the dialed address; see {@link calleeText}. */
   readonly callee?: string | undefined;
   /** The dialer's own address, as text. */
   readonly address?: string | undefined;
 }
 
-/** All that a machine keeps when its disk is wiped and it is started by its usual command. */
+/** The part of a node's identity that survives a disk wipe, because it comes from the options. */
 export function calleeText(clusterName: string, { name, address }: NodeFacts): string {
   return JSON.stringify([clusterName, name, addressText(address)]);
 }
@@ -62,37 +62,39 @@ export interface Welcome {
 /** Sent on every link twice a second. */
 export interface Status extends Claim {
   readonly wallMs: number;
-  /** Its log time, if it leads a partition. */
+  /** The sender's log time, if it leads a partition. */
   readonly logMs?: number | undefined;
   /** Version of the sender's roster. */
   readonly roster: number;
   readonly term: number;
   /** By partition: the position of the last applied entry; 0 without a replica. */
   readonly applied: readonly number[];
-  /** It is not stopping, and its disk has space and has not stalled lately. */
+  /** Whether the sender is not stopping, and its disk is not full or recently stalled. */
   readonly mayLead: boolean;
-  /** The process ends in order: its clients hold nothing any more. */
+  /** The sender is shutting down cleanly, so its clients hold no more leases or sessions. */
   readonly stops: boolean;
   readonly memory?: MemoryReport | undefined;
   /**
    * By partition: the voters, if the sender leads it and they are settled; otherwise `null`.
-   * Settled: a majority of them has this configuration on disk as committed, and knows the
-   * sender's roster. Version 0.4.0 sends no field from here on.
+   * Settled means that a majority of them has this configuration on disk as committed, and knows
+   * the sender's roster. Version 0.4.0 sends neither this field nor the following ones.
    */
   readonly voters?: readonly (readonly number[] | null)[];
   /** The nodes that the sender has a link to, at the addresses that they advertise. */
   readonly linked?: readonly Pick<NodeFacts, "node" | "address">[];
-  /** It is leaving, has ended its clients' work, and another member has its documents. */
+  /** The sender is leaving, its clients' work has ended, and another member has its documents. */
   readonly drained?: boolean;
-  /** Its replicas. Only a cluster that has been spread sends the fields from here on. */
+  /** The sender's replicas. This field and the next two are sent only once a cluster is spread. */
   readonly replicas?: readonly PackedReport[];
   /** See `OwnReports.spareBytes`. */
   readonly spareBytes?: number;
-  /** Entries that its replicas lack; another node may not hold the same partitions. */
+  /**
+   * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
+   */
   readonly lag?: number;
 }
 
-/** The codes of `NO`. */
+/** The codes of a `NO` reply. */
 export type RefusalCode =
   | "HELLO"
   | "SECRET"
@@ -153,27 +155,27 @@ const readFirstStatus = readerOf<Status>({
   stops: false,
 });
 
-/** Throws TrubaError DATADAMAGED. */
+/** Parses and validates a status. Throws TrubaError DATADAMAGED. */
 export function readStatus(text: string | Buffer): Status {
   const status = readFirstStatus(text);
   const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0 } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
   if (hasVoters && hasReplicas && isLike(linked, [{ node: 0, address: noAddress }])) return status;
-  throw new TrubaError("DATADAMAGED", "a status between nodes has a malformed field");
+  throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
 }
 
-/** Reads JSON that has the shape of `sample`. The reader throws TrubaError DATADAMAGED. */
+/** Returns a parser for JSON in the shape of `sample`. The parser throws TrubaError DATADAMAGED. */
 export function readerOf<T>(sample: T): (text: string | Buffer) => T {
   return (text) => {
     let value: unknown;
     try {
       value = JSON.parse(text.toString());
     } catch {
-      throw new TrubaError("DATADAMAGED", "a message between nodes is no JSON");
+      throw new TrubaError("DATADAMAGED", "a peer's message is not valid JSON");
     }
     if (isLike(value, sample)) return value;
-    throw new TrubaError("DATADAMAGED", "a message between nodes lacks a field");
+    throw new TrubaError("DATADAMAGED", "a peer's message has a missing or malformed field");
   };
 }
 

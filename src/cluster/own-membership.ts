@@ -1,9 +1,10 @@
 /**
- * This node's way through its cluster:
+ * The lifecycle of this node's membership:
  *
- *     joining → catching up → taking its votes → ready → leaving → drained → removed
+ *     joining → catching up → becoming a voter → ready → leaving → drained → removed
  *
- * Once ready, it stays so until it leaves: another member's absence changes nothing here.
+ * A ready node stays ready until it leaves; the absence of another member does not change its
+ * state.
  */
 import { type Clock, delay } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
@@ -25,9 +26,9 @@ import {
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
-/** The process's part in the removal of its node. */
+/** Hooks through which the process takes part in its node's removal. */
 export interface Departure {
-  /** Ends the work of handlers and clients. The node is drained afterwards. */
+  /** Stops the work of handlers and clients. The node is drained afterwards. */
   finishWork(): Promise<void>;
   /** The removal is complete, and the process should stop. Called once. */
   removed(): void;
@@ -35,7 +36,7 @@ export interface Departure {
 
 interface OwnParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly changes: MemberChanges;
   readonly statuses: Statuses;
   readonly directory: Directory;
@@ -43,7 +44,7 @@ interface OwnParts {
   readonly logger: Logger;
 }
 
-/** A partition without a leader for longer has lost its majority. */
+/** A partition that is leaderless for longer than this is assumed to have lost its majority. */
 const electionMaxMs = limits.leaderlessMaxLooks * 1_000;
 
 export class OwnMembership {
@@ -52,9 +53,11 @@ export class OwnMembership {
   departure: Departure = { finishWork: () => Promise.resolve(), removed: () => {} };
   readonly #parts: OwnParts;
   #state: "starting" | "ready" | "draining" | "drained" | "removed";
-  /** It has started without any replica, so it is the one to take the place of a dead member. */
+  /**
+   * Whether the node started without any replica, which makes it a replacement for dead members.
+   */
   readonly #isSpare: boolean;
-  /** Since the first tick, and since the last one that found a leader of any partition. */
+  /** Time since the first tick, and since the last tick on which any partition had a leader. */
   #runningMs = 0;
   #leaderlessMs = Infinity;
 
@@ -66,16 +69,16 @@ export class OwnMembership {
     this.#state = membership === undefined && expected === undefined ? "ready" : "starting";
   }
 
-  /** Why a rollout must wait for this node, or a load balancer avoid it. */
+  /** Why the node is not ready, if it is not. Rollouts wait for it, and load balancers avoid it. */
   get unreadiness(): TrubaError | undefined {
-    const { roster, facts } = this.#parts.seats;
+    const { roster, facts } = this.#parts.local;
     if (isLeaving(roster, facts.node) || isRemoved(roster, facts.node))
       return new TrubaError("SHUTTINGDOWN", "the node is leaving the cluster");
     if (this.#isCutOff)
       return new TrubaError("NOQUORUM", "no partition has a leader that this node can reach", {
         retryAfterMs: limits.notLeaderRetryAfterMs,
       });
-    const awaited = this.#state === "starting" ? this.#awaited() : undefined;
+    const awaited = this.#state === "starting" ? this.#waitingFor() : undefined;
     if (awaited === undefined) return undefined;
     return new TrubaError("LOADING", `the node is waiting for ${awaited}`, { retryAfterMs: 100 });
   }
@@ -89,24 +92,24 @@ export class OwnMembership {
   }
 
   /**
-   * Before a stop, after which the disk may be wiped: drains the node, and waits until another
-   * member has its documents, at most `documentHandOverMaxMs`.
+   * Drains the node, and waits up to `documentHandOverMaxMs` for another member to receive its
+   * documents. Called before a stop: documents are not in the log, and the disk may be wiped next.
    */
   async handOverDocuments(): Promise<void> {
-    const { node, seats, statuses, clock, logger } = this.#parts;
-    if (this.isRemoved || seats.roster.members.length === 1) return;
+    const { node, local, statuses, clock, logger } = this.#parts;
+    if (this.isRemoved || local.roster.members.length === 1) return;
     const endMs = clock.monotonicMs() + limits.documentHandOverMaxMs;
     await Promise.race([node.drain(), delay(clock, limits.documentHandOverMaxMs)]);
     const mayWait = (): boolean => statuses.current.length > 0 && clock.monotonicMs() < endMs;
     while (!this.documents.isDrained() && mayWait()) await delay(clock, 10);
     if (!this.documents.isDrained())
-      logger.warn({}, "some document changes may be on this node only; keep its data directory");
+      logger.warn({}, "some document changes may exist only on this node; keep its data directory");
   }
 
-  /** Called with each tick. */
+  /** Called on every tick. */
   advance(passedMs: number): void {
-    const { seats, changes, logger } = this.#parts;
-    const { roster, facts } = seats;
+    const { local, changes, logger } = this.#parts;
+    const { roster, facts } = local;
     const self = memberOf(roster, facts.node);
     if (this.#state === "removed") return;
     this.#runningMs += passedMs;
@@ -117,26 +120,32 @@ export class OwnMembership {
       this.departure.removed();
     } else if (self === undefined) this.#checkName();
     else if (isLeaving(roster, facts.node)) {
-      // A drained node takes no operations, so it must not lead any more.
+      // Drain only after losing every vote. A drained node accepts no operations, so it would block
+      // any partition that it still led.
       if (changes.isReleased(self)) void this.#drain();
-    } else if (this.#state === "starting" && this.#awaited() === undefined) this.#state = "ready";
+    } else if (this.#state === "starting" && this.#waitingFor() === undefined)
+      this.#state = "ready";
   }
 
   /**
-   * A first node that is started on a wiped disk without `--join` founds a second cluster. It
-   * stops when its former cluster calls. A restored node is meant to succeed its former cluster.
+   * Detects an accidental second cluster. A first node that starts on a wiped disk without `--join`
+   * founds a new cluster, and acknowledges writes that the real cluster never sees. So it stops
+   * when a member of its former cluster dials it. A restored node is exempt, because it is meant to
+   * replace its former cluster.
    */
   called({ cluster: clusterId, callee, address = "HOST:PORT" }: PeerHello): void {
-    const { node, seats, logger } = this.#parts;
+    const { node, local, logger } = this.#parts;
     const { identity } = node;
     if (clusterId === "" || clusterId === identity.clusterId) return;
-    if (!seats.hasAlwaysBeenAlone || identity.wasRestored === true) return;
-    if (callee !== calleeText(identity.clusterName, seats.facts)) return;
+    if (!local.hasAlwaysBeenAlone || identity.wasRestored === true) return;
+    // The dialer must expect this exact name and address, so that a stray dial cannot stop a node.
+    if (callee !== calleeText(identity.clusterName, local.facts)) return;
+    // Stored, so that a restart does not resume serving the second cluster.
     try {
       identity.storeFormerCluster({ clusterId, address });
     } catch (error) {
       if (systemErrorCode(error) === undefined) throw error;
-      logger.warn({ why: errorText(error) }, "node.json is not written");
+      logger.warn({ why: errorText(error) }, "failed to write node.json");
     }
     node.fail(formerClusterError({ clusterId, address }));
   }
@@ -151,31 +160,31 @@ export class OwnMembership {
     return forwards && this.#leaderlessMs >= electionMaxMs && !this.#reachesLeader;
   }
 
-  /** A partition serves once the node's own first operation is applied, so it has caught up. */
+  /** A partition serves once this node's first operation is applied, which proves it caught up. */
   get #hasCaughtUp(): boolean {
-    const { node, seats, directory } = this.#parts;
+    const { node, local, directory } = this.#parts;
     if (!directory.forwards) return node.partitions.every(({ serves }) => serves);
     return node.partitions.every(({ id, serves }) => {
-      // One lost partition must not keep the nodes from serving all others.
+      // One partition without a leader must not keep the node from serving the others.
       if (directory.leaderOf(id) === undefined)
         return this.#runningMs >= electionMaxMs && this.#reachesLeader;
-      const replica = seats.replicaOf(seats.facts.node, id);
+      const replica = local.replicaOf(local.facts.node, id);
       if (serves || replica === 0) return true;
-      // The node forwards the requests of a replica that is still arriving.
-      return !isUniform(seats.roster) && !directory.votersOf(id).includes(replica);
+      // Requests for a replica that is still arriving are forwarded, so it need not be awaited.
+      return !isUniform(local.roster) && !directory.votersOf(id).includes(replica);
     });
   }
 
-  #awaited(): string | undefined {
-    const { seats, changes } = this.#parts;
+  #waitingFor(): string | undefined {
+    const { local, changes } = this.#parts;
     const isSpare = this.#isSpare;
-    const { roster, facts } = seats;
+    const { roster, facts } = local;
     const self = memberOf(roster, facts.node);
     if (self === undefined) return "the leader to add it to the cluster";
     if (roster.expected !== undefined)
-      return `all ${roster.expected} nodes of ${roster.wasRestored ? "--members, and their replicas" : "--join"}`;
+      return `all ${roster.expected} nodes listed in ${roster.wasRestored ? "--members, and their replicas" : "--join"}`;
     if (!this.#hasCaughtUp) return "its replicas to catch up";
-    if (!changes.hasDueVotes(self, { isSpare })) return "the votes that are due to it";
+    if (!changes.hasDueVotes(self, { isSpare })) return "its promotion to voter";
     if (
       roster.members.some((member) => member.name === self.name && isLeaving(roster, member.node))
     )
@@ -191,21 +200,23 @@ export class OwnMembership {
     if (this.#state === "draining") this.#state = "drained";
   }
 
-  /** Another node may have taken the name or the source since this one was welcomed. */
+  /** Another node may have taken this node's name or document source since its welcome. */
   #checkName(): void {
-    const { node, seats } = this.#parts;
-    const { roster, facts } = seats;
+    const { node, local } = this.#parts;
+    const { roster, facts } = local;
     const conflict = nameConflict(roster, facts);
     if (conflict !== undefined) node.fail(new TrubaError("BADCONFIG", conflict));
     else if (isSourceTaken(roster, sourceOf(facts)))
-      node.fail(new Error(`an earlier ${facts.name} has joined meanwhile; start the node again`));
+      node.fail(
+        new Error(`another node named ${facts.name} joined in the meantime; start the node again`),
+      );
   }
 }
 
 export function formerClusterError({ clusterId, address }: FormerCluster): TrubaError {
   return new TrubaError(
     "BADCONFIG",
-    `this node has founded a new cluster, but its former cluster ${clusterId} still runs at ${address}. ` +
+    `this node has created a new cluster, but its former cluster ${clusterId} is still running at ${address}. ` +
       `Nothing was deleted. To return to that cluster, move the data directory aside and start with --join ${address}. ` +
       `To serve this directory's data instead, run "truba recover" on it`,
   );

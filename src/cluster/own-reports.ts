@@ -12,7 +12,7 @@ import type { Seats } from "./seats.ts";
 
 interface ReportParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly directory: Directory;
   readonly checkpoints: Checkpoints;
 }
@@ -24,11 +24,11 @@ export class OwnReports {
     this.#parts = parts;
   }
 
-  /** The largest replica that this node's memory and disk can take; 0 = it refuses new data. */
+  /** The largest replica that fits in this node's memory and disk; 0 if it rejects new data. */
   get spareBytes(): number {
     const { memory, wal, condition } = this.#parts.node;
     if (condition === "diskfull" || memory.report?.isFull === true) return 0;
-    // A checkpoint is written before its predecessor is deleted.
+    // The disk must fit two checkpoints, because a new one is written before the old is deleted.
     const bytes = Math.min(memory.spareBytes, wal.spareBytes / 2, Number.MAX_SAFE_INTEGER);
     return Math.max(1, Math.floor(bytes));
   }
@@ -37,25 +37,32 @@ export class OwnReports {
     return this.#parts.node.partitions.flatMap(({ id }) => this.of(id) ?? []);
   }
 
-  /** `undefined` unless the replica that the roster names is here. */
+  /** `undefined` unless the replica that the roster assigns to this node is running here. */
   of(partition: number): ReplicaReport | undefined {
-    const { node, seats } = this.#parts;
-    const group = seats.group(partition);
-    if (group?.replica !== seats.replicaOf(seats.facts.node, partition)) return undefined;
-    const local = must(node.partitions[partition]);
+    const { node, local } = this.#parts;
+    const group = local.group(partition);
+    if (group?.replica !== local.replicaOf(local.facts.node, partition)) return undefined;
+    const localPartition = must(node.partitions[partition]);
     const { term, role, configuration } = group.raft;
     const lead =
       role === roles.leader
-        ? { learners: this.#learners(partition, group), totals: totalsOf(local) }
+        ? { learners: this.#learners(partition, group), totals: totalsOf(localPartition) }
         : undefined;
     const service = this.#service(partition);
-    return { partition, term, bytes: bytesOf(local), service, voters: configuration.voters, lead };
+    return {
+      partition,
+      term,
+      bytes: bytesOf(localPartition),
+      service,
+      voters: configuration.voters,
+      lead,
+    };
   }
 
-  /** The report of the partition's leader, wherever that is, or else the next best. */
+  /** The report of the partition's leader, local or remote, or else the next best report. */
   best(partition: number): ReplicaReport | undefined {
-    const { seats, directory } = this.#parts;
-    const isOwn = directory.leaderOf(partition) === seats.facts.node;
+    const { local, directory } = this.#parts;
+    const isOwn = directory.leaderOf(partition) === local.facts.node;
     return isOwn ? this.of(partition) : directory.bestReport(partition);
   }
 

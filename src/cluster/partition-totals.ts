@@ -1,15 +1,15 @@
-/** The counts of one partition that status and INFO sum over the cluster. */
+/** Per-partition counters, which the status and INFO sum over the cluster. */
 import type { Partition } from "../partition/partition.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 
 export interface PartitionTotals {
-  /** Operations applied since the partition began. */
+  /** Operations applied since the partition was created. */
   readonly operations: number;
   readonly records: number;
   readonly expiringRecords: number;
   readonly queues: number;
   readonly tasks: Readonly<Record<"waiting" | "delayed" | "leased" | "dead", number>>;
-  /** Without the runs of workflows. */
+  /** Excludes workflow runs. */
   readonly sessions: Readonly<Record<"active" | "stored" | "dead", number>>;
 }
 
@@ -24,7 +24,7 @@ export function totalsOf({ stack, number: operations }: Partition): PartitionTot
   return { operations, records, expiringRecords, queues, tasks, sessions };
 }
 
-/** The memory that a replica takes. */
+/** The memory that a replica uses. */
 export function bytesOf({ state, stack }: Partition): number {
   return state.memoryBytes + stack.indexBytes;
 }

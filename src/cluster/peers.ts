@@ -1,7 +1,7 @@
 /**
- * The links of a node: one to each other node. Both sides dial, with growing pauses, so a node that
- * returns is linked at once. Of two links that cross, both sides keep the one that the node with
- * the higher id has dialed. It knows nothing of Raft.
+ * Maintains one link to each other node. Both sides dial, with exponential back-off, so a restarted
+ * node is linked immediately. If both dial at once, both keep the link that the node with the
+ * higher id opened. This module knows nothing about Raft.
  */
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
@@ -17,27 +17,27 @@ import { isRemoved, levelOf, memberOf } from "./roster.ts";
 
 export interface PeerEvents {
   readonly build: Build;
-  /** This node's answer to a hello. */
+  /** This node's reply to a hello. */
   welcome(): Welcome;
   /** The address that this node advertises. */
   address(): Address;
-  /** A caller has passed the secret check. */
+  /** A dialer has passed the secret check. */
   called(hello: PeerHello): void;
-  /** Resolves with whether this node's roster has been confirmed to be the newest. */
+  /** Resolves with whether a quorum has confirmed that this node's roster is the newest. */
   confirmRoster(): Promise<boolean>;
   up(node: number): void;
   down(node: number, byPeer: boolean): void;
   section(node: number, kind: number, partition: number, body: Buffer): void;
-  /** A connection for a checkpoint has come. */
+  /** A peer has connected to send a checkpoint. */
   checkpoint(link: Link): void;
-  /** A gateway has connected; `run` is the run of its node. */
+  /** A gateway has connected to forward requests. `run` identifies the gateway's process. */
   forward(link: Link, run: number): void;
-  /** Another node makes a backup, and needs partitions from here. */
+  /** A peer that is making a backup has connected to fetch partitions. */
   backup(link: Link): void;
   refused(refusal: PeerRefusal, address: Address): void;
 }
 
-/** `node` 0: any node that answers there. */
+/** An address to dial. A `node` of 0 accepts any node that answers there. */
 export interface Target {
   readonly node: number;
   readonly address: Address;
@@ -53,10 +53,10 @@ interface Peer {
 
 interface Attempts {
   count: number;
-  /** Monotonic; Infinity while one is under way. */
+  /** The monotonic time of the next attempt; Infinity while one is in progress. */
   nextMs: number;
-  /** The last reason that the log was told. */
-  told: string;
+  /** The last failure that was logged, to avoid repeating it. */
+  lastLogged: string;
 }
 
 const firstPauseMs = 100;
@@ -91,12 +91,12 @@ export class Peers {
     for (const { link } of this.#peers.values()) link.flush();
   }
 
-  /** Dials the targets that have no link and whose pause is over. */
+  /** Dials each target that has no link and whose back-off has elapsed. */
   reach(targets: readonly Target[]): void {
     const nowMs = this.#environment.clock.monotonicMs();
     for (const target of targets) {
       const key = `${target.node} ${addressText(target.address)}`;
-      const attempts = this.#attempts.get(key) ?? { count: 0, nextMs: 0, told: "" };
+      const attempts = this.#attempts.get(key) ?? { count: 0, nextMs: 0, lastLogged: "" };
       if (this.#peers.has(target.node)) this.#attempts.delete(key);
       else if (attempts.nextMs <= nowMs) {
         this.#attempts.set(key, attempts);
@@ -105,7 +105,7 @@ export class Peers {
     }
   }
 
-  /** A connection of its own. Rejects as {@link dial} does. */
+  /** Opens a dedicated connection. Rejects with the errors of {@link dial}. */
   dial({ node: to, address }: Target, purpose: Purpose): ReturnType<typeof dial> {
     const { node: from, run, clusterId: cluster, clusterName, roster } = this.#events.welcome();
     const { secret = "" } = this.#credentials;
@@ -117,21 +117,21 @@ export class Peers {
     return dial(this.#environment, address, { ...hello, callee, address: own });
   }
 
-  /** The caller hands all events of the connection on, from its first byte. */
+  /** The caller forwards all events of the connection, from its first byte on. */
   accept(connection: Connection): ConnectionEvents {
     const link = new Link(connection, this.#environment.clock, "hello");
     answerHello(link, (hello) => this.#admit(link, hello));
     return link;
   }
 
-  /** Until now every connection was told to come back. */
+  /** Starts admitting peers. Until this call, every hello is answered with BUSY. */
   start(): void {
     this.#isOpen = true;
   }
 
   stop(): void {
     this.#isOpen = false;
-    for (const { link } of this.#peers.values()) link.close("this node stops");
+    for (const { link } of this.#peers.values()) link.close("this node is stopping");
   }
 
   async #attempt(target: Target, attempts: Attempts): Promise<void> {
@@ -142,28 +142,32 @@ export class Peers {
       this.#install(welcome.node, { link, run: welcome.run, dialer: this.#events.welcome().node });
     } catch (error) {
       const why = errorText(error);
-      if (why !== attempts.told && this.#isOpen)
-        logger.warn({ address: addressText(target.address), why }, "a node is not reached");
-      attempts.told = why;
+      if (why !== attempts.lastLogged && this.#isOpen)
+        logger.warn({ address: addressText(target.address), why }, "cannot reach peer");
+      attempts.lastLogged = why;
       if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
     }
     const halfMs = Math.min(limits.peerRedialMaxMs, firstPauseMs * 2 ** attempts.count++) / 2;
     attempts.nextMs = clock.monotonicMs() + halfMs + randomBelow(random, halfMs);
   }
 
-  /** Rejects with {@link PeerRefusal}. */
+  /** Checks a hello and hands the link to its user. Rejects with {@link PeerRefusal}. */
   async #admit(link: Link, hello: PeerHello): Promise<void> {
     const { from, run, purpose } = hello;
     checkSecret(hello, this.#credentials);
     this.#events.called(hello);
     checkHello(hello, this.#events.welcome(), this.#events.build);
-    // A new node chooses its source by the roster, and could not be added without a majority.
+    // Welcome a new node only with a confirmed roster. It picks its document source from that
+    // roster, and a stale one could give it a source that is already in use. Without a majority it
+    // could not be added anyway.
     if (hello.cluster === "" && this.#isOpen && !(await this.#events.confirmRoster())) {
-      const text = `it cannot reach a majority of its cluster; if most voters are lost for good, run "truba recover" on a surviving node`;
+      const text = `that node cannot reach a majority of its cluster; if most voters are permanently lost, run "truba recover" on a surviving node`;
       throw new PeerRefusal("BUSY", text);
     }
     const known = this.#peers.get(from);
-    // After a power loss the link of the last run is still there, and answers no more.
+    // The same node id with another run is either a restart or a copied data directory, and a copy
+    // could vote twice in one term. After a power loss the previous run's link still looks open, so
+    // probe it: a reply proves that both processes are alive.
     if (known !== undefined && known.run !== run && (await known.link.probe())) throw copied();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
     link.say(`OK ${JSON.stringify(this.#events.welcome())}`, purpose === "ask");
@@ -176,18 +180,21 @@ export class Peers {
   #install(node: number, peer: Peer): void {
     const { link } = peer;
     const known = this.#peers.get(node);
-    const yields = known !== undefined && (known.run !== peer.run || known.dialer > peer.dialer);
+    // Keep an existing link from another run until it closes, so that two processes never speak for
+    // one node. Within a run, the higher dialer id wins, so both sides keep the same link.
+    const keepsExisting =
+      known !== undefined && (known.run !== peer.run || known.dialer > peer.dialer);
     if (
-      yields ||
+      keepsExisting ||
       !this.#isOpen ||
       link.isClosed ||
       isRemoved(this.#events.welcome().roster, node)
     ) {
-      link.close("another link stands");
+      link.close("superseded by another link");
       return;
     }
     this.#peers.set(node, peer);
-    known?.link.close("another link stands");
+    known?.link.close("superseded by another link");
     this.#events.up(node);
     link.open({
       section: (kind, partition, body) => this.#events.section(node, kind, partition, body),
@@ -195,7 +202,7 @@ export class Peers {
         if (this.#peers.get(node) !== peer) return;
         this.#peers.delete(node);
         if (!this.#isOpen) return;
-        this.#environment.logger.info({ node, why }, "the link to a node has ended");
+        this.#environment.logger.info({ node, why }, "peer disconnected");
         this.#events.down(node, byPeer);
       },
     });

@@ -1,4 +1,4 @@
-/** The replicas of a partition as status and clients show them. */
+/** Describes a partition's replicas for the status and for clients. */
 import { must } from "../base/assert.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { PartitionPlace, ReplicaPlace } from "./cluster-view.ts";
@@ -11,7 +11,7 @@ import type { Statuses } from "./statuses.ts";
 
 export interface PlaceParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
@@ -20,35 +20,35 @@ export interface PlaceParts {
 const roleRanks = { leader: 0, voter: 1, learner: 2 } as const;
 
 export function placeOf(parts: PlaceParts, partition: number): PartitionPlace {
-  const { node, seats, directory } = parts;
-  const local = must(node.partitions[partition]);
+  const { node, local, directory } = parts;
+  const localPartition = must(node.partitions[partition]);
   const report = directory.bestReport(partition);
-  const isCurrent = !local.isAbsent && (!directory.forwards || local.serves);
+  const isCurrent = !localPartition.isAbsent && (!directory.forwards || localPartition.serves);
   return {
     partition,
-    term: Math.max(seats.group(partition)?.raft.term ?? 0, report?.term ?? 0),
-    wanted: replicasDue(seats.roster),
+    term: Math.max(local.group(partition)?.raft.term ?? 0, report?.term ?? 0),
+    wanted: replicasDue(local.roster),
     replicas: replicasOf(parts, partition),
-    totals: isCurrent ? totalsOf(local) : report?.lead?.totals,
+    totals: isCurrent ? totalsOf(localPartition) : report?.lead?.totals,
   };
 }
 
 /** The leader first, then voters, then learners. */
 export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[] {
-  const { seats, statuses, directory, reports } = parts;
+  const { local, statuses, directory, reports } = parts;
   const { forwards } = directory;
-  const local = must(parts.node.partitions[partition]);
-  const ownBytes = local.isAbsent ? 0 : bytesOf(local);
+  const localPartition = must(parts.node.partitions[partition]);
+  const ownBytes = localPartition.isAbsent ? 0 : bytesOf(localPartition);
   const leader = directory.leaderOf(partition);
   const voters = directory.votersOf(partition);
   const learners = forwards ? reports.best(partition)?.lead?.learners : undefined;
-  const places = seats.holdersOf(partition).map(({ node, name, replicas }): ReplicaPlace => {
+  const places = local.holdersOf(partition).map(({ node, name, replicas }): ReplicaPlace => {
     const replica = must(replicas[partition]);
-    const isSelf = node === seats.facts.node;
+    const isSelf = node === local.facts.node;
     const report = statuses.report(node, partition);
     const role = node === leader ? "leader" : voters.includes(replica) ? "voter" : "learner";
     const percent = learners?.get(replica) ?? 0;
-    const serves = isSelf ? local.serves : report?.service === "serving";
+    const serves = isSelf ? localPartition.serves : report?.service === "serving";
     const isGoing = forwards && directory.isGoing(node, partition);
     const isArriving = forwards && !isGoing && role === "learner" && percent < 100 && !serves;
     return {
@@ -58,7 +58,7 @@ export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[]
       isUp: directory.isReachable(node),
       move: isGoing ? "draining" : isArriving ? "arriving" : undefined,
       percent: isArriving ? percent : undefined,
-      position: isSelf ? local.position : (statuses.last(node)?.applied[partition] ?? 0),
+      position: isSelf ? localPartition.position : (statuses.last(node)?.applied[partition] ?? 0),
       bytes: isSelf || !forwards ? ownBytes : (report?.bytes ?? 0),
     };
   });

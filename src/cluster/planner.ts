@@ -1,16 +1,15 @@
 /**
- * Decides which members hold each partition, once a cluster has been spread. Pure: every move under
- * way is in the roster, so any leader of the first partition can continue it. The rules, in order:
+ * Decides which members hold each partition, once a cluster has been spread. Pure: every move in
+ * progress is recorded in the roster, so any leader of partition 0 can continue it. The rules:
  *
- *     1. A partition with too few usable replicas gets one on the running node with the fewest.
- *     2. A partition with too many drains its least useful one, or else the fullest node's.
- *     3. In a calm cluster, a replica moves to a node that has at least two fewer.
- *     4. When nothing moves, the leaders are evened out.
+ * 1. A partition with too few usable replicas gets one on the running node that has the fewest.
+ * 2. A partition with too many drains its least useful replica, or else the fullest node's.
+ * 3. In a stable cluster, a replica moves to a node that has at least two fewer.
+ * 4. When nothing is moving, leadership is balanced.
  *
- * A partition has one move at a time, and a node receives one replica at a time. A partition
- * without a leader is left alone: nothing could fill a new replica, and an unreachable one may hold
- * the only data. The planner only marks a replica as draining. The keeper decides when it can lose
- * its vote, and only then does it go.
+ * A move copies a whole partition, so each partition and each target has one move at a time. The
+ * planner only marks a replica as draining. The reconciler demotes it once a successor can vote,
+ * and only then is it deleted. So a move never lowers the number of voters.
  */
 import { must } from "../base/assert.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
@@ -18,23 +17,23 @@ import { evenLeaders } from "./leader-balance.ts";
 import { type Member, type Roster, isLeaving, isUniform, replicasDue } from "./roster.ts";
 
 export interface NodeHealth {
-  /** Without a link it is `silent`, after `dead-after` `dead`, and after `rebuild-after` `lost`. */
+  /** An unreachable node is `silent`, `dead` after `dead-after`, `lost` after `rebuild-after`. */
   readonly state: "up" | "silent" | "dead" | "lost";
-  /** The largest replica that its memory and its disk can take. */
+  /** The size of the largest replica that fits in its memory and on its disk. */
   readonly spareBytes: number;
-  /** It refuses new data. */
+  /** Whether the node rejects new data. */
   readonly isFull: boolean;
 }
 
-/** As the partition's leader has last reported it. */
+/** A partition's state, as last reported by its leader. */
 export interface PartitionHealth {
-  /** 0 = none is reachable. */
+  /** 0 if no leader is reachable. */
   readonly leader: ReplicaId;
   readonly voters: readonly ReplicaId[];
   /** Learners that could be promoted. */
   readonly caughtUp: readonly ReplicaId[];
   readonly bytes: number;
-  /** Its draining replica has lost its vote for good, and serves no request any more. */
+  /** Whether the draining replica has permanently lost its vote and has stopped serving. */
   readonly isDrained: boolean;
 }
 
@@ -42,16 +41,16 @@ export interface Survey {
   /** By node id, for every member. */
   readonly nodes: ReadonlyMap<number, NodeHealth>;
   readonly partitions: readonly PartitionHealth[];
-  /** All members have been up for `rebalance-after`. */
+  /** Whether all members have been up for `rebalance-after`. */
   readonly isCalm: boolean;
 }
 
-/** A member while the plan is made. */
+/** A member's working state during planning. */
 interface Host extends NodeHealth {
   readonly member: Member;
   readonly replicas: ReplicaId[];
   readonly isLeaving: boolean;
-  /** Its replicas that are not draining. */
+  /** The number of its replicas that are not draining. */
   count: number;
   isReceiving: boolean;
 }
@@ -63,13 +62,13 @@ interface Holding {
   readonly isCaughtUp: boolean;
 }
 
-/** A partition while the plan is made. */
+/** A partition's working state during planning. */
 interface Group extends PartitionHealth {
   readonly partition: number;
   /** Its replicas that are neither draining nor on a leaving member. */
   kept: Holding[];
   draining: Holding | undefined;
-  /** This plan has changed it, so the leader's report is outdated. */
+  /** Whether this plan has changed the partition, which makes the leader's report outdated. */
   isChanged: boolean;
 }
 
@@ -80,23 +79,26 @@ interface Move {
 
 const absenceRanks = { up: 0, silent: 1, dead: 2, lost: 3 } as const;
 
-/** The roster after the next steps, under the same version; the same object if there are none. */
+/** Returns the roster after the next steps, with the same version; the same object if unchanged. */
 export function planned(roster: Roster, survey: Survey): Roster {
   if (roster.placement === undefined || awaitsRestoredMembers(roster, survey)) return roster;
   const plan = new Plan(roster, survey);
+  // Leave leaderless partitions alone: nothing could fill a new replica, and an unreachable one may
+  // hold the only copy of the data.
   const led = plan.groups.filter(({ leader }) => leader !== 0);
   for (const group of led) plan.endDrain(group);
-  // The partitions that are closest to losing their majority get the free targets first.
-  const needy = led.filter((group) => usableCount(group) < plan.wanted);
-  for (const group of needy.sort((a, b) => usableCount(a) - usableCount(b))) plan.repair(group);
+  // Repair first the partitions that are closest to losing their majority.
+  const underReplicated = led.filter((group) => usableCount(group) < plan.wanted);
+  for (const group of underReplicated.sort((a, b) => usableCount(a) - usableCount(b)))
+    plan.repair(group);
   for (const group of led) plan.trim(group);
   if (survey.isCalm && (roster.leaving ?? []).length === 0) plan.balance(led);
-  const leaders = plan.leaders({ mayChange: led.every(isAtRest) });
+  const leaders = plan.leaders({ mayChange: led.every(isStable) });
   const isSame = leaders?.join() === roster.leaders?.join();
   return isSame && !led.some(({ isChanged }) => isChanged) ? roster : { ...plan.roster, leaders };
 }
 
-/** Otherwise the members that start first would get all new replicas, and may be too small. */
+/** After a restore, wait for all members, or the first to start would get every new replica. */
 function awaitsRestoredMembers(roster: Roster, { nodes }: Survey): boolean {
   const isUntouched =
     roster.wasRestored && roster.expected !== undefined && roster.nextReplica === 2;
@@ -139,11 +141,11 @@ class Plan {
     return { ...this.#before, nextReplica: this.#nextReplica, members, draining };
   }
 
-  /** Releases a drained replica, or keeps it after all. */
+  /** Releases a replica that has finished draining, or cancels its drain. */
   endDrain(group: Group): void {
     const { draining } = group;
     if (draining === undefined) return;
-    // A leaving member's replica goes with it. Its mark would only hold up the next move.
+    // A leaving member's replica is removed with the member, so its mark would only block a move.
     const { isLeaving: goes } = draining.host;
     if (!goes && this.#mustCancel(group, draining)) {
       group.kept.push(draining);
@@ -154,9 +156,9 @@ class Plan {
     group.isChanged = true;
   }
 
-  /** Rule 1. The replica that is replaced drains in the same change. */
+  /** Rule 1. The replica being replaced is marked as draining in the same roster change. */
   repair(group: Group): void {
-    if (!isAtRest(group) || group.kept.length > this.wanted) return;
+    if (!isStable(group) || group.kept.length > this.wanted) return;
     const target = this.#targetFor(group);
     if (target === undefined) return;
     if (group.kept.length === this.wanted) drain(group, leastUseful(group));
@@ -183,12 +185,12 @@ class Plan {
     }
   }
 
-  /** Rule 4. Unless `mayChange`, it only drops the choices that cannot lead any more. */
+  /** Rule 4. Without `mayChange`, it only clears assignments to replicas that cannot lead. */
   leaders({ mayChange }: { mayChange: boolean }): ReplicaId[] | undefined {
     if (isUniform(this.#before)) return undefined;
     const choices = this.groups.map(({ partition, kept, leader }) => {
       const chosen = this.#before.leaders?.[partition];
-      // A node that restarts gets its partitions back.
+      // A silent node keeps its assignments, so that it gets its partitions back after a restart.
       const fit = kept.filter(
         ({ host, replica, votes }) =>
           votes && (host.state === "up" || (host.state === "silent" && replica === chosen)),
@@ -202,7 +204,7 @@ class Plan {
     return hosts.map((host, partition) => host?.replicas[partition] ?? 0);
   }
 
-  /** A node with so many would only have to pass another replica on, so busy nodes are awaited. */
+  /** The fair share of replicas per node. A node above it would only have to pass one on again. */
   get #share(): number {
     return (this.groups.length * this.wanted) / this.#hosts.filter(isRunning).length;
   }
@@ -235,23 +237,24 @@ class Plan {
     return group;
   }
 
-  /** After a cancelled drain the partition has a replica too many, and rule 2 picks a worse one. */
+  /** A cancelled drain leaves one replica too many, and rule 2 then drains a less useful one. */
   #mustCancel({ kept }: Group, draining: Holding): boolean {
     if (kept.length < this.wanted) return true;
     if (draining.votes && kept.some(isStuck)) return true;
-    const sound = kept.filter((held) => isUsable(held) && held.host.state !== "dead");
-    return sound.length < this.wanted && isUsable(draining) && draining.host.state === "up";
+    const healthy = kept.filter((held) => isUsable(held) && held.host.state !== "dead");
+    return healthy.length < this.wanted && isUsable(draining) && draining.host.state === "up";
   }
 
   /**
-   * A replica of the fullest node that has one to give; a follower's, which saves a transfer. If
-   * its partitions are all moving, they are awaited: a lesser node would need the replica back.
+   * Picks a replica of the fullest node, preferring a follower to save a leadership transfer. If
+   * all of that node's partitions are moving, it waits: an emptier node would need its replica
+   * back.
    */
   #bestMove(groups: readonly Group[], target: Host): Move | undefined {
     let best: (Move & { rank: number; isFree: boolean }) | undefined;
     for (const group of groups) {
       if (!canTake(target, group)) continue;
-      const isFree = group.kept.length === this.wanted && isAtRest(group);
+      const isFree = group.kept.length === this.wanted && isStable(group);
       for (const source of group.kept) {
         if (source.host.count < target.count + 2) continue;
         const isFollower = source.replica !== group.leader;
@@ -263,15 +266,16 @@ class Plan {
   }
 
   #targetFor(group: Group): Host | undefined {
-    const able = this.#hosts.filter((host) => isRunning(host) && canTake(host, group));
+    const targets = this.#hosts.filter((host) => isRunning(host) && canTake(host, group));
     const share = this.#share;
-    able.sort((a, b) => a.count - b.count);
-    return able.find(
-      ({ count, isReceiving }) => !isReceiving && (count < share || count === able[0]?.count),
+    targets.sort((a, b) => a.count - b.count);
+    return targets.find(
+      ({ count, isReceiving }) => !isReceiving && (count < share || count === targets[0]?.count),
     );
   }
 
   #add(group: Group, host: Host): void {
+    // Always a fresh id, even if this node held the partition before; see `Member.replicas`.
     const replica = this.#nextReplica++;
     host.replicas[group.partition] = replica;
     host.count++;
@@ -292,11 +296,12 @@ function isRunning(host: Host): boolean {
   return host.state === "up" && !host.isLeaving;
 }
 
+/** A target needs the capacity for the replica, or one failure would overload the next node. */
 function canTake(host: Host, { partition, bytes }: Group): boolean {
   return host.replicas[partition] === 0 && !host.isFull && host.spareBytes >= bytes;
 }
 
-/** A learner that will not catch up. It holds nothing of value, so nobody waits for it long. */
+/** Whether this is a learner that cannot catch up. It has no vote, so it is replaced quickly. */
 function isStuck({ host, votes, isCaughtUp }: Holding): boolean {
   if (votes) return false;
   return host.state === "dead" || host.state === "lost" || (host.isFull && !isCaughtUp);
@@ -310,7 +315,7 @@ function usableCount({ kept }: Group): number {
   return kept.filter(isUsable).length;
 }
 
-function isAtRest({ isChanged, draining, kept }: Group): boolean {
+function isStable({ isChanged, draining, kept }: Group): boolean {
   if (isChanged || draining !== undefined) return false;
   return kept.every((held) => held.isCaughtUp || isStuck(held));
 }

@@ -1,4 +1,7 @@
-/** Decides whether a member may be removed. Pure. */
+/**
+ * Decides whether a member may be removed. Pure. A removal cannot be cancelled, so everything that
+ * could keep it from finishing safely is checked before it starts.
+ */
 import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
@@ -18,13 +21,14 @@ export function checkRemoval(
   { name, force }: Removal,
 ): number {
   const named = members.filter((member) => member.name === name);
-  // A member that is being replaced shares its name with its successor, which is not meant.
+  // A member that is being replaced has the same name as its successor. Prefer the leaving one.
   const member = named.find(({ node }) => isLeaving(roster, node)) ?? named[0];
   if (member === undefined) {
     const names = members.map((each) => each.name).join(", ");
-    throw new TrubaError("NOMEMBER", `name is ${shown(name)}; the members are ${names}`);
+    throw new TrubaError("NOMEMBER", `no member is named ${shown(name)}; the members are ${names}`);
   }
   if (isLeaving(roster, member.node)) return member.node;
+  // At level 1 the leader may run a version that ignores `leaving` and adds the member back.
   if (levelOf(roster) === firstLevel) {
     const text = `removing a member needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
     throw new TrubaError("NOTSUPPORTED", text);
@@ -37,21 +41,25 @@ export function checkRemoval(
     throw new TrubaError("BADCHANGE", `${name} is the last member, and holds the only data`);
   const voters = votersDue(next);
   const down = after.filter(({ isUp }) => !isUp).map((each) => each.name);
+  // The remaining members must be able to form a majority, or writes would stop when this one goes.
   if (2 * (after.length - down.length) <= voters) {
-    const text = `without ${name} no majority would be running; first start or remove ${down.join(", ")}`;
+    const text = `removing ${name} would leave no running majority; first start or remove ${down.join(", ")}`;
     throw new TrubaError("BADCHANGE", text);
   }
+  // Going from three members to two leaves one voter, so a lost disk can then lose acknowledged
+  // writes. The operator must ask for that explicitly.
   if (voters < votersDue(roster) && !force) {
-    const text = `without ${name} the number of voters falls from ${votersDue(roster)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
+    const text = `removing ${name} reduces the voters from ${votersDue(roster)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
     throw new TrubaError("BADCHANGE", text);
   }
   return member.node;
 }
 
 /**
- * For a cluster that has been spread. A removal cannot be cancelled, so each of the member's
- * replicas needs a running majority and, unless `force`, a node to go to. `spareBytes`: by the id
- * of each running member. Throws TrubaError BADCHANGE.
+ * Additional checks for a cluster that has been spread. Each of the member's partitions needs a
+ * running majority and, without `force`, a node with the capacity for a new replica. Otherwise the
+ * removal could never finish. `spareBytes` is keyed by the id of each running member. Throws
+ * TrubaError BADCHANGE.
  */
 export function checkMovable(
   roster: Roster,
@@ -73,7 +81,7 @@ export function checkMovable(
       .filter(({ id }) => replicas.every((replica) => replica.node !== id))
       .sort((a, b) => b.bytes - a.bytes);
     if (target === undefined || target.bytes < bytes) {
-      const text = `no other running member has the memory and disk for partition ${partition} (${sizeText(bytes)}), which ${own.name} holds; add or start a node first, or use --force, and the removal waits for one`;
+      const text = `no other running member has the memory and disk for partition ${partition} (${sizeText(bytes)}), which ${own.name} holds; add or start a node first, or use --force to let the removal wait for one`;
       throw new TrubaError("BADCHANGE", text);
     }
     target.bytes -= bytes;

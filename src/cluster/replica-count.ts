@@ -1,4 +1,4 @@
-/** Counts the replicas that hold a node's answered writes: see `ClusterView.replicated`. */
+/** Counts the replicas that hold a node's acknowledged writes; see `ClusterView.replicated`. */
 import { must } from "../base/assert.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Replication } from "./cluster-view.ts";
@@ -10,7 +10,7 @@ import { type Statuses, lagOf } from "./statuses.ts";
 
 interface CountParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly peers: Peers;
@@ -27,26 +27,26 @@ export function countReplicas(parts: CountParts, wanted: Replication): Promise<n
 }
 
 function countByPartition(parts: CountParts, wanted: Replication): Promise<number> {
-  const { node: own, seats, statuses, peers } = parts;
+  const { node: own, local, statuses, peers } = parts;
   const { partitions = own.partitions.map(({ id }) => id) } = wanted;
   const positions = new Map<number, number>();
-  // Only a barrier covers the writes that a host has answered.
+  // The local position does not cover forwarded writes, so get each position through a barrier.
   const asked = partitions.map(async (partition) => {
     positions.set(partition, await must(own.routes[partition]).query("position", undefined));
   });
   void Promise.allSettled(asked).then(() => {
     const awaited = JSON.stringify(own.partitions.map(({ id }) => positions.get(id) ?? 0));
-    const holders = new Set(partitions.flatMap((partition) => seats.holdersOf(partition)));
+    const holders = new Set(partitions.flatMap((partition) => local.holdersOf(partition)));
     for (const { node } of holders) peers.linkTo(node)?.send(sectionKinds.awaited, awaited);
     statuses.measureAgain();
   });
   const positionAt = (node: number, partition: number): number => {
-    if (node === seats.facts.node) return must(own.partitions[partition]).position;
+    if (node === local.facts.node) return must(own.partitions[partition]).position;
     return (statuses.isUp(node) ? statuses.last(node)?.applied[partition] : undefined) ?? -1;
   };
   const countOf = (partition: number): number => {
     const position = positions.get(partition) ?? Infinity;
-    const holders = seats.holdersOf(partition);
+    const holders = local.holdersOf(partition);
     return holders.filter(({ node }) => positionAt(node, partition) >= position).length;
   };
   const least = (): number =>

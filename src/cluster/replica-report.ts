@@ -1,6 +1,6 @@
 /**
- * A node's report on one of its replicas, part of its status once the cluster has been spread. A
- * node may have 1,024 replicas, so a report travels as lists of numbers:
+ * A node's report on one of its replicas, sent in its status once the cluster has been spread. A
+ * node may have 1,024 replicas, so a report is encoded compactly as lists of numbers:
  *
  *     every replica   [partition, term, bytes, service]   [voters]
  *     a leader's      the same, then   [learner, percent, …]   [totals]
@@ -10,10 +10,12 @@ import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
 
 /**
- *     loading    it takes no requests yet
- *     readable   it has not caught up since the node started, but no other replica serves
- *     serving    it takes all requests
- *     released   it is going, and has answered its last request
+ * The service states of a replica:
+ *
+ *     loading    it does not accept requests yet
+ *     readable   it has not caught up since the node started, but no other replica is serving
+ *     serving    it accepts all requests
+ *     released   it is being removed, and has answered its last request
  */
 const services = ["loading", "readable", "serving", "released"] as const;
 
@@ -23,12 +25,12 @@ export interface ReplicaReport {
   readonly bytes: number;
   readonly service: (typeof services)[number];
   readonly voters: readonly ReplicaId[];
-  /** Set if it leads. */
+  /** Set if the replica is the leader. */
   readonly lead: LeaderReport | undefined;
 }
 
 export interface LeaderReport {
-  /** By learner: how much of the partition it has, in percent. 100: it could be promoted. */
+  /** The percentage of the partition that each learner has. At 100 it can be promoted. */
   readonly learners: ReadonlyMap<ReplicaId, number>;
   readonly totals: PartitionTotals;
 }
@@ -47,7 +49,7 @@ export function packReport(report: ReplicaReport): PackedReport {
   return [head, voters, [...lead.learners].flat(), packTotals(lead.totals)];
 }
 
-/** Throws TrubaError DATADAMAGED. */
+/** Throws TrubaError DATADAMAGED if the report is malformed. */
 export function unpackReport([head, voters, learners, totals]: PackedReport): ReplicaReport {
   const next = readerOf(head);
   const [partition, term, bytes, service] = [next(), next(), next(), services[next()]];
@@ -91,5 +93,5 @@ function readerOf(numbers: readonly number[] = []): () => number {
 }
 
 function malformed(): TrubaError {
-  return new TrubaError("DATADAMAGED", "a status between nodes has a malformed replica");
+  return new TrubaError("DATADAMAGED", "a peer's status has a malformed replica report");
 }

@@ -1,4 +1,4 @@
-/** The cluster of Truba's own nodes as the surfaces show it; a node alone is its only member. */
+/** The {@link ClusterView} of a Raft cluster. A standalone node appears as its only member. */
 import { must } from "../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { buildOf, firstLevel } from "../base/feature-level.ts";
@@ -37,7 +37,7 @@ interface ViewParts extends PlaceParts {
 
 export class RosterView implements ClusterView {
   readonly #parts: ViewParts;
-  /** {@link replicas} of a cluster that has been spread, until the next tick. */
+  /** Caches {@link replicas} until the next tick, for a cluster that has been spread. */
   #replicas: number | undefined;
 
   constructor(parts: ViewParts) {
@@ -45,55 +45,55 @@ export class RosterView implements ClusterView {
   }
 
   get level(): number {
-    return levelOf(this.#parts.seats.roster);
+    return levelOf(this.#parts.local.roster);
   }
 
   get replicationFactor(): number {
-    return factorOf(this.#parts.seats.roster);
+    return factorOf(this.#parts.local.roster);
   }
 
   get placement(): Placement {
-    return this.#parts.seats.roster.placement ?? "full";
+    return this.#parts.local.roster.placement ?? "full";
   }
 
-  /** Nodes that know the same roster and leaders agree on it. */
+  /** A hash that is equal on all nodes that know the same roster and leaders. */
   get placementVersion(): number {
-    const { node, seats, directory } = this.#parts;
+    const { node, local, directory } = this.#parts;
     return node.partitions.reduce(
-      (hash, { id }) => (hash * 31 + seats.replicaOf(directory.leaderOf(id) ?? 0, id)) % 2 ** 31,
-      seats.roster.version,
+      (hash, { id }) => (hash * 31 + local.replicaOf(directory.leaderOf(id) ?? 0, id)) % 2 ** 31,
+      local.roster.version,
     );
   }
 
   get removedSources(): readonly string[] {
-    return this.#parts.seats.roster.removed?.map(({ source }) => source) ?? [];
+    return this.#parts.local.roster.removed?.map(({ source }) => source) ?? [];
   }
 
   get replicas(): number {
-    const { node, seats, directory } = this.#parts;
-    if (seats.isAlone) return 1;
+    const { node, local, directory } = this.#parts;
+    if (local.isAlone) return 1;
     if (directory.forwards) return (this.#replicas ??= this.#leastMajority);
     let least = this.replicationFactor;
     for (const partition of node.groups.keys())
-      least = Math.min(least, seats.group(partition)?.raft.majority ?? 1);
+      least = Math.min(least, local.group(partition)?.raft.majority ?? 1);
     return least;
   }
 
-  /** This node's positions, by partition. */
+  /** This node's last applied position in each partition. */
   get applied(): number[] {
     return this.#parts.node.partitions.map(({ position }) => position);
   }
 
   get term(): number {
-    const { node, seats } = this.#parts;
-    return Math.max(...node.groups.map((_, partition) => seats.group(partition)?.raft.term ?? 0));
+    const { node, local } = this.#parts;
+    return Math.max(...node.groups.map((_, partition) => local.group(partition)?.raft.term ?? 0));
   }
 
-  /** Entries that other nodes have applied, and this node's replicas have not. */
+  /** The number of entries that other nodes have applied and this node's replicas have not. */
   get lag(): number {
-    const { seats, statuses, directory } = this.#parts;
+    const { local, statuses, directory } = this.#parts;
     const { applied } = this;
-    if (directory.forwards) return lagOf(applied, this.#newestFor(seats.facts.node));
+    if (directory.forwards) return lagOf(applied, this.#newestFor(local.facts.node));
     return Math.max(0, ...statuses.current.map((other) => lagOf(applied, other.applied)));
   }
 
@@ -102,8 +102,8 @@ export class RosterView implements ClusterView {
   }
 
   nodes(): KnownNode[] {
-    const { node: own, seats, statuses, directory, changes } = this.#parts;
-    const { roster, facts } = seats;
+    const { node: own, local, statuses, directory, changes } = this.#parts;
+    const { roster, facts } = local;
     const { forwards } = directory;
     const leaders = own.groups.map((_, partition) => directory.leaderOf(partition));
     const voters = own.groups.map((_, partition) => directory.votersOf(partition));
@@ -123,8 +123,8 @@ export class RosterView implements ClusterView {
         name,
         source,
         removal: changes.removalStep(member),
-        address: given(address),
-        http: given(http),
+        address: knownAddress(address),
+        http: knownAddress(http),
         version,
         maxLevel,
         memory: statuses.last(node)?.memory,
@@ -138,7 +138,7 @@ export class RosterView implements ClusterView {
     });
   }
 
-  /** A node that is up knows its addresses better than the roster. */
+  /** Prefers a running node's own report, whose addresses may be newer than the roster's. */
   factsOf(member: NodeFacts): NodeFacts {
     const { statuses } = this.#parts;
     return statuses.isUp(member.node) ? must(statuses.last(member.node)).facts : member;
@@ -146,7 +146,7 @@ export class RosterView implements ClusterView {
 
   holders(partition: number): KnownNode[] {
     const known = this.nodes();
-    // A draining replica counts for as long as it votes.
+    // A draining replica still counts while it is a voter.
     const serving = replicasOf(this.#parts, partition)
       .filter(({ isUp, role, move }) => isUp && (move === undefined || role !== "learner"))
       .flatMap(({ node }) => known.filter((it) => it.node === node && it.removal === undefined));
@@ -162,8 +162,8 @@ export class RosterView implements ClusterView {
   }
 
   async setReplicationFactor(factor: number): Promise<void> {
-    const { node, seats } = this.#parts;
-    if (seats.isAlone) {
+    const { node, local } = this.#parts;
+    if (local.isAlone) {
       node.identity.replicationFactor.set(factor);
       return;
     }
@@ -171,25 +171,28 @@ export class RosterView implements ClusterView {
   }
 
   async setPlacement(placement: Placement): Promise<void> {
-    const { node, seats } = this.#parts;
+    const { node, local } = this.#parts;
     const changeOf = (roster: Roster): Partial<Roster> | undefined => {
       if ((roster.placement ?? "full") === placement) return undefined;
       if (levelOf(roster) > firstLevel) return { placement };
       const text = `spread placement needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
       throw new TrubaError("NOTSUPPORTED", text);
     };
-    if (!seats.isAlone) return this.#change(changeOf);
+    if (!local.isAlone) return this.#change(changeOf);
     try {
-      if (changeOf(seats.roster) !== undefined) node.identity.storePlacement(placement);
+      if (changeOf(local.roster) !== undefined) node.identity.storePlacement(placement);
     } catch (error) {
       if (systemErrorCode(error) !== "ENOSPC") throw error;
-      throw new TrubaError("DISKFULL", "no room to write node.json", { cause: error });
+      throw new TrubaError("DISKFULL", "not enough disk space to write node.json", {
+        cause: error,
+      });
     }
   }
 
   async agreeOnLevel(upgrade: Upgrade): Promise<void> {
-    if (this.#parts.seats.isAlone) return;
-    // A member that joins or is rolled back meanwhile changes the roster, so the check is repeated.
+    if (this.#parts.local.isAlone) return;
+    // The check runs against the roster that is being replaced. If a member joins or is rolled back
+    // before the commit, the roster changes and the check is repeated.
     await this.#change((roster) => {
       if (levelOf(roster) >= upgrade.level) return undefined;
       const leaving = new Set([...(roster.leaving ?? []), ...checkUpgrade(this.nodes(), upgrade)]);
@@ -198,17 +201,17 @@ export class RosterView implements ClusterView {
   }
 
   async removeMember(removal: Removal): Promise<number> {
-    const { seats, statuses, directory, reports } = this.#parts;
+    const { local, statuses, directory, reports } = this.#parts;
     const check = (): number => {
-      const node = checkRemoval(seats.roster, this.nodes(), removal);
-      if (!directory.forwards || isLeaving(seats.roster, node)) return node;
+      const node = checkRemoval(local.roster, this.nodes(), removal);
+      if (!directory.forwards || isLeaving(local.roster, node)) return node;
       const spareBytes = new Map(statuses.current.map((it) => [it.facts.node, it.spareBytes ?? 0]));
-      spareBytes.set(seats.facts.node, reports.spareBytes);
-      checkMovable(seats.roster, { places: this.places(), spareBytes }, { ...removal, node });
+      spareBytes.set(local.facts.node, reports.spareBytes);
+      checkMovable(local.roster, { places: this.places(), spareBytes }, { ...removal, node });
       return node;
     };
     let node = 0;
-    if (seats.isAlone) check();
+    if (local.isAlone) check();
     await this.#change(({ leaving = [] }) => {
       node = check();
       return leaving.includes(node) ? undefined : { leaving: [...leaving, node] };
@@ -216,19 +219,23 @@ export class RosterView implements ClusterView {
     return node;
   }
 
-  /** Commits a change to the newest roster; retries if another change comes first. */
+  /**
+   * Commits a roster change by compare-and-swap on the version. If another change commits first,
+   * `changeOf` runs again on the new roster. So two concurrent removals cannot both pass their
+   * checks against the same members.
+   */
   async #change(changeOf: (roster: Roster) => Partial<Roster> | undefined): Promise<void> {
-    const { seats, peers, directory } = this.#parts;
+    const { local, peers, directory } = this.#parts;
     for (;;) {
-      const roster = await seats.confirm();
-      seats.follow(roster);
+      const roster = await local.confirm();
+      local.follow(roster);
       const change = changeOf(roster);
       if (change === undefined) return;
       const next = { ...roster, ...change, version: roster.version + 1 };
-      if (!(await seats.propose(next))) continue;
-      seats.follow(next);
-      // Not every member has the log of the first partition.
-      if (directory.forwards) peers.broadcast(sectionKinds.roster, JSON.stringify(seats.roster));
+      if (!(await local.propose(next))) continue;
+      local.follow(next);
+      // Members without a replica of partition 0 do not learn the roster from the log.
+      if (directory.forwards) peers.broadcast(sectionKinds.roster, JSON.stringify(local.roster));
       return;
     }
   }
@@ -240,17 +247,17 @@ export class RosterView implements ClusterView {
     return majorities.length === 0 ? 1 : Math.min(this.replicationFactor, ...majorities);
   }
 
-  /** By partition: the highest position of any holder; 0 where the member has no replica. */
+  /** By partition: the highest position of any holder, or 0 where the member has no replica. */
   #newestFor(member: number): number[] {
-    const { node: own, seats, statuses } = this.#parts;
+    const { node: own, local, statuses } = this.#parts;
     return own.partitions.map(({ id, position }) => {
-      if (seats.replicaOf(member, id) === 0) return 0;
-      const others = seats.holdersOf(id).map(({ node }) => statuses.last(node)?.applied[id] ?? 0);
+      if (local.replicaOf(member, id) === 0) return 0;
+      const others = local.holdersOf(id).map(({ node }) => statuses.last(node)?.applied[id] ?? 0);
       return Math.max(position, ...others);
     });
   }
 }
 
-function given(address: Address): Address | undefined {
+function knownAddress(address: Address): Address | undefined {
   return address.port === 0 ? undefined : address;
 }

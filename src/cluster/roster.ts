@@ -1,9 +1,10 @@
 /**
- * A cluster's members, and the ids of their replicas. Unless the cluster has been spread, every
- * member has a replica of every partition.
+ * The roster: a cluster's members and the ids of their replicas. Unless the cluster has been
+ * spread, every member has a replica of every partition.
  *
- * A roster is committed in the first partition before any node acts on it. So of two rosters the
- * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
+ * A roster is committed in partition 0 before any node acts on it. So there is only one roster for
+ * each version, and the higher version always wins, whether it came from the log, from a peer or
+ * from `node.json`.
  */
 import { must } from "../base/assert.ts";
 import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
@@ -18,44 +19,50 @@ export interface NodeFacts extends Partial<Build> {
   readonly node: number;
   readonly name: string;
   readonly address: Address;
-  /** {@link noAddress} where it serves no HTTP. */
+  /** {@link noAddress} if the node does not serve HTTP. */
   readonly http: Address;
-  /** Its name as an author of documents; absent: its name. */
+  /** The node's name as a document author. Default: `name`. */
   readonly source?: string | undefined;
 }
 
 export interface Member extends NodeFacts {
   /**
-   * By partition; 0 = none. An id belongs to one node for ever; a lost replica returns under a new
-   * one.
+   * The member's replica id in each partition, or 0 if it has none.
+   *
+   * An id is never reused, and a replica that loses its data returns under a new one. Raft assumes
+   * that a replica remembers its votes and acknowledged entries. An empty replica with an old id
+   * could vote twice in one term, or help to elect a leader that lacks committed entries.
    */
   readonly replicas: readonly ReplicaId[];
 }
 
 export interface Roster {
-  /** 0: of a node that is still alone; it stands in no log. */
+  /** 0 for a standalone node, whose roster is not stored in any log. */
   readonly version: number;
-  /** The replication factor; 0 = nobody has named one. */
+  /** The replication factor, or 0 if none has been set. */
   readonly factor: number;
-  /** All lower ids have been given out. */
+  /** The next replica id to assign. It only increases. */
   readonly nextReplica: ReplicaId;
-  /** In the order of joining. */
+  /** In join order. */
   readonly members: readonly Member[];
-  /** The cluster's feature level; absent: 1. It is raised here first, then in each partition. */
+  /** The cluster's feature level; default 1. It is raised here first, then in each partition. */
   readonly level?: number;
   /** Node ids of members that are being removed. */
   readonly leaving?: readonly number[];
-  /** Former members. Their node ids and sources are never used again. */
+  /** Former members, kept so that their node ids and document sources are never reused. */
   readonly removed?: readonly RemovedMember[];
-  /** Set while a new cluster refuses writes: it waits for this many nodes, and for its voters. */
+  /**
+   * Set while a new cluster rejects writes, until it has this many nodes and all its voters.
+   * Otherwise the founder would acknowledge writes that only its own disk holds.
+   */
   readonly expected?: number | undefined;
-  /** The cluster was made from a backup, whose documents have authors that no roster lists. */
+  /** The cluster was restored from a backup, so its documents have authors that no roster lists. */
   readonly wasRestored?: true | undefined;
-  /** Absent: the cluster has never been spread. Needs feature level 2, as do the next two. */
+  /** Absent if the cluster has never been spread. This and the next two need feature level 2. */
   readonly placement?: Placement | undefined;
-  /** Replicas that go once their partition can do without them; at most one for each. */
+  /** Replicas to delete once their partition can do without them; at most one per partition. */
   readonly draining?: readonly PartitionReplica[] | undefined;
-  /** By partition: the replica that is to lead; 0 = any. Absent: one node leads all. */
+  /** The replica that should lead each partition, or 0 for any. If absent, one node leads all. */
   readonly leaders?: readonly ReplicaId[] | undefined;
 }
 
@@ -70,7 +77,7 @@ export interface PartitionReplica {
   readonly replica: ReplicaId;
 }
 
-/** The part of a node's status that the roster follows. */
+/** The part of a node's status from which the roster is updated. */
 export interface Claim {
   readonly facts: NodeFacts;
   readonly lost: readonly PartitionReplica[];
@@ -111,28 +118,31 @@ export function factorOf(roster: Roster): number {
   return Math.min(stayingMembers(roster).length, limits.replicationFactorUnnamedMax);
 }
 
-/** The factor made odd: two voters stop when either dies, so a factor of 2 takes three. */
+/** The factor rounded up to an odd number, because two voters stop when either one fails. */
 export function votersWanted(roster: Roster): number {
   return factorOf(roster) | 1;
 }
 
-/** The voters of each partition once all changes are done: the members may be too few. */
+/**
+ * The voters per partition once all changes are done, limited by the number of members. Leaving
+ * members do not count, or a future sole voter would consider its replicas replaceable.
+ */
 export function votersDue(roster: Roster): number {
   return Math.min(votersWanted(roster), (stayingMembers(roster).length - 1) | 1);
 }
 
-/** The replicas of each partition once all moves are done. */
+/** The number of replicas per partition once all moves are done. */
 export function replicasDue(roster: Roster): number {
   const { length } = stayingMembers(roster);
   return roster.placement === "spread" ? Math.min(votersWanted(roster), length) : length;
 }
 
-/** Whether each staying member is to hold every partition. Then one node leads them all. */
+/** Whether every staying member should hold every partition. If so, one node leads them all. */
 export function isUniform(roster: Roster): boolean {
   return replicasDue(roster) === stayingMembers(roster).length;
 }
 
-/** A member's replica, and its place among the partition's holders in the order of joining. */
+/** A member's replica id, and its rank in join order among the partition's holders. */
 export function seatOf(
   { members }: Roster,
   { node, partition }: Readonly<Record<"node" | "partition", number>>,
@@ -147,7 +157,10 @@ export function sourceOf({ source, name }: Pick<NodeFacts, "source" | "name">): 
   return source ?? name;
 }
 
-/** Documents identify their authors by source, so no source may serve two nodes. */
+/**
+ * Documents identify a transaction by its source and a counter, so a source is never reused, even
+ * after a removal. A second node would restart the counter and issue conflicting transactions.
+ */
 export function isSourceTaken({ members, removed = [] }: Roster, source: string): boolean {
   return [...members.map(sourceOf), ...removed.map((gone) => gone.source)].includes(source);
 }
@@ -158,8 +171,8 @@ export function namesakeOf(roster: Roster, name: string): Member | undefined {
 }
 
 /**
- * Why a new node cannot have its name, if so. A node at its namesake's address is that member's
- * machine with a wiped disk, and replaces it.
+ * Explains why a new node cannot use its name, if it cannot. A node with both the name and the
+ * address of a member is taken to be that machine with a wiped disk, and replaces the member.
  */
 export function nameConflict(
   roster: Roster,
@@ -175,18 +188,18 @@ export function nameConflict(
   return `${text}, and replacing it needs feature level 2; run "truba upgrade finish", or choose another --name`;
 }
 
-/** The conditions of a roster change that the statuses of several nodes decide together. */
+/** Preconditions of a roster change that are derived from the statuses of several nodes. */
 export interface RosterProgress {
   /** Node ids of leaving members that the cluster no longer needs. */
   readonly released: readonly number[];
-  /** Every partition has the voters that are due. */
+  /** Whether every partition has its full number of voters. */
   readonly hasVoters: boolean;
 }
 
 /**
- * The next roster, if anything changes: new nodes and addresses, new ids for lost replicas, and
- * completed removals. `claims` come from the nodes that have a link. `planned`: the roster after
- * the planner's steps.
+ * Returns the next roster, if anything changes: new nodes and addresses, new ids for lost replicas,
+ * and completed removals. `claims` come from the connected nodes. `planned` is the roster after the
+ * planner's steps.
  */
 export function nextRoster(
   roster: Roster,
@@ -196,7 +209,8 @@ export function nextRoster(
   let next = released.reduce(withoutMember, planned);
   for (const claim of claims) {
     const { facts } = claim;
-    // Its link may be older than the level, or than its removal.
+    // A link may predate an upgrade or a removal, so the hello checks are repeated here. Otherwise
+    // a removed node that is still connected would be added again as a newcomer.
     if (buildOf(facts).maxLevel < levelOf(roster) || isRemoved(next, facts.node)) continue;
     next = memberOf(next, facts.node) ? withClaim(next, claim) : withNewcomer(next, facts, claims);
   }
@@ -206,7 +220,7 @@ export function nextRoster(
   return { ...withoutStaleMarks(next), version: roster.version + 1 };
 }
 
-/** A replica that was lost, or has gone with its member, neither drains nor leads. */
+/** Clears the `draining` and `leaders` entries of replicas that were lost or removed. */
 function withoutStaleMarks(roster: Roster): Roster {
   if (roster.placement === undefined) return roster;
   const exists = ({ partition, replica }: PartitionReplica): boolean =>
@@ -236,6 +250,7 @@ function withClaim(roster: Roster, { facts, lost }: Claim): Roster {
   const members = roster.members.map((member) => {
     if (member.node !== facts.node) return member;
     const replicas = [...member.replicas];
+    // A lost replica gets a fresh id. Comparing the old id makes a repeated report harmless.
     for (const { partition, replica } of lost)
       if (replicas[partition] === replica) replicas[partition] = nextReplica++;
     return { ...facts, replicas };
@@ -244,9 +259,12 @@ function withClaim(roster: Roster, { facts, lost }: Claim): Roster {
 }
 
 function withNewcomer(roster: Roster, facts: NodeFacts, claims: readonly Claim[]): Roster {
+  // The joining node has checked this too, but two nodes can join at once. Only this check is
+  // ordered by the log.
   if (nameConflict(roster, facts) !== undefined || isSourceTaken(roster, sourceOf(facts)))
     return roster;
   const replaced = namesakeOf(roster, facts.name)?.node;
+  // A member that is still connected has not been wiped, and must not be replaced.
   const isRefused =
     replaced === undefined
       ? stayingMembers(roster).length >= limits.membersMaxCount
@@ -258,7 +276,7 @@ function withNewcomer(roster: Roster, facts: NodeFacts, claims: readonly Claim[]
     members: [...members, { ...facts, replicas: must(members[0]).replicas.map(() => replica) }],
     ...(replaced === undefined ? {} : { leaving: [...leaving, replaced] }),
   });
-  // With more members than replicas, the planner gives the newcomer its share.
+  // If there are more members than replicas, the newcomer starts empty and the planner fills it.
   const empty = joined(0);
   return isUniform(empty) ? { ...joined(nextReplica), nextReplica: nextReplica + 1 } : empty;
 }

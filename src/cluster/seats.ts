@@ -1,6 +1,7 @@
 /**
- * This node's roster, and its own replicas. A roster is on disk before anything follows from it.
- * Replicas come and go because the roster names them, never because a message came.
+ * This node's copy of the roster, and the local replicas that follow from it. Replicas are created
+ * and deleted because the roster says so, never because a Raft message arrived. Otherwise a delayed
+ * message could recreate a deleted replica under its old id, without its votes and log.
  */
 import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
@@ -25,7 +26,7 @@ import {
   votersDue,
 } from "./roster.ts";
 
-/** Look-ups by partition, filled as they are asked for. */
+/** Lookups by partition, filled lazily. */
 interface RosterIndex {
   readonly roster: Roster;
   readonly holders: Map<number, readonly Member[]>;
@@ -33,14 +34,14 @@ interface RosterIndex {
 }
 
 export class Seats {
-  /** It has addresses from when the node listens. */
+  /** This node's description. Its addresses are set once the node is listening. */
   facts: NodeFacts;
-  /** Replicas that were here and have lost entries or votes: they never take part again. */
+  /** Local replicas that have lost entries or votes. Their ids never take part in Raft again. */
   readonly lost: PartitionReplica[];
   readonly #parts: ClusterParts;
   readonly #node: ClusterNode;
   readonly #logger: Logger;
-  /** Partitions whose replica is coming or going. */
+  /** Partitions whose local replica is being created or deleted. */
   readonly #changing = new Set<number>();
   #hasWarned = false;
   #lone: { readonly inputs: readonly unknown[]; readonly roster: Roster } | undefined;
@@ -68,8 +69,8 @@ export class Seats {
     const { membership, partitions, replicationFactor } = this.#node.identity;
     if (membership !== undefined) return membership.roster;
     const factor = replicationFactor.named ?? 0;
-    // A node without other members upgrades by itself. But a crash may have come between the commit
-    // of its first roster and the write of `node.json`.
+    // A standalone node takes the highest level automatically. But it may have crashed between
+    // committing its first roster and writing `node.json`, and then that roster's level applies.
     const logged = must(this.#node.partitions[0]).stack.members;
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
     const { expected, wasRestored } = this.#node.identity;
@@ -83,13 +84,13 @@ export class Seats {
     return this.#lone.roster;
   }
 
-  /** The replica that is here, unless it is coming or going. */
+  /** The local Raft group, unless it is being created or deleted. */
   group(partition: number): RaftGroup | undefined {
     const group = this.#node.groups[partition];
     return group?.started === true && !this.#changing.has(partition) ? group : undefined;
   }
 
-  /** The members with a replica of the partition, in the order of joining. */
+  /** The members that have a replica of the partition, in join order. */
   holdersOf(partition: number): readonly Member[] {
     const { roster, holders } = this.#index;
     let found = holders.get(partition);
@@ -100,67 +101,85 @@ export class Seats {
     return found;
   }
 
-  /** 0 = the member has none. */
+  /** The member's replica id, or 0 if it has none. */
   replicaOf(node: number, partition: number): ReplicaId {
     for (const member of this.holdersOf(partition))
       if (member.node === node) return member.replicas[partition] ?? 0;
     return 0;
   }
 
-  /** 0 = none. */
+  /** The id of the partition's draining replica, or 0 if there is none. */
   drainingOf(partition: number): ReplicaId {
     return this.#index.draining.get(partition) ?? 0;
   }
 
-  /** Replica 0 has no holder. */
+  /** The member that holds a replica; `undefined` for the id 0. */
   holderOf(partition: number, replica: ReplicaId): Member | undefined {
     for (const member of this.holdersOf(partition))
       if (member.replicas[partition] === replica) return member;
     return undefined;
   }
 
-  /** As the local replica knows it. */
+  /** The member that the local replica believes to be the leader. */
   leaderOf(partition: number): Member | undefined {
     return this.holderOf(partition, this.group(partition)?.raft.leader ?? 0);
   }
 
-  /** Takes the newest of the rosters on disk, in the log and `heard`, and follows it. */
+  /**
+   * Adopts the newest of three rosters: the stored one, the one in the log, and `heard` from a
+   * peer. Then creates and deletes local replicas to match it.
+   */
   follow(heard?: Roster): void {
     let { roster } = this;
     const first = must(this.#node.partitions[0]);
     const logged = first.isAbsent ? undefined : first.stack.members;
+    // Never go back to an older roster, although a lagging log or peer may offer one. It could
+    // delete a replica that has become a voter, or recreate a deleted one under its old id.
     if (logged !== undefined && logged.version > roster.version) roster = readRoster(logged.text);
     if (heard !== undefined && heard.version > roster.version) roster = heard;
+    // Store the roster before acting on it, or a crash would bring back the older one.
     if (roster.version === 0 || !this.#store(roster)) return;
     const self = memberOf(roster, this.facts.node);
+    // A node that is not listed is still joining or has been removed. Either way it keeps its
+    // files.
     if (self === undefined) return;
     for (const [partition, replica] of self.replicas.entries()) {
-      const here = this.#node.groups[partition]?.replica ?? 0;
-      if (here === replica || this.#changing.has(partition)) continue;
-      if (here !== 0) this.#change(partition, this.#node.removeReplica(partition));
-      else if (!this.lost.some((copy) => copy.partition === partition && copy.replica === replica))
+      const currentId = this.#node.groups[partition]?.replica ?? 0;
+      if (currentId === replica || this.#changing.has(partition)) continue;
+      // Deleting is safe here: the roster drops an id only after the replica was drained or
+      // reported as lost. A lost id is not created again; the node waits for a new one.
+      if (currentId !== 0) this.#change(partition, this.#node.removeReplica(partition));
+      else if (
+        !this.lost.some((target) => target.partition === partition && target.replica === replica)
+      )
         this.#add(roster, partition);
     }
   }
 
-  /** The newest committed roster. Rejects with the TrubaError of a read. */
+  /** Reads the newest committed roster through a quorum. Rejects with the TrubaError of a read. */
   async confirm(): Promise<Roster> {
     return readRoster(await must(this.#node.routes[0]).query("roster", undefined));
   }
 
-  /** Resolves with whether it is the roster now; another one may have come first. */
+  /**
+   * Resolves with whether the roster was committed. False if another change was committed first.
+   */
   async propose(roster: Roster): Promise<boolean> {
-    // A cluster that refuses writes may need this change to end that.
+    // Exempt from the limits on new data: a cluster that rejects writes may need this to recover.
     const operation = { ...rosterOperation(roster), growth: growths.none };
     const outcome = await must(this.#node.routes[0]).execute(operation);
     return outcome.kind === "count" && outcome.count === 1;
   }
 
-  /** The replica has less than it has promised, as in a folder that came back from a backup. */
-  retire(copy: PartitionReplica, why: TrubaError): void {
-    this.#logger.error({ ...copy, reason: why.message }, "a copy is retired");
-    this.lost.push(copy);
-    this.#change(copy.partition, this.#node.removeReplica(copy.partition));
+  /**
+   * Deletes a replica that has lost entries it acknowledged, as when a data directory is put back
+   * from an old copy. The leader counts on those entries, so the replica must not continue under
+   * this id. The next roster assigns a new one, which starts as a learner.
+   */
+  retire(target: PartitionReplica, why: TrubaError): void {
+    this.#logger.error({ ...target, reason: why.message }, "retiring a replica that has lost data");
+    this.lost.push(target);
+    this.#change(target.partition, this.#node.removeReplica(target.partition));
   }
 
   get #index(): RosterIndex {
@@ -177,14 +196,17 @@ export class Seats {
     this.#change(partition, this.#parts.addReplica(partition, seat));
   }
 
-  /** Returns whether the roster is on disk. */
+  /** Writes the roster to `node.json` if it has changed. Returns whether it is on disk. */
   #store(roster: Roster): boolean {
     const { identity, groups } = this.#node;
     const before = identity.membership;
+    // Records whether a damaged replica may be discarded at the next start, before any peer can be
+    // asked. That requires the other voters to form a majority without it, in both halves of a
+    // joint configuration. A sole voter would discard the only copy of its data.
     const isReplaceable = groups.every((_, partition) => {
       const raft = this.group(partition)?.raft;
       if (raft?.isVoter !== true) return true;
-      // The change may make it the only voter, although the factor has been raised again since.
+      // A pending change may make this the sole voter, even if the factor was raised again since.
       if (raft.isChanging && before?.isReplaceable !== true) return false;
       const { voters, outgoing } = raft.configuration;
       return votersDue(roster) > 1 && voters.length > 2 && ![1, 2].includes(outgoing.length);
@@ -195,7 +217,7 @@ export class Seats {
     } catch (error) {
       if (systemErrorCode(error) === undefined) throw error;
       if (!this.#hasWarned)
-        this.#logger.warn({ why: errorText(error) }, "node.json is not written");
+        this.#logger.warn({ why: errorText(error) }, "failed to write node.json");
       this.#hasWarned = true;
       return false;
     }
@@ -204,13 +226,13 @@ export class Seats {
     this.#parts.expects(roster.expected);
     const members = roster.members.map(({ name }) => name);
     if (!roster.members.every(({ node }) => before && memberOf(before.roster, node)))
-      this.#logger.info({ members }, "a node has joined");
+      this.#logger.info({ members }, "added member");
     if (before?.roster.removed?.length !== roster.removed?.length)
-      this.#logger.info({ members }, "a member has been removed");
+      this.#logger.info({ members }, "removed member");
     return true;
   }
 
-  /** A refused change is tried again by the next look; any other failure has ended the node. */
+  /** A rejected change is retried on the next tick. Any other failure has stopped the node. */
   #change(partition: number, change: Promise<void>): void {
     this.#changing.add(partition);
     void change.catch(() => {}).then(() => this.#changing.delete(partition));

@@ -1,4 +1,4 @@
-/** Sends this node's status: twice a second, and at once when another node waits for it. */
+/** Sends this node's status twice a second, and immediately when another node is waiting for it. */
 import type { Clock } from "../base/time/clock.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
@@ -17,7 +17,7 @@ const ticksPerStatus = 5;
 
 interface ReporterParts {
   readonly node: ClusterNode;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
@@ -30,9 +30,9 @@ interface ReporterParts {
 export class StatusReporter {
   readonly #clock: Clock;
   readonly #parts: ReporterParts;
-  /** By node: it waits for a status that has reached the first positions, then the second. */
+  /** For each peer, up to two sets of positions. It is sent a status when each set is applied. */
   readonly #awaited = new Map<number, (readonly number[])[]>();
-  /** {@link #progress} as of the last broadcast. */
+  /** The value of {@link #progress} at the last broadcast. */
   #reported = "";
   #ticks = 0;
   #stops = false;
@@ -61,19 +61,19 @@ export class StatusReporter {
   }
 
   sendWhenApplied(node: number, positions: readonly number[]): void {
-    // The oldest and the newest stay, so that a stream of questions neither starves nor piles up.
+    // Keep the oldest request so that it is not starved, and merge the rest so they do not pile up.
     const [oldest, newest] = this.#awaited.get(node) ?? [];
     const merged = positions.map((position, at) => Math.max(position, newest?.[at] ?? 0));
     this.#awaited.set(node, oldest === undefined ? [merged] : [oldest, merged]);
     this.turnEnded();
   }
 
-  /** Entries may have been applied. */
+  /** Called after each turn, in which entries may have been applied. */
   turnEnded(): void {
     if (this.#awaited.size === 0) return;
     const { view, directory } = this.#parts;
     const { applied } = view;
-    // Nobody waits for a replica that is not here.
+    // A partition without a local replica must not delay the status.
     if (directory.forwards)
       for (const { id, isAbsent } of this.#parts.node.partitions)
         if (isAbsent) applied[id] = Infinity;
@@ -89,17 +89,17 @@ export class StatusReporter {
     this.#awaited.delete(node);
   }
 
-  /** Sends the last status. */
+  /** Sends a final status, which announces a clean shutdown. */
   stop(): void {
     this.#stops = true;
     this.broadcast();
   }
 
-  /** The part of the status that routes, moves and changes of members wait for. */
+  /** The part of the status that routing, replica moves and membership changes wait for. */
   get #progress(): string {
-    const { seats, own, directory, reports } = this.#parts;
+    const { local, own, directory, reports } = this.#parts;
     const replicas = directory.forwards ? reports.all().map(stageOf) : [];
-    return JSON.stringify([seats.roster.version, this.#voters, own.isDrained, replicas]);
+    return JSON.stringify([local.roster.version, this.#voters, own.isDrained, replicas]);
   }
 
   get #voters(): NonNullable<Status["voters"]> {
@@ -108,13 +108,13 @@ export class StatusReporter {
   }
 
   #status(): string {
-    const { node, seats, statuses, view, own, duties, directory, reports } = this.#parts;
+    const { node, local, statuses, view, own, duties, directory, reports } = this.#parts;
     return JSON.stringify({
-      facts: seats.facts,
-      lost: seats.lost,
+      facts: local.facts,
+      lost: local.lost,
       wallMs: this.#clock.wallMs(),
       logMs: node.partitions.find(({ ledTerm }) => ledTerm > 0)?.time.now(),
-      roster: seats.roster.version,
+      roster: local.roster.version,
       term: view.term,
       applied: view.applied,
       mayLead: duties.mayLead,

@@ -1,30 +1,30 @@
-/** The last word of each other node: its positions, its replicas and its clock. */
+/** The latest status of each other node: its positions, its replicas and its clock. */
 import type { Clock } from "../base/time/clock.ts";
 import type { Status } from "./messages.ts";
 import { type ReplicaReport, unpackReport } from "./replica-report.ts";
 
-interface Heard {
+interface ReceivedStatus {
   readonly status: Status;
   /** By partition. */
   readonly reports: ReadonlyMap<number, ReplicaReport>;
-  /** Monotonic. */
+  /** When the status arrived, on the monotonic clock. */
   readonly atMs: number;
-  /** Entries that this node had applied then, and that one had not. */
+  /** How many entries the sender was behind when the status arrived. */
   readonly lag: number;
 }
 
 export class Statuses {
   readonly #clock: Clock;
-  readonly #heard = new Map<number, Heard>();
-  /** Nodes whose status came over a link that still stands, in the order of their coming. */
-  readonly #up = new Map<number, Heard>();
+  readonly #heard = new Map<number, ReceivedStatus>();
+  /** Nodes that have sent a status over a link that is still open, in order of connection. */
+  readonly #up = new Map<number, ReceivedStatus>();
   readonly #waiters = new Set<() => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** `applied`: this node's positions. Throws TrubaError DATADAMAGED for a malformed report. */
+  /** Records a status; `applied` are the local positions. Throws TrubaError DATADAMAGED. */
   note(node: number, status: Status, applied: readonly number[]): void {
     const reports = new Map(status.replicas?.map(unpackReport).map((it) => [it.partition, it]));
     const lag = status.lag ?? lagOf(status.applied, applied);
@@ -34,7 +34,7 @@ export class Statuses {
     this.measureAgain();
   }
 
-  /** For those who wait in {@link reached}. */
+  /** Re-evaluates every pending call of {@link reached}. */
   measureAgain(): void {
     for (const waiter of this.#waiters) waiter();
   }
@@ -51,29 +51,29 @@ export class Statuses {
     return this.#heard.get(node)?.status;
   }
 
-  /** From its last status. Only the nodes of a cluster that has been spread send reports. */
+  /** A replica's report from its node's last status. Only spread clusters send reports. */
   report(node: number, partition: number): ReplicaReport | undefined {
     return this.#heard.get(node)?.reports.get(partition);
   }
 
-  /** Of the nodes that are up. */
+  /** The statuses of the nodes that are up. */
   get current(): Status[] {
     return [...this.#up.values()].map(({ status }) => status);
   }
 
-  /** Entries by which a node is behind. For one that is down, `wanted` gives the positions. */
+  /** How many entries a node is behind. A node that is down is compared with `wanted`. */
   lag(node: number, wanted: () => readonly number[]): number {
     return this.#up.get(node)?.lag ?? lagOf(this.last(node)?.applied ?? [], wanted());
   }
 
-  /** The median of the nodes' wall clocks if this node's is the latest; of two the lower. */
+  /** The lower median of all nodes' wall clocks, with this node's counted as the latest. */
   get medianWallMs(): number | undefined {
     const nowMs = this.#clock.monotonicMs();
     const walls = [...this.#up.values()].map(({ status, atMs }) => status.wallMs + nowMs - atMs);
     return walls.sort((a, b) => a - b)[Math.floor(walls.length / 2)];
   }
 
-  /** Measures again with each status. Resolves with a result of at least `count`, or in time. */
+  /** Calls `measure` on each status. Resolves with its result at `count`, or at the timeout. */
   reached(
     measure: () => number,
     { count, timeoutMs }: { readonly count: number; readonly timeoutMs: number },
@@ -93,7 +93,7 @@ export class Statuses {
   }
 }
 
-/** Entries of all partitions that `applied` lacks of `wanted`. */
+/** How many entries `applied` is behind `wanted`, summed over all partitions. */
 export function lagOf(applied: readonly number[], wanted: readonly number[]): number {
   return wanted.reduce((sum, position, at) => sum + Math.max(0, position - (applied[at] ?? 0)), 0);
 }

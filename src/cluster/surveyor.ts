@@ -1,6 +1,6 @@
 /**
- * Gathers the planner's facts. Every node keeps the times, so that a new leader of the first
- * partition need not begin to wait again.
+ * Collects the planner's input. Every node runs the timers, so that a new leader of partition 0
+ * does not have to restart the waits.
  */
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
@@ -15,7 +15,7 @@ import type { Statuses } from "./statuses.ts";
 
 interface SurveyorParts {
   readonly partitions: number;
-  readonly seats: Seats;
+  readonly local: Seats;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
@@ -25,26 +25,27 @@ interface SurveyorParts {
 export class Surveyor {
   readonly #parts: SurveyorParts;
   readonly #options: ClusterOptions;
-  /** By node: for how long neither this node nor any of its peers has had a link to it. */
+  /** For each node, how long neither this node nor any of its peers has had a link to it. */
   readonly #silentMs = new Map<number, number>();
-  /** Nodes whose replicas are rebuilt. They stay here when the spare member has got its first. */
+  /** Nodes whose replicas are being rebuilt. They stay lost after the spare gets its first one. */
   readonly #lost = new Set<number>();
-  /** For how long the same members have all been up. */
-  #calmMs = 0;
+  /** How long the current members have all been up. */
+  #stableMs = 0;
 
   constructor(options: ClusterOptions, parts: SurveyorParts) {
     this.#options = options;
     this.#parts = parts;
   }
 
-  /** Called regularly, `passedMs` apart, so the times stand still with the process. */
+  /** Called on every tick. Summing `passedMs` keeps a pause of this process out of the timers. */
   pass(passedMs: number): void {
-    const { seats, statuses, directory } = this.#parts;
+    const { local, statuses, directory } = this.#parts;
     const { deadAfterMs, rebuildAfterMs = limits.rebuildAfterMs } = this.#options;
-    this.#calmMs += passedMs;
-    for (const { node } of seats.roster.members) {
+    this.#stableMs += passedMs;
+    for (const { node } of local.roster.members) {
       const isUp = directory.isReachable(node);
-      if (!isUp || !this.#silentMs.has(node)) this.#calmMs = 0;
+      if (!isUp || !this.#silentMs.has(node)) this.#stableMs = 0;
+      // A peer's link counts too, so that one broken connection does not trigger a rebuild.
       const isHeard =
         isUp || statuses.current.some(({ linked }) => linked?.some((peer) => peer.node === node));
       const silentMs = isHeard ? 0 : (this.#silentMs.get(node) ?? 0) + passedMs;
@@ -56,22 +57,22 @@ export class Surveyor {
   }
 
   get survey(): Survey {
-    const { seats, partitions } = this.#parts;
+    const { local, partitions } = this.#parts;
     const { rebalanceAfterMs = limits.rebalanceAfterMs } = this.#options;
-    const nodes = new Map(seats.roster.members.map(({ node }) => [node, this.#nodeHealth(node)]));
-    const isKnown = seats.roster.members.every(({ node }) => this.#silentMs.has(node));
+    const nodes = new Map(local.roster.members.map(({ node }) => [node, this.#nodeHealth(node)]));
+    const isKnown = local.roster.members.every(({ node }) => this.#silentMs.has(node));
     const areUp = [...nodes.values()].every(({ state }) => state === "up");
     return {
       nodes,
       partitions: Array.from({ length: partitions }, (_, at) => this.#partitionHealth(at)),
-      isCalm: isKnown && areUp && this.#calmMs >= rebalanceAfterMs,
+      isCalm: isKnown && areUp && this.#stableMs >= rebalanceAfterMs,
     };
   }
 
-  /** A running member holds no replica. */
+  /** Whether some running member holds no replica. */
   get #hasSpare(): boolean {
-    const { seats, directory } = this.#parts;
-    return stayingMembers(seats.roster).some(
+    const { local, directory } = this.#parts;
+    return stayingMembers(local.roster).some(
       ({ node, replicas }) => directory.isReachable(node) && replicas.every((id) => id === 0),
     );
   }
@@ -83,19 +84,19 @@ export class Surveyor {
   }
 
   #nodeHealth(node: number): NodeHealth {
-    const { seats, statuses, reports } = this.#parts;
+    const { local, statuses, reports } = this.#parts;
     const spareBytes =
-      node === seats.facts.node ? reports.spareBytes : statuses.last(node)?.spareBytes;
+      node === local.facts.node ? reports.spareBytes : statuses.last(node)?.spareBytes;
     return { state: this.#stateOf(node), spareBytes: spareBytes ?? -1, isFull: spareBytes === 0 };
   }
 
   #partitionHealth(partition: number): PartitionHealth {
-    const { seats, statuses, directory, reports } = this.#parts;
+    const { local, statuses, directory, reports } = this.#parts;
     const node = directory.leaderOf(partition) ?? 0;
     const report =
-      node === seats.facts.node ? reports.of(partition) : statuses.report(node, partition);
+      node === local.facts.node ? reports.of(partition) : statuses.report(node, partition);
     return {
-      leader: report?.lead === undefined ? 0 : seats.replicaOf(node, partition),
+      leader: report?.lead === undefined ? 0 : local.replicaOf(node, partition),
       voters: directory.votersOf(partition),
       caughtUp: caughtUpOf(report?.lead),
       bytes: report?.bytes ?? 0,
@@ -104,16 +105,19 @@ export class Surveyor {
   }
 
   #isDrained(partition: number): boolean {
-    const { seats, statuses, reports, changes } = this.#parts;
-    const replica = seats.drainingOf(partition);
-    const node = seats.holderOf(partition, replica)?.node;
-    // Settled voters survive a restart of all nodes, and no later leader promotes the replica.
+    const { local, statuses, reports, changes } = this.#parts;
+    const replica = local.drainingOf(partition);
+    const node = local.holderOf(partition, replica)?.node;
+    // A replica may be deleted only once the settled voters exclude it. Its demotion then survives
+    // a restart of all nodes, and no later leader promotes it again.
     if (node === undefined || changes.settledVoters(partition)?.includes(replica) !== false)
       return false;
+    // It must also have answered its last request, or that client would not learn the outcome. A
+    // dead node cannot report that and is not awaited.
     const state = this.#stateOf(node);
     if (state !== "up") return state !== "silent";
-    const isSelf = node === seats.facts.node;
-    if (!isSelf && statuses.last(node)?.roster !== seats.roster.version) return false;
+    const isSelf = node === local.facts.node;
+    if (!isSelf && statuses.last(node)?.roster !== local.roster.version) return false;
     const report = isSelf ? reports.of(partition) : statuses.report(node, partition);
     return report === undefined || report.service === "released";
   }

@@ -6,16 +6,20 @@ import type { KnownNode, Upgrade } from "./cluster-view.ts";
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp" | "version" | "maxLevel">;
 
 /**
- * Dead members count too, because they could not return with their version. Returns the ids of the
- * skipped members. Throws TrubaError BADVALUE for an unknown name, and otherwise BADCHANGE.
+ * Every member must support the level, because an older version cannot apply the entries that
+ * follow. Dead members count too, since they could not rejoin. Returns the ids of the members that
+ * `without` skips. Throws TrubaError BADVALUE for an unknown name, and otherwise BADCHANGE.
  */
 export function checkUpgrade(members: readonly Candidate[], { level, without }: Upgrade): number[] {
   for (const name of without) {
-    // On PostgreSQL an instance may have the name of its dead predecessor.
+    // On PostgreSQL, an instance may have the same name as its dead predecessor.
     const named = members.filter((member) => member.name === name);
     if (named.length === 0) {
       const names = members.map((member) => member.name).join(", ");
-      throw new TrubaError("BADVALUE", `without is ${shown(name)}; the members are ${names}`);
+      throw new TrubaError(
+        "BADVALUE",
+        `cannot skip ${shown(name)}: no member has that name; the members are ${names}`,
+      );
     }
     if (named.every(({ isUp }) => isUp))
       throw new TrubaError("BADCHANGE", `${name} is running; only a dead member can be skipped`);

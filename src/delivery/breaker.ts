@@ -1,18 +1,20 @@
 /**
- * The circuit breaker of one handler. It decides whether the handler or the work is at fault, so
- * that an outage uses up no attempts, and bad work does not stall the rest.
+ * The circuit breaker of one handler. It decides whether a failure is the handler's or the work's
+ * fault, so that an outage uses up no attempts, and one bad task does not stall the rest.
  *
- *     closed   all slots are used. A refusal opens it, and so do several troubles in a row
- *     open     one probe is sent after each pause, which doubles. An answer to a probe closes it
+ *     closed   all slots are in use. It opens on a refusal, or on several failures in a row
+ *     open     one probe is sent after each pause, which doubles. A response to a probe closes it
  *
- * A 503 may come from a proxy in an outage, or from one bad task. So work is *suspect* only when it
- * meets the same trouble again, and a request that began no earlier than its first has succeeded.
- * Earlier requests prove nothing: a handler that stops in order still answers them.
+ * A 503 may come from a proxy during an outage, or from one bad task. So work is *suspect* only if
+ * it fails the same way again, and a request that started at or after its first failed one has
+ * succeeded. Earlier requests prove nothing: a handler that shuts down gracefully still answers
+ * them.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /**
+ * Failures that may be the handler's fault:
  * - `unreachable`: the request was not sent.
  * - `throttled`: 429, or 503 with Retry-After.
  * - `unavailable`: 410, 502, 503 or 504.
@@ -20,9 +22,9 @@ import { limits } from "../base/limits.ts";
  */
 export type Trouble = "unreachable" | "throttled" | "unavailable" | "unanswered";
 
-/** A request, as it began. */
+/** What the breaker knew about a request when it started. */
 export interface Sent {
-  /** Names the task or session. */
+  /** Identifies the task or session. */
   readonly key: string;
   readonly startMs: number;
   readonly isProbe: boolean;
@@ -37,18 +39,18 @@ export interface Troubled {
 export class Breaker {
   readonly #clock: Clock;
   readonly #onChange: () => void;
-  /** Work whose last request met a trouble, with the start of its first and last such request. */
-  readonly #troubled = new Map<string, { trouble: Trouble; firstMs: number; lastMs: number }>();
-  /** The latest start of a request that has succeeded. */
+  /** Work whose last request failed, with the start times of its first and last such failure. */
+  readonly #failedWork = new Map<string, { trouble: Trouble; firstMs: number; lastMs: number }>();
+  /** The start time of the most recently started request that succeeded. */
   #successMs = -Infinity;
-  /** Requests of one turn of the event loop count as simultaneous. */
+  /** The shared start time of all requests in one event loop turn, which count as simultaneous. */
   #turnMs: number | undefined;
-  #troublesInRow = 0;
+  #consecutiveFailures = 0;
   #reason: string | undefined;
   #probes = 0;
   #pause: { readonly timer: Timer; readonly endMs: number } | undefined;
 
-  /** `onChange` is called when it opens or closes, and when a pause is over. */
+  /** `onChange` is called when the breaker opens or closes, and when a pause ends. */
   constructor(clock: Clock, onChange: () => void) {
     this.#clock = clock;
     this.#onChange = onChange;
@@ -58,7 +60,7 @@ export class Breaker {
     return this.#reason !== undefined;
   }
 
-  /** Why it is open. */
+  /** Why the breaker is open. */
   get reason(): string | undefined {
     return this.#reason;
   }
@@ -67,12 +69,14 @@ export class Breaker {
     return this.isOpen && this.#pause === undefined;
   }
 
-  /** When this work last met a trouble, by the monotonic clock; `undefined` if it is fresh. */
+  /** When this work last failed, on the monotonic clock; `undefined` if it has not failed. */
   troubledAtMs(key: string): number | undefined {
-    return this.#troubled.get(key)?.lastMs;
+    return this.#failedWork.get(key)?.lastMs;
   }
 
-  /** The next pause begins with the probe, so a probe that hangs holds up no other. */
+  /**
+   * Starts the next pause when a probe is sent, so a probe that hangs does not block later ones.
+   */
   probed(): void {
     this.#pauseFor(Math.min(limits.probeMinMs * 2 ** ++this.#probes, limits.probeMaxMs));
   }
@@ -85,12 +89,12 @@ export class Breaker {
     return { key, startMs: this.#turnMs, isProbe: this.isOpen };
   }
 
-  /** The handler itself has answered, with success or with an error of this work. */
+  /** Records that the handler itself responded, with success or an error specific to this work. */
   answered({ key, startMs, isProbe }: Sent, isSuccess: boolean): void {
-    this.#troubled.delete(key);
-    this.#troublesInRow = 0;
+    this.#failedWork.delete(key);
+    this.#consecutiveFailures = 0;
     if (isSuccess) this.#successMs = Math.max(this.#successMs, startMs);
-    // An earlier request that succeeds must not end the pause that a 429 has asked for.
+    // Only a probe closes the breaker. An earlier request must not end a pause requested by a 429.
     if (!this.isOpen || !isProbe) return;
     this.#reason = undefined;
     this.#probes = 0;
@@ -98,12 +102,12 @@ export class Breaker {
     this.#onChange();
   }
 
-  /** Returns whether the delivery counts as an attempt. */
+  /** Records a failure, and returns whether the delivery counts as an attempt. */
   failed(sent: Sent, { trouble, retryAfterMs, reason }: Troubled): boolean {
     const isSuspect = trouble !== "unreachable" && this.#remember(sent, trouble);
     if (isSuspect && !this.isOpen) return trouble !== "throttled";
     const isRefusal = trouble === "unreachable" || trouble === "throttled";
-    if (this.isOpen || isRefusal || ++this.#troublesInRow >= limits.breakerFailuresCount) {
+    if (this.isOpen || isRefusal || ++this.#consecutiveFailures >= limits.breakerFailuresCount) {
       this.#pauseFor(Math.max(this.isOpen ? 0 : limits.probeMinMs, retryAfterMs));
       this.#reason = reason;
       this.#onChange();
@@ -116,21 +120,21 @@ export class Breaker {
     this.#pause = undefined;
   }
 
-  /** Returns whether the work is suspect. */
+  /** Remembers the failure, and returns whether the work is suspect. */
   #remember({ key, startMs }: Sent, trouble: Trouble): boolean {
-    const before = this.#troubled.get(key);
+    const before = this.#failedWork.get(key);
     const isAgain = before?.trouble === trouble;
     const firstMs = isAgain ? before.firstMs : startMs;
-    this.#troubled.delete(key);
-    this.#troubled.set(key, { trouble, firstMs, lastMs: startMs });
-    for (const oldest of this.#troubled.keys()) {
-      if (this.#troubled.size <= limits.breakerMemoryMaxCount) break;
-      this.#troubled.delete(oldest);
+    this.#failedWork.delete(key);
+    this.#failedWork.set(key, { trouble, firstMs, lastMs: startMs });
+    for (const oldest of this.#failedWork.keys()) {
+      if (this.#failedWork.size <= limits.breakerMemoryMaxCount) break;
+      this.#failedWork.delete(oldest);
     }
     return isAgain && this.#successMs >= firstMs;
   }
 
-  /** A pause only grows. */
+  /** Starts or extends the pause. Never shortens it. */
   #pauseFor(pauseMs: number): void {
     const endMs = this.#clock.monotonicMs() + pauseMs;
     if (pauseMs === 0 || endMs <= (this.#pause?.endMs ?? -Infinity)) return;

@@ -1,9 +1,8 @@
 /**
- * Brings due sessions and tasks to the handlers of the configuration: see docs/guides/handlers.md.
+ * Delivers due sessions and tasks to the configured HTTP handlers; see docs/guides/handlers.md.
  *
- * Delivery is an ordinary client of its own node, and every node runs it. The log hands out each
- * epoch or lease once, so nodes need no coordination. Call `run`, then `stop` before the node
- * drains.
+ * Every node runs delivery as an ordinary client of itself. The log grants each epoch or lease only
+ * once, so the nodes need no coordination. Call `run`, and call `stop` before the node drains.
  */
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -17,7 +16,7 @@ import { type HandlerSettings, type HandlerStatus, RemoteHandler } from "./remot
 import { SessionCourier } from "./session-courier.ts";
 import { TaskCourier } from "./task-courier.ts";
 
-/** A handler with its source. A kind's silence says how often a session needs a sign of life. */
+/** A handler with its queue or kind. `silenceMs` determines how often a session is kept alive. */
 export type DeliveryRoute = HandlerSettings &
   ({ readonly source: "kind"; readonly silenceMs: number } | { readonly source: "queue" });
 
@@ -48,7 +47,7 @@ export class Deliveries {
     return this.#dispatchers.map(({ handler }) => handler.status);
   }
 
-  /** Later requests to the handler of the route with this index are signed with `keys`. */
+  /** Replaces the signing keys of the route at this index, for all later requests. */
   protected replaceKeys(route: number, keys: readonly Buffer[]): void {
     must(this.#dispatchers[route]).handler.keys = keys;
   }
@@ -57,7 +56,7 @@ export class Deliveries {
     for (const dispatcher of this.#dispatchers) dispatcher.run();
   }
 
-  /** Lets deliveries finish for up to `graceMs`. The rest is dropped, and returns uncounted. */
+  /** Waits up to `graceMs` for running deliveries. The rest are aborted and use up no attempt. */
   async stop(graceMs: number): Promise<void> {
     const { clock, channel } = this.#caller;
     await new Promise<void>((resolve) => {

@@ -1,9 +1,10 @@
 /**
- * Keeps the slots of one handler busy. It takes no more than there are free slots, so a backlog
- * stays in the log's state, where every other node can take it.
+ * Keeps the slots of one handler busy. It takes only as much work as there are free slots, so a
+ * backlog stays in the shared state, where any other node can take it.
  *
- * While the breaker is open it sends probes. The work that opened the breaker is first in its
- * queue, and may be bad. So it is set aside in a short search for fresh work.
+ * While the breaker is open, the dispatcher sends probes. The work that opened the breaker is first
+ * in its queue and may itself be the cause. So it is set aside during a short search for fresh
+ * work.
  */
 import type { Timer } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
@@ -16,18 +17,18 @@ import type { RemoteHandler } from "./remote-handler.ts";
 export interface Courier<Item> {
   /** May throw TrubaError. */
   subscribe(credit: number, sink: SubscriptionSink<Item>): Subscription;
-  /** Holds an item, and keeps it alive until it is delivered or released. */
+  /** Takes charge of an item, and keeps its lease or session alive until delivered or released. */
   hold(item: Item): Delivery;
-  /** Drops the deliveries that run. */
+  /** Aborts the running deliveries. */
   abandon(error: Error): void;
 }
 
 export interface Delivery {
-  /** Names its task or session. */
+  /** Identifies the task or session. */
   readonly key: string;
-  /** Resolves when the item has left this node. Never rejects. */
+  /** Resolves when this node has stopped holding the item. Never rejects. */
   deliver(): Promise<void>;
-  /** Returns the item unsent and uncounted. Absent if that would count. */
+  /** Releases the item without using up an attempt. Absent if the cluster cannot do that. */
   readonly release: (() => void) | undefined;
 }
 
@@ -37,15 +38,15 @@ export class Dispatcher<Item> {
   readonly #courier: Courier<Item>;
   readonly #running = new Set<Promise<void>>();
   #subscription: Subscription | undefined;
-  /** Items that the subscription may still bring. */
+  /** How many more items the subscription may deliver. */
   #credit = 0;
   #retry: Timer | undefined;
-  /** A subscription that is not refused until then has been accepted. */
-  #probation: Timer | undefined;
-  /** Work that has met a trouble before, taken in the search for a probe. */
+  /** If the subscription has not been rejected when this fires, it counts as accepted. */
+  #acceptTimer: Timer | undefined;
+  /** Previously failed work that was taken during the search for a probe. */
   readonly #setAside: Delivery[] = [];
   #search: Timer | undefined;
-  /** A probe with such work is unanswered. */
+  /** Whether a probe with previously failed work is in flight. */
   #isRetrying = false;
   #adjustsSoon = false;
   #draining = false;
@@ -64,7 +65,7 @@ export class Dispatcher<Item> {
     this.#adjust();
   }
 
-  /** Takes nothing more; resolves when the deliveries that run have ended. */
+  /** Stops taking work. Resolves when the running deliveries have finished. */
   async drain(): Promise<void> {
     this.#draining = true;
     this.#retry?.cancel();
@@ -73,20 +74,20 @@ export class Dispatcher<Item> {
     await Promise.all(this.#running);
   }
 
-  /** Follows {@link drain}, which need not have resolved. */
+  /** Aborts the remaining deliveries. Call it after {@link drain}, which need not have resolved. */
   stop(error: Error): void {
     this.#courier.abandon(error);
     this.handler.close();
   }
 
-  /** Makes the credit equal to the free slots. */
+  /** Sets the subscription's credit to the number of free slots. */
   #adjust(): void {
     if (this.#draining || this.#retry !== undefined) return;
     const { breaker, settings } = this.handler;
     if (!breaker.mayProbe) this.#endSearch();
     const most = breaker.isOpen ? Number(breaker.mayProbe) : Infinity;
     const free = Math.max(0, Math.min(most, settings.concurrency - this.#running.size));
-    // Credit cannot be taken back.
+    // Credit cannot be revoked, so lowering it requires a new subscription.
     if (free < this.#credit) this.#unsubscribe();
     const more = free - this.#credit;
     if (more === 0) return;
@@ -95,7 +96,7 @@ export class Dispatcher<Item> {
     else this.#subscription.credit(more);
   }
 
-  /** Slots that become free in one turn are filled by one take. */
+  /** Defers the adjustment, so that slots freed in the same turn are filled by one take. */
   #adjustSoon(): void {
     if (this.#adjustsSoon) return;
     this.#adjustsSoon = true;
@@ -112,13 +113,13 @@ export class Dispatcher<Item> {
           this.#accepted();
           for (const item of items) this.#take(this.#courier.hold(item));
         },
-        ended: (error) => this.#refused(error),
+        ended: (error) => this.#rejected(error),
       });
-      // The refusal of a partition on another node comes later, so the obstacle stays for a while.
+      // A rejection from a remote partition arrives later, so wait before clearing the last error.
       if (this.handler.obstacle !== undefined)
-        this.#probation = this.#caller.clock.after(limits.probeMinMs, () => this.#accepted());
+        this.#acceptTimer = this.#caller.clock.after(limits.probeMinMs, () => this.#accepted());
     } catch (error) {
-      this.#refused(error);
+      this.#rejected(error);
     }
   }
 
@@ -127,20 +128,22 @@ export class Dispatcher<Item> {
   }
 
   #unsubscribe(): void {
-    this.#probation?.cancel();
+    this.#acceptTimer?.cancel();
     this.#subscription?.close();
     this.#subscription = undefined;
     this.#credit = 0;
   }
 
-  /** No refusal is final: a quorum comes back, and a queue may be created later. */
-  #refused(error: unknown): void {
+  /**
+   * Retries after every rejection, because a quorum can return and a queue can be created later.
+   */
+  #rejected(error: unknown): void {
     const { clock, logger } = this.#caller;
     this.#unsubscribe();
     const text = errorText(error);
     if (!isTriedAgain(error)) {
       if (text !== this.handler.obstacle)
-        logger.warn({}, `the handler of ${this.handler.title} waits: ${text}`);
+        logger.warn({}, `the handler of ${this.handler.title} cannot receive work: ${text}`);
       this.handler.obstacle = text;
     }
     this.#retry = clock.after(limits.probeMinMs, () => {
@@ -163,12 +166,12 @@ export class Dispatcher<Item> {
     this.#search ??= this.#caller.clock.after(limits.probeSearchMs, () => this.#retryOldest());
   }
 
-  /** No fresh work was found, so the probe is the work that was tried longest ago. */
+  /** No fresh work was found, so probe with the work that was tried least recently. */
   #retryOldest(): void {
     const { breaker } = this.handler;
     const triedMs = ({ key }: Delivery): number => breaker.troubledAtMs(key) ?? 0;
     this.#setAside.sort((a, b) => triedMs(a) - triedMs(b));
-    // Such work may hang, and must leave the other slots to fresh work.
+    // Previously failed work may hang, so run only one such probe and keep the other slots free.
     const oldest = this.#isRetrying ? undefined : this.#setAside.shift();
     breaker.probed();
     this.#endSearch();

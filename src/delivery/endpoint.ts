@@ -1,4 +1,4 @@
-/** The transport to one handler: HTTP in the server, a stand-in in the simulator. */
+/** The transport to one handler: HTTP in the server, a fake in the simulator. */
 
 export interface Post {
   /** Names are in lower case. */
@@ -9,26 +9,27 @@ export interface Post {
 
 export interface Reply {
   readonly status: number;
-  /** The header Retry-After. */
+  /** The Retry-After header. */
   readonly retryAfter?: string | undefined;
   readonly location?: string | undefined;
   readonly contentEncoding?: string | undefined;
-  /** Cut off somewhere behind `limits.handlerAnswerMaxBytes`. */
+  /** Truncated at some point after `limits.handlerAnswerMaxBytes`. */
   readonly body: Buffer;
 }
 
-/** One try to send a request. */
+/** The state of one attempt to send a request. */
 export interface Sending {
-  /** No idle connection is used: the other side may have dropped them all. */
+  /** Do not reuse an idle connection, because the handler may have closed them all. */
   readonly needsNewConnection: boolean;
-  /** Set by the endpoint while it has no connection, so nothing can have reached the handler. */
+  /** The endpoint sets this while it is connecting, when nothing can have reached the handler. */
   isConnecting: boolean;
 }
 
 export interface Endpoint {
   /**
-   * Sends one request and reads its answer; any number may run at once. Rejects with the system's
-   * error if no whole answer came. When `signal` aborts, the request is dropped and rejects.
+   * Sends one request and reads its response. Any number may run concurrently. Rejects with the
+   * system's error if the response is incomplete. Aborting `signal` cancels the request and
+   * rejects.
    */
   post(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply>;
   /** Closes its connections. */

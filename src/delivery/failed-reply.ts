@@ -1,20 +1,20 @@
-/** An answer whose status is not 2xx, with the part of it that tells a reader what went wrong. */
+/** A response whose status is not 2xx, with the part of its body that explains the failure. */
 import { limits } from "../base/limits.ts";
 import { escaped } from "../base/shown-value.ts";
 import { cutReason } from "../protocol/reason.ts";
 import type { Trouble } from "./breaker.ts";
 import type { Reply } from "./endpoint.ts";
 
-/** A proxy or a retired address answers with these, but so may a handler for one bad task. */
+/** Statuses typical of a proxy or a retired URL. A handler may also send them for one bad task. */
 const unavailable: ReadonlySet<number> = new Set([410, 502, 503, 504]);
 
-/** The start of a body that is searched for its message. */
+/** How much of a body is searched for an error message. */
 const searchedBytes = 65_536;
 
 export class FailedReply extends Error {
-  /** From Retry-After, which is seconds or a date (RFC 9110 §10.2.3); 0 without it. */
+  /** From Retry-After, which holds seconds or a date (RFC 9110 §10.2.3); 0 if it is absent. */
   readonly retryAfterMs: number;
-  /** `undefined`: the handler works, and this work has failed. */
+  /** `undefined` if the handler is healthy and only this task or session failed. */
   readonly trouble: Trouble | undefined;
 
   constructor(reply: Reply, nowMs: number) {
@@ -30,10 +30,10 @@ export class FailedReply extends Error {
   }
 }
 
-/** Requests ask for `identity`. This says so if the answer is compressed all the same. */
+/** Returns an error message if the response is compressed, although `identity` was requested. */
 export function encodingProblem({ contentEncoding = "identity" }: Reply): string | undefined {
   if (contentEncoding.toLowerCase() === "identity") return undefined;
-  return `the answer has Content-Encoding ${escaped(contentEncoding)}; it must not be compressed`;
+  return `the response has Content-Encoding ${escaped(contentEncoding)}; it must not be compressed`;
 }
 
 function usefulText(body: Buffer): string {
@@ -42,7 +42,7 @@ function usefulText(body: Buffer): string {
   return escaped(useful.replace(/\s+/g, " ").trim().slice(0, limits.reasonMaxBytes));
 }
 
-/** A short body is kept whole. Of a long one, the usual fields for a message come first. */
+/** For a long JSON body, moves the usual message fields to the front so they survive truncation. */
 function jsonMessage(text: string): string | undefined {
   if (text.length <= limits.reasonMaxBytes / 2) return undefined;
   const messages = text.match(/"(?:message|detail|title|error)"\s*:\s*"(?:[^"\\]|\\.){0,512}"?/g);
@@ -58,7 +58,7 @@ const entities: Readonly<Record<string, string>> = {
   "&amp;": "&",
 };
 
-/** The words of an HTML page, without styles and scripts. */
+/** The text of an HTML page, without tags, styles and scripts. */
 function pageText(html: string): string {
   return html
     .replace(/<(style|script)\b.*?(?:<\/\1>|$)/gis, " ")

@@ -1,4 +1,4 @@
-/** The answer of a session's handler over HTTP. Anything that is not well-formed is refused. */
+/** Parses the HTTP response of a session handler. Anything malformed is rejected. */
 import { isUtf8 } from "node:buffer";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
@@ -10,19 +10,20 @@ import { base64Bytes } from "./webhook.ts";
 const forms =
   '{"append": …}, {"replace": …}, {"delete": true}, {"sleep": "1d"} or {"store": "30s"}';
 
-/** Throws an Error whose text is kept as the session's last error. */
+/** Throws an Error whose message is stored as the session's last error. */
 export function readNextStep(reply: Reply): Answer<Buffer> {
   const { body } = reply;
   if (body.length > limits.handlerAnswerMaxBytes)
-    throw new Unstored(`the answer is longer than ${limits.handlerAnswerMaxBytes} bytes`);
-  const problem = encodingProblem(reply) ?? (isUtf8(body) ? undefined : "the answer is not UTF-8");
+    throw new Unstored(`the response is longer than ${limits.handlerAnswerMaxBytes} bytes`);
+  const problem =
+    encodingProblem(reply) ?? (isUtf8(body) ? undefined : "the response is not UTF-8");
   if (problem !== undefined) throw new Error(problem);
-  // Trimming takes a byte-order mark off, too.
+  // `trim` also removes a byte-order mark.
   const text = body.toString("utf8").trim();
   const members = membersOf(parsed(text));
   const hasBadDelete = members.some(([name, value]) => name === "delete" && value !== true);
   if (members.length === 0 || hasBadDelete)
-    throw new Error(`the answer is ${text === "" ? "empty" : shown(text)}; it must be ${forms}`);
+    throw new Error(`the response is ${text === "" ? "empty" : shown(text)}; it must be ${forms}`);
   const { write, ...rest } = answerOf<unknown>(Object.fromEntries(members));
   if (write === undefined) return rest;
   return { ...rest, write: { how: write.how, record: recordOf(write.how, write.record) } };
@@ -31,7 +32,7 @@ export function readNextStep(reply: Reply): Answer<Buffer> {
 function recordOf(operation: string, value: unknown): Buffer {
   const [only, second] = typeof value === "string" ? [["text", value]] : membersOf(value);
   const [form, text] = second === undefined ? (only ?? []) : [];
-  // UTF-8 has no bytes for half a surrogate pair.
+  // A lone surrogate cannot be encoded in UTF-8.
   if (form === "text" && typeof text === "string" && !/\p{Cs}/u.test(text))
     return Buffer.from(text);
   const bytes = form === "base64" && typeof text === "string" ? base64Bytes(text) : undefined;
@@ -49,7 +50,7 @@ function parsed(text: string): unknown {
   }
 }
 
-/** Members that are null or false do not count: many languages write every field of a structure. */
+/** Ignores members that are null or false, because many languages serialize every struct field. */
 function membersOf(value: unknown): [name: string, value: unknown][] {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
   return Object.entries(value).filter(([, member]) => member !== null && member !== false);

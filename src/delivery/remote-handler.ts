@@ -1,4 +1,4 @@
-/** One handler as this node sees it: timed requests, the breaker, back-off and counters. */
+/** This node's client for one HTTP handler: timeouts, circuit breaker, back-off and counters. */
 import { systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
@@ -14,34 +14,34 @@ import { type WebhookEvent, webhookPost } from "./webhook.ts";
 
 export interface HandlerSettings {
   readonly source: "kind" | "queue";
-  /** Of the kind or queue. */
+  /** The name of the kind or queue. */
   readonly name: string;
-  /** Keys that sign each request; none: requests have no signature. */
+  /** The keys that sign each request. If there are none, requests are unsigned. */
   readonly keys: readonly Buffer[];
-  /** For one request with its whole answer. */
+  /** The timeout of one request, including its complete response. */
   readonly timeoutMs: number;
-  /** Deliveries that this node runs at once. */
+  /** How many deliveries this node runs concurrently. */
   readonly concurrency: number;
   /** The back-off after a first failure. */
   readonly delayMs: number;
 }
 
-/** Counted by this node since its start. */
+/** A handler's state, and this node's counters since it started. */
 export interface HandlerStatus extends Pick<HandlerSettings, "source" | "name"> {
-  /** Its queue exists, and its breaker is closed. */
+  /** Whether the handler can receive work: its queue exists and its breaker is closed. */
   readonly up: boolean;
-  /** Why it is not up. */
+  /** Why the handler is not up. */
   readonly reason?: string;
   readonly requests: number;
-  /** Time of all those requests. */
+  /** The total duration of those requests. */
   readonly requestsMs: number;
   readonly failures: number;
   readonly lastError?: string;
 }
 
-/** A request that has failed for a reason outside its work. The delivery does not count. */
+/** A request failed for a reason unrelated to its task or session, so it uses up no attempt. */
 export class HandlerDown extends Error {
-  /** The least delay before the work is due again; `undefined`: its back-off. */
+  /** The minimum delay before the work is due again; `undefined` for the normal back-off. */
   readonly afterMs: number | undefined;
 
   constructor(cause: unknown, afterMs: number | undefined) {
@@ -52,27 +52,27 @@ export class HandlerDown extends Error {
 
 /** A delivery that has failed. */
 export interface Failure {
-  /** Of the task or session. */
+  /** The id of the task or session. */
   readonly id: string | number;
-  /** Which failure in a row it is, for the back-off. */
+  /** The number of consecutive failures, which determines the back-off. */
   readonly attempt: number;
 }
 
 export class RemoteHandler {
   readonly settings: Omit<HandlerSettings, "keys">;
-  /** A reload replaces them. */
+  /** The signing keys. A configuration reload replaces them. */
   keys: HandlerSettings["keys"];
-  /** `kind "checkout"`, for the log. */
+  /** The handler's name in log lines, such as `kind "checkout"`. */
   readonly title: string;
   readonly breaker: Breaker;
-  /** Called when the breaker has changed. */
+  /** Called when the breaker changes state. */
   onChange: (() => void) | undefined;
-  /** Why nothing can be taken for it, such as a missing queue. */
+  /** Why no work can be taken for the handler, such as a missing queue. */
   obstacle: string | undefined;
   readonly #caller: Caller;
   readonly #endpoint: Endpoint;
   readonly #backoff: Backoff;
-  readonly #complaints: Complaints<never>;
+  readonly #failureLog: Complaints<never>;
   readonly #counters = { requests: 0, requestsMs: 0, failures: 0 };
   #lastError: string | undefined;
   #wasOpen = false;
@@ -87,7 +87,7 @@ export class RemoteHandler {
     this.breaker = new Breaker(caller.clock, () => this.#changed());
     const maxMs = Math.max(delayMs, limits.handlerBackoffMaxMs);
     this.#backoff = new Backoff(caller.random, delayMs, maxMs);
-    this.#complaints = new Complaints(caller, this.title, undefined);
+    this.#failureLog = new Complaints(caller, this.title, undefined);
   }
 
   get status(): HandlerStatus {
@@ -98,8 +98,8 @@ export class RemoteHandler {
   }
 
   /**
-   * Posts an event about the work named `key`, and rejects unless the status is 2xx: with
-   * {@link HandlerDown} if the work is not at fault. `lost` drops the request.
+   * Posts an event about the task or session `key`. Rejects unless the status is 2xx, with
+   * {@link HandlerDown} if the work is not at fault. Aborting `lost` cancels the request.
    */
   async ask(key: string, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
     lost.throwIfAborted();
@@ -123,7 +123,7 @@ export class RemoteHandler {
       const retryAfterMs = retryAfterOf(error);
       if (this.breaker.failed(sent, { trouble, retryAfterMs, reason: reasonOf(error) }))
         throw error;
-      // While the breaker is open, its pauses delay the work, which so keeps its place.
+      // An open breaker already delays delivery, so skip the back-off and keep the work's order.
       throw new HandlerDown(error, this.breaker.isOpen ? retryAfterMs : undefined);
     } finally {
       attempt.end();
@@ -136,7 +136,7 @@ export class RemoteHandler {
   failed(error: unknown, facts: Failure): number {
     this.#counters.failures++;
     this.#lastError = reasonOf(error);
-    this.#complaints.failed(this.#lastError, undefined, facts);
+    this.#failureLog.failed(this.#lastError, undefined, facts);
     const cause = error instanceof HandlerDown ? error.cause : error;
     return Math.max(this.#backoff.delayMs(facts.attempt), retryAfterOf(cause));
   }
@@ -146,7 +146,7 @@ export class RemoteHandler {
     this.#endpoint.close();
   }
 
-  /** A server may close an idle connection just as it is used, so a reset gets a second try. */
+  /** Retries once after a reset, because a server may close an idle connection as it is reused. */
   async #send(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply> {
     try {
       return await this.#endpoint.post(post, signal, sending);
@@ -156,7 +156,8 @@ export class RemoteHandler {
       if (signal.aborted || sending.isConnecting || !isReset) throw error;
       const again = { needsNewConnection: true, isConnecting: false };
       return await this.#endpoint.post(post, signal, again).catch((last: unknown) => {
-        // The first try may have crashed the handler, so a refusal of the second excuses nothing.
+        // The first attempt may have crashed the handler. If the retry cannot connect, report the
+        // original error, which can count against the work.
         throw troubleOf(last, again) === "unreachable" ? error : last;
       });
     }
@@ -166,8 +167,11 @@ export class RemoteHandler {
     const { logger } = this.#caller;
     const { isOpen, reason } = this.breaker;
     if (isOpen && !this.#wasOpen)
-      logger.warn({ reason }, `the handler of ${this.title} is down: it is paused and probed`);
-    if (!isOpen && this.#wasOpen) logger.info({}, `the handler of ${this.title} answers again`);
+      logger.warn(
+        { reason },
+        `the handler of ${this.title} is down; pausing deliveries and sending probes`,
+      );
+    if (!isOpen && this.#wasOpen) logger.info({}, `the handler of ${this.title} has recovered`);
     this.#wasOpen = isOpen;
     this.onChange?.();
   }
@@ -175,7 +179,7 @@ export class RemoteHandler {
 
 function troubleOf(error: unknown, { isConnecting }: Sending): Trouble | undefined {
   if (error instanceof FailedReply) return error.trouble;
-  // With TLS 1.3, a refused client certificate is reported after the connection is ready.
+  // With TLS 1.3, a rejected client certificate is reported after the connection is established.
   const isRefused = /^(?:ECONNREFUSED$|ERR_SSL_)/.test(systemErrorCode(error) ?? "");
   return isConnecting || isRefused ? "unreachable" : "unanswered";
 }

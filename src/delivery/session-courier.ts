@@ -1,6 +1,6 @@
 /**
- * Brings sessions to their handler, step by step. Each answer is written under the epoch of its
- * delivery, so a node that has lost the session changes nothing.
+ * Delivers sessions to their handler, one step per request. Each response is written under the
+ * epoch of its delivery, so a node that has lost the session cannot change it.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { Caller } from "../client/caller.ts";
@@ -18,7 +18,7 @@ import { readNextStep } from "./next-step.ts";
 import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
-/** The handler goes on as an ordinary client, with the epoch that it was given. */
+/** With 202 the handler takes over the session as an ordinary client, using the delivered epoch. */
 const acceptedStatus = 202;
 
 export class SessionCourier implements Courier<DeliveredSession> {
@@ -43,7 +43,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
   hold(delivered: DeliveredSession): Delivery {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, { detached: false, touchEveryMs: this.#touchEveryMs });
-    // If a last write fails, the session comes back after its silence.
+    // If the final write fails, the session is redelivered after its silence timeout.
     const lose = (error: Error): void => keeper.lose(held, error);
     const release = (): void => {
       if (held.fate === "held") keeper.release(held).catch(lose);
@@ -51,8 +51,8 @@ export class SessionCourier implements Courier<DeliveredSession> {
     return {
       key: held.session,
       deliver: () =>
-        this.#converse(held, delivered).catch((error: unknown) =>
-          this.#putOff(held, delivered, error).catch(lose),
+        this.#runSteps(held, delivered).catch((error: unknown) =>
+          this.#retryLater(held, delivered, error).catch(lose),
         ),
       release: keeper.caller.hasLevel2 ? release : undefined,
     };
@@ -62,12 +62,12 @@ export class SessionCourier implements Courier<DeliveredSession> {
     this.#keeper.loseAll(error);
   }
 
-  async #converse(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+  async #runSteps(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     const keeper = this.#keeper;
     const { session, kind, epoch, repeats: attempt, createdAtMs: atMs, traceparent } = delivered;
     const records = delivered.records.map(jsonBytes);
     for (let step = 0; held.fate === "held"; step++) {
-      // Another request has paused the handler, so the next step waits too.
+      // Another request has opened the breaker, so release the session until the handler recovers.
       if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.hasLevel2)
         return void (await keeper.release(held));
       const data = {
@@ -78,14 +78,14 @@ export class SessionCourier implements Courier<DeliveredSession> {
         records,
         signals: held.signals.map(jsonSignal),
       };
-      // The time tells apart the sessions of two databases that share a handler.
+      // The creation time distinguishes the sessions of two databases that share a handler.
       const identity = [session, atMs, epoch, step];
       const event = { type: "session.due", identity, atMs, data, traceparent } as const;
       const reply = await this.#handler.ask(session, event, held.signal);
       if (reply.status === acceptedStatus)
         return keeper.lose(
           held,
-          new TrubaError("FENCED", "the handler has taken the session over"),
+          new TrubaError("FENCED", "the handler has taken over the session"),
         );
       const { write, end } = readNextStep(reply);
       const last = write && { how: write.how, data: write.record };
@@ -100,7 +100,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     if (held.isDead) this.#handler.failed(repeatsUsedUp(delivered), { id: session, attempt });
   }
 
-  async #putOff(held: HeldSession, delivered: DeliveredSession, error: unknown): Promise<void> {
+  async #retryLater(held: HeldSession, delivered: DeliveredSession, error: unknown): Promise<void> {
     if (held.fate !== "held") return;
     const keeper = this.#keeper;
     const facts = { id: held.session, attempt: keeper.failureNumber(delivered) };

@@ -1,4 +1,4 @@
-/** Brings tasks to their handler. A status of 2xx acknowledges a task; all else gives it back. */
+/** Delivers tasks to their handler. A 2xx status acknowledges the task; anything else nacks it. */
 import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
 import type { HeldTask } from "../client/queues/held-task.ts";
@@ -37,7 +37,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
     };
     const deliver = async (): Promise<void> => {
       if (keeper.hasEnded(held)) release();
-      // A task that cannot be settled comes back when its lease ends.
+      // If the ack or nack fails, the task is redelivered when its lease expires.
       else await this.#settle(held, delivered).catch(() => {});
     };
     return { key: String(held.task), deliver, release };
@@ -51,7 +51,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
     const { queue } = this.#keeper;
     const { task, lease, deliveries: attempt, pushedAtMs, group, traceparent } = delivered;
     const data = { queue, task, attempt, lease, group, payload: jsonBytes(delivered.payload) };
-    // Without the lease: every attempt has the same id, so the handler can drop duplicates by it.
+    // The lease is left out, so every attempt has the same id and the handler can deduplicate.
     const identity = [queue, task, pushedAtMs];
     const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;
     try {

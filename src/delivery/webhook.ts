@@ -1,4 +1,4 @@
-/** Requests in the form of Standard Webhooks: https://www.standardwebhooks.com/ */
+/** Builds requests in the Standard Webhooks format: https://www.standardwebhooks.com/ */
 import { isUtf8 } from "node:buffer";
 import { createHmac } from "node:crypto";
 import { sha256Hex } from "../base/sha256.ts";
@@ -6,9 +6,9 @@ import type { Post } from "./endpoint.ts";
 
 export interface WebhookEvent {
   readonly type: "session.due" | "task.due";
-  /** Tells this event from all others; `webhook-id` is made from it. */
+  /** Uniquely identifies the event. `webhook-id` is derived from it. */
   readonly identity: readonly (string | number)[];
-  /** When the task was pushed or the session opened. Only the header moves with each attempt. */
+  /** When the task was pushed or the session opened. The header has the time of each attempt. */
   readonly atMs: number;
   readonly data: object;
   readonly traceparent: string | undefined;
@@ -34,13 +34,13 @@ export function webhookPost(event: WebhookEvent, keys: readonly Buffer[], nowMs:
   return { headers, body };
 }
 
-/** A record or a payload in JSON: as text if it is UTF-8. */
+/** Encodes a record or payload for JSON: as text if it is valid UTF-8, otherwise as Base64. */
 export function jsonBytes(bytes: Uint8Array): { text: string } | { base64: string } {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return isUtf8(buffer) ? { text: buffer.toString("utf8") } : { base64: buffer.toString("base64") };
 }
 
-/** `undefined` unless the text is Base64, with or without padding. */
+/** Decodes Base64, with or without padding. Returns `undefined` for invalid input. */
 export function base64Bytes(text: string): Buffer | undefined {
   const bytes = Buffer.from(text, "base64");
   const padded = text.padEnd(Math.ceil(text.length / 4) * 4, "=");

@@ -20,7 +20,7 @@ export function administration(node: Node, ports: Ports): Administration {
       if ("problem" in reading)
         throw new TrubaError(
           "BADVALUE",
-          `the backup's file is ${shown(file)}; it ${reading.problem}`,
+          `the backup file is ${shown(file)}; it ${reading.problem}`,
         );
       const reader = new BackupReader();
       await writeWholeFile(reading.path, checked(node.backups.stream(), reader));

@@ -1,4 +1,4 @@
-/** `connect` for Node: the client over TCP. */
+/** `connect` for Node.js: the client over TCP. */
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -11,13 +11,13 @@ import { insertIntoInbox } from "../node/store/inbox-insert.ts";
 
 /** Options of `connect`. */
 export interface ConnectOptions extends TrubaOptions {
-  /** The token, for a node that wants one. */
+  /** The access token, if the node requires one. */
   readonly token?: string;
-  /** Speaks TLS; `true` trusts the authorities of the system. */
+  /** Enables TLS. `true` trusts the CA certificates that Node.js trusts by default. */
   readonly tls?: true | TlsTrust;
-  /** The connection's name in the node's client list. Printable ASCII without blanks. */
+  /** The connection's name in the node's client list. Printable ASCII without spaces. */
   readonly name?: string;
-  /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
+  /** Whether to discover the cluster's other nodes and fail over to them. Default true. */
   readonly discover?: boolean;
 }
 
@@ -36,17 +36,18 @@ const trustNames: NamesOf<TlsTrust> = {
 };
 
 /**
- * Connects to the first of the nodes that answers, learns the others of its cluster, and goes to
- * another when it is lost. Several addresses are a list, or one text with commas.
+ * Connects to the first node that responds. The client then discovers the other nodes of the
+ * cluster, and fails over to one of them if the connection is lost.
  *
+ * `addresses` is an array or a comma-separated string of HOST, HOST:PORT or [IPV6]:PORT. The
+ * default port is 8765. Rejects with TrubaError NOCONNECTION (no node responded within `timeout`),
+ * NOAUTH or WRONGPASS (missing or wrong token), or BADVALUE (invalid address or option).
+ *
+ * @example
  * ```ts
  * await using db = await connect("127.0.0.1:8765");
  * await db.queue("default").push("hello");
  * ```
- *
- * `addresses` are HOST, HOST:PORT or [IPV6]:PORT; the default port is 8765. Rejects with TrubaError
- * NOCONNECTION (no answer), NOAUTH or WRONGPASS (missing or wrong token), or BADVALUE (invalid
- * address).
  */
 export async function connect(
   addresses: string | readonly string[],

@@ -1,17 +1,17 @@
-/** The connection options of the package `pg`, declared here so that users need no `@types/pg`. */
+/** The connection options of the `pg` package, declared here so that users need no `@types/pg`. */
 
 /**
- * How to reach PostgreSQL: the options of a `pg` client. Those of a pool are accepted too. Their
- * sizes, statement timeouts and type parsers are for the program's own queries, and are not used.
+ * How to connect to PostgreSQL: the options of a `pg` client. Pool options are accepted too, but
+ * pool sizes, statement timeouts and type parsers are ignored.
  *
  * ```ts
  * await open("./data", { log: { host, user, database, ssl: { ca }, password: () => token() } });
  * ```
  */
 export interface LogConnection {
-  /** An address, which may list several hosts. As in `pg`, its parts override other options. */
+  /** A connection URL, which may list several hosts. As in `pg`, it overrides the other options. */
   readonly connectionString?: string | undefined;
-  /** A name, an IP address, or the directory of a Unix socket. Default PGHOST, or `localhost`. */
+  /** A host name, an IP address, or a Unix socket directory. Default PGHOST, or `localhost`. */
   readonly host?: string | undefined;
   /** Default PGPORT, or 5432. */
   readonly port?: number | undefined;
@@ -19,26 +19,26 @@ export interface LogConnection {
   readonly user?: string | undefined;
   /** Default PGDATABASE, or the name of the role. */
   readonly database?: string | undefined;
-  /** Overrides the one in `connectionString`. A function is called for every new connection. */
+  /** Overrides the password in `connectionString`. A function is called for each new connection. */
   readonly password?: string | (() => string | Promise<string>) | undefined;
-  /** `true`, or options of `tls.connect` such as `ca`. Default by PGSSLMODE. */
+  /** `true`, or options of `tls.connect` such as `ca`. The default depends on PGSSLMODE. */
   readonly ssl?: boolean | object | undefined;
-  /** Makes the socket of each new connection, as Cloud SQL's connector does. */
+  /** Creates the socket for each new connection, for example with the Cloud SQL connector. */
   readonly stream?: (() => unknown) | undefined;
   /** Command-line options for the server, such as `-c role=app`. */
   readonly options?: string | undefined;
   /** Shown in `pg_stat_activity`. Default PGAPPNAME, or `truba`. */
   readonly application_name?: string | undefined;
-  /** The longest wait for a connection to one host. Default 5,000. */
+  /** The timeout for connecting to one host, in milliseconds. Default 5,000. */
   readonly connectionTimeoutMillis?: number | undefined;
-  /** Turns TCP keepalive on. */
+  /** Enables TCP keepalive. */
   readonly keepAlive?: boolean | undefined;
-  /** Silence before the first keepalive packet. */
+  /** The idle time before the first keepalive packet, in milliseconds. */
   readonly keepAliveInitialDelayMillis?: number | undefined;
-  /** Binds the login to the server's certificate, if the server offers that. */
+  /** Binds authentication to the server's certificate, if the server supports channel binding. */
   readonly enableChannelBinding?: boolean | undefined;
-  /** `"direct"` starts TLS at once, with PostgreSQL 17 or newer. */
+  /** `"direct"` starts TLS without negotiation. Requires PostgreSQL 17 or newer. */
   readonly sslnegotiation?: string | undefined;
-  /** A `Pool` or `Client` is refused: the log needs connections of its own. */
+  /** Makes a `Pool` or `Client` a type error, because the log needs dedicated connections. */
   readonly query?: never;
 }

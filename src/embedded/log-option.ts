@@ -1,4 +1,4 @@
-/** Reads the option `log` of `open`: an address, or the connection options of `pg`. */
+/** Parses the `log` option of `open`: a connection URL, or the connection options of `pg`. */
 import { TrubaError } from "../base/errors.ts";
 import { bareText } from "../base/files/given-text.ts";
 import { shown } from "../base/shown-value.ts";
@@ -7,7 +7,7 @@ import { type PostgresAddress, readPostgresAddress } from "../postgres/address.t
 import type { PostgresOptions } from "../postgres/primary.ts";
 import type { LogConnection } from "./log-connection.ts";
 
-/** The options that are used, with their types. Programs give ports as text, too. */
+/** The supported options and their types. Programs often pass the port as a string. */
 const types: Readonly<Record<string, string>> = {
   connectionString: "string",
   host: "string",
@@ -28,11 +28,11 @@ const types: Readonly<Record<string, string>> = {
   scramMaxIterations: "number",
 };
 
-/** Options of a pool, or for the program's own queries. */
+/** Options that are accepted but ignored: those for a pool or for the program's own queries. */
 const unused =
   /^(max|min|maxUses|maxLifetimeSeconds|idleTimeoutMillis|allowExitOnIdle|onConnect|verify|log|Client|Promise|types|binary|pipeline|client_encoding|\w+_timeout)$/;
 
-/** Throws TrubaError BADCONFIG, whose text never has a password. */
+/** Throws TrubaError BADCONFIG, whose message never contains a password. */
 export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
   if (log === "") refuse('log is empty; it must be "own" or the address of a PostgreSQL database');
   if (typeof log === "string" || log instanceof URL) return { address: addressOf(log, "log") };
@@ -42,7 +42,7 @@ export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
   }
   if ("query" in log || "connect" in log) {
     refuse(
-      "log is a pool or a client, but the log needs connections of its own; give the address or the options that it was made with, such as pool.options",
+      "log is a pool or a client, but the log needs dedicated connections; pass the address or the connection options instead, such as pool.options",
     );
   }
   if (log instanceof Promise) refuse("log is a promise; await it first");
@@ -52,7 +52,7 @@ export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
   const { host = "", port, user = "", database = "" } = driver;
   if ("connectionString" in log && host === "" && driver.stream === undefined) {
     refuse(
-      "log.connectionString is not set; give an address, or leave it out to use PGHOST and the other variables of pg",
+      "log.connectionString is not set; pass an address, or omit it to use PGHOST and the other pg environment variables",
     );
   }
   const text = `postgres://${user && `${user}@`}${host}${port === undefined ? "" : `:${port}`}/${database}`;
@@ -71,23 +71,23 @@ function usedOptions(log: object): LogConnection {
   const names = Object.keys(types);
   for (const [name, value] of Object.entries(log)) {
     if (value === undefined || names.includes(name) || unused.test(name)) continue;
-    const hint = suggestion(name, names) || `; there are ${names.join(", ")}`;
-    refuse(`${shown(name)} is no option of log${hint}`);
+    const hint = suggestion(name, names) || `; the options are ${names.join(", ")}`;
+    refuse(`${shown(name)} is not an option of log${hint}`);
   }
   const used: Record<string, unknown> = {};
-  // By name, since a pool hides the password of its options from enumeration.
+  // Read by name, because a pool makes the password in its options non-enumerable.
   for (const [name, type] of Object.entries(types)) {
     const value: unknown = Reflect.get(log, name);
     if (value === undefined || value === null) continue;
     if (!type.includes(typeof value))
-      refuse(`log.${name} has the type ${typeof value}; it must be ${type}`);
+      refuse(`log.${name} has type ${typeof value}; it must be ${type}`);
     used[name] = value;
   }
   const port = Number(used["port"] ?? 0);
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
     refuse(`log.port is ${shown(used["port"])}; it must be a whole number from 1 to 65535`);
   if (/^postgres(ql)?:\/\//.test((used as LogConnection).host ?? ""))
-    refuse("log.host is a whole address; give it as log.connectionString");
+    refuse("log.host is a connection URL; pass it as log.connectionString");
   return used;
 }
 

@@ -1,4 +1,4 @@
-/** The embedded database: a node on disk or in memory, a direct channel, and optional ports. */
+/** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/time/duration.ts";
@@ -36,7 +36,7 @@ import { Ports } from "./ports.ts";
 /** The default size of a log segment, smaller than a server's. */
 const embeddedSegmentBytes = 16_777_216;
 
-/** A kind of sessions, as `session()` defines it. */
+/** A session kind, as returned by `session()`. */
 export interface SessionKind {
   readonly kind: string;
   readonly settings: SessionSettings;
@@ -45,58 +45,65 @@ export interface SessionKind {
 /** Options of `open`. */
 export interface OpenOptions extends TrubaOptions {
   /**
-   * The configured kinds, from `session()`. One that was configured and is now omitted takes no new
-   * sessions, unless a client has created it. Absent: no change.
+   * The session kinds to configure, from `session()`. A previously configured kind that is omitted
+   * stops accepting new sessions, unless a client created it. Without this option the kinds are
+   * left unchanged.
    */
   readonly sessions?: readonly SessionKind[];
   /**
-   * Where the log is: `"own"` (default), in the directory, or in PostgreSQL, which needs the
-   * package `pg`. That is `postgres://USER@HOST[,HOST]/DATABASE`, or the connection options of
-   * `pg`. Instances on one database share their state; the directory is a cache. An explicit
-   * `undefined`, as from a missing variable, opens the own log with a warning.
+   * Where the log is stored. `"own"` (default) keeps it in the data directory. For PostgreSQL,
+   * install the `pg` package and pass `postgres://USER@HOST[,HOST]/DATABASE` or the connection
+   * options of `pg`. Instances on the same database share their state, and the directory is only a
+   * cache. An explicit `undefined`, as from an unset variable, means `"own"` and logs a warning.
    */
   readonly log?: string | LogConnection | undefined;
-  /** The schema of a log in PostgreSQL. Default `truba`. */
+  /** The schema that holds a PostgreSQL log. Default `truba`. */
   readonly logSchema?: string;
-  /** States that the database's commits are durable with `fsync` or `full_page_writes` off. */
+  /** Declares that PostgreSQL's commits are durable even with `fsync` or `full_page_writes` off. */
   readonly logDurableStorage?: boolean;
-  /** An instance silent for so long is dead, and its work returns. 1 s to 1 day; default 10 s. */
+  /**
+   * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
+   * sessions are released. 1 s to 1 day; default 10 s.
+   */
   readonly deadAfter?: Duration;
-  /** Allows documents beside a log in PostgreSQL. They stay in this instance's directory. */
+  /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
   readonly documents?: { readonly keep: "disk" };
-  /** 1 to 1,024; default 4. An existing directory keeps its number and refuses any other. */
+  /** The number of partitions, 1 to 1,024; default 4. It cannot change for an existing database. */
   readonly partitions?: number;
-  /** Size of a segment of the log, 16 MiB (default) to 1 GiB. */
+  /** The size of a log segment in bytes, from 16 MiB (default) to 1 GiB. */
   readonly segmentBytes?: number;
   /**
-   * Disk space that new data must leave free, so that a full disk can be drained. Default 256 MiB,
-   * or an eighth of a small disk.
+   * The disk space in bytes that new data must leave free, so that a full disk can still be
+   * drained. Default 256 MiB, or an eighth of a small disk.
    */
   readonly diskReserveBytes?: number;
-  /** How long to wait for a locked directory, as in a rolling update. Default 0: DATALOCKED. */
+  /**
+   * How long to wait if the directory is locked, as in a rolling update. Default 0: do not wait.
+   */
   readonly waitForData?: Duration;
   /**
-   * Memory for the request ids of the last ten minutes, 1 MiB to 64 GiB. Default 512 MiB. When it
-   * is full, writes with a new id wait, and are refused after 5 s.
+   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. Default 512
+   * MiB. When it is full, writes with a new id wait, and get OVERLOADED after 5 s.
    */
   readonly requestIdsBytes?: number;
   /**
-   * The most memory that the database takes in this process, from 16 MiB on: bytes, or a size such
-   * as `"512MiB"`. Beyond it new data gets MEMORYFULL. Default 90 % of the container or machine.
+   * The memory limit of the database, in bytes or as a size such as `"512MiB"`; at least 16 MiB. At
+   * the limit, new data is rejected with MEMORYFULL. Default: 90 % of the container's or machine's
+   * memory.
    */
   readonly maxMemory?: number | string;
   /**
-   * Receives the node's log lines; pino fits. By default the console gets only the failures of
-   * workers and handlers without `onError`, and reports of a node with its log in PostgreSQL.
+   * Receives the node's log lines; a pino logger works. By default the console shows only failures
+   * of workers and handlers that have no `onError`, and warnings and errors with a PostgreSQL log.
    */
   readonly logger?: Logger;
 }
 
-/** Options of `open` for a database in memory. */
+/** Options of `open` for an in-memory database. */
 export interface MemoryOptions extends OpenOptions {
-  /** Nothing is kept on disk, and nothing outlives `close`. */
+  /** Keeps all data in memory. It is lost when the database is closed. */
   readonly memory: true;
-  /** Its time; a `VirtualClock` lets hours pass at once. Default the system's. */
+  /** The source of time. A `VirtualClock` lets tests skip ahead. Default: the system clock. */
   readonly clock?: Clock;
 }
 
@@ -120,19 +127,29 @@ const openNames: NamesOf<MemoryOptions> = {
 };
 
 /**
- * Opens the database in this process, creating the directory if needed, and resolves when it is
- * ready. Acknowledged writes are on disk. An idle database does not keep the process alive. The
- * directory is a path or a `file:` URL: `new URL("./data", import.meta.url)`.
+ * Opens a database in this process, creating the directory if needed, and resolves when it is
+ * ready. Acknowledged writes are on disk. An idle database does not keep the process alive.
+ * `directory` is a path or a `file:` URL, such as `new URL("./data", import.meta.url)`.
  *
+ * Rejects with TrubaError DATALOCKED (another process is using the directory), DATADAMAGED or
+ * DATAVERSION (unreadable data), BADCONFIG (invalid options), or NOQUORUM (PostgreSQL is
+ * unreachable).
+ *
+ * @example
  * ```ts
  * await using db = await open("./data");
- * await using db = await open({ memory: true, clock: new VirtualClock() });   // in tests
+ * await db.queue("default").push("hello");
  * ```
- *
- * Rejects with TrubaError DATALOCKED (another process has the directory), DATADAMAGED or
- * DATAVERSION (unreadable data), or BADCONFIG (invalid options).
  */
 export function open(directory: string | URL, options?: OpenOptions): Promise<EmbeddedTruba>;
+/**
+ * Opens a database that lives only in memory, for tests. Rejects with TrubaError BADCONFIG.
+ *
+ * @example
+ * ```ts
+ * await using db = await open({ memory: true, clock: new VirtualClock() });
+ * ```
+ */
 export function open(options: MemoryOptions): Promise<EmbeddedTruba>;
 export async function open(
   where: string | URL | MemoryOptions,
@@ -146,18 +163,18 @@ export async function open(
     "open",
     "BADCONFIG",
   );
-  // The client checks these too, but by then the folder would be locked.
+  // The client validates these too, but only after the directory has been locked.
   clientTimeoutMs(options);
   if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
   checkRanges(options);
   const memory = { maxBytes: maxMemoryOf(options), machineBytes: machineBytes() };
   const clock = (inMemory ? where.clock : undefined) ?? new SystemClock();
   const random = new SystemRandom();
-  // Writes that a database has lost must be reported, with a logger or without.
-  const unasked = (options.log ?? "own") === "own" ? silentLogger : consoleLogger;
-  const logger = unfailingLogger(options.logger ?? unasked);
+  // PostgreSQL can lose writes in a failover, which must be reported even without a logger.
+  const defaultLogger = (options.log ?? "own") === "own" ? silentLogger : consoleLogger;
+  const logger = unfailingLogger(options.logger ?? defaultLogger);
   const files = inMemory ? new MemoryFileSystem() : new NodeFileSystem(undefined, logger);
-  // With a clock of its own it does nothing by itself, so nothing is to be waited for.
+  // With an injected clock nothing happens in the background, so the process need not stay alive.
   const hold = inMemory && where.clock !== undefined ? undefined : new ProcessHold();
   hold?.take();
   try {
@@ -198,19 +215,20 @@ export async function open(
   }
 }
 
-/** A database in memory dies with its process, so it needs an explicit `memory: true`. */
+/** An in-memory database loses its data on exit, so it requires an explicit `memory: true`. */
 function isMemory(where: unknown): where is MemoryOptions {
   return typeof where === "object" && where !== null && "memory" in where && where.memory === true;
 }
 
-/** Programs in JavaScript give anything. */
+/** Validates the directory at runtime, because JavaScript callers can pass any value. */
 function directoryOf(where: unknown, options: object | undefined): string {
-  if (isMemory(options)) refuse("open got a folder and { memory: true }: it is one or the other");
+  if (isMemory(options))
+    refuse("open was given both a directory and { memory: true }; pass only one of them");
   const reading = readPath(where);
   if ("path" in reading) return reading.path;
   const given = where instanceof URL ? where.href : where;
   return refuse(
-    `the folder to open is ${shown(given)}; it ${reading.problem}. For a database in memory: open({ memory: true })`,
+    `the data directory is ${shown(given)}; it ${reading.problem}. For an in-memory database, use open({ memory: true })`,
   );
 }
 
@@ -235,13 +253,13 @@ function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
   const bytes = isText ? readSize(maxMemory) : maxMemory;
   const min = limits.memoryEmbeddedMinBytes;
   if (bytes !== undefined && Number.isSafeInteger(bytes) && bytes >= min) return bytes;
-  const range = `a size from ${sizeText(min)} on, such as ${sizeExamples}`;
+  const range = `a size of at least ${sizeText(min)}, such as ${sizeExamples}`;
   return refuse(
     `maxMemory is ${shown(maxMemory)}; it must be ${range}${isText ? meantSize(maxMemory) : ""}`,
   );
 }
 
-/** `undefined` for the own log. Throws TrubaError BADCONFIG. */
+/** Returns `undefined` unless the log is in PostgreSQL. Throws TrubaError BADCONFIG. */
 function storeOptionsOf(
   given: Partial<MemoryOptions>,
   parts: { clock: Clock; logger: Logger },
@@ -261,28 +279,25 @@ function storeOptionsOf(
   if (log === "own") return undefined;
   const connection = readLogOption(log);
   if (given.clock !== undefined)
-    refuse("clock cannot go with a log in PostgreSQL: the database keeps the time");
+    refuse("clock cannot be used with a PostgreSQL log, which takes its time from the database");
   const store = new PostgresStore({ ...connection, schema, hasDurableStorage }, parts);
   return { store, deadAfterMs, keepsDocuments: keep === "disk" };
 }
 
 const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
 
-/** A missing address must not go unnoticed: no other instance would see this one's writes. */
+/** Warns if a PostgreSQL address seems to be missing: other instances would not see the writes. */
 function warnOfOwnLog(options: Partial<MemoryOptions>): void {
   if ((options.log ?? "own") !== "own") return;
   const logger = unfailingLogger(options.logger ?? consoleLogger);
   const unused = postgresNames.filter((name) => options[name] !== undefined).join(", ");
-  const result = "this instance has a log of its own, which no other instance shares";
+  const result = "this instance uses a local log that no other instance shares";
   if ("log" in options && options.log === undefined) {
-    const remedy = 'give the address of the database, or log: "own" if that is meant';
+    const remedy = 'set log to the database address, or to "own" if this is intended';
     logger.warn({}, `log is undefined, so ${result}; ${remedy}`);
   } else if (unused !== "") {
-    const remedy = "give the address of the database as log, or leave them out";
-    logger.warn(
-      {},
-      `options for a log in PostgreSQL are set (${unused}), but ${result}; ${remedy}`,
-    );
+    const remedy = "set log to the database address, or remove those options";
+    logger.warn({}, `options for a PostgreSQL log are set (${unused}), but ${result}; ${remedy}`);
   }
 }
 

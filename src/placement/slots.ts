@@ -1,13 +1,13 @@
 /**
- * A key's partition: key → slot → partition. Slots are exactly those of Redis Cluster, so its
- * clients and ours agree; partitions own equal ranges of them. This is pure arithmetic that anyone
- * can repeat (`truba where KEY`).
+ * Maps a key to its partition: key → slot → partition. Slots are exactly those of Redis Cluster, so
+ * Redis clients and Truba agree on them. Partitions own equal ranges of slots. The mapping is pure
+ * arithmetic that any client can compute (`truba where KEY`).
  */
 
 import { assert } from "../base/assert.ts";
 import { uuidTextBytes } from "../base/uuid.ts";
 
-/** Slots of a cluster, whatever its number of partitions. */
+/** The number of slots, which does not depend on the number of partitions. */
 export const slotsCount = 16_384;
 
 const openBrace = 0x7b;
@@ -31,9 +31,9 @@ export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number 
 }
 
 /**
- * The slot of the key in `bytes` from `start` up to `end`. Any text between the first `{` and the
- * next `}` is the *tag*, and only it counts. So `a{x}` and `b{x}` share a partition, and `a{}` has
- * no tag.
+ * The slot of the key in `bytes` from `start` up to `end`. If there is text between the first `{`
+ * and the next `}`, only that *tag* is hashed. So `a{x}` and `b{x}` share a partition, and `a{}`
+ * has no tag.
  */
 export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number {
   let crc = 0;
@@ -45,7 +45,7 @@ export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number
   return crc % slotsCount;
 }
 
-/** As {@link slotOf}, for a key of ASCII characters. */
+/** Like {@link slotOf}, for an ASCII string. */
 export function slotOfAscii(key: string): number {
   const brace = key.indexOf("{");
   const close = brace < 0 ? -1 : key.indexOf("}", brace);
@@ -56,8 +56,8 @@ export function slotOfAscii(key: string): number {
 }
 
 /**
- * The slot of a UUID's text (36 characters from `start`) in lower case, so that every spelling has
- * the same slot. Digits and hyphens already have the lower-case bit.
+ * The slot of a UUID (36 characters from `start`), hashed in lower case so that letter case does
+ * not matter. Digits and hyphens already have the lower-case bit set.
  */
 export function slotOfUuid(bytes: Uint8Array, start: number): number {
   let crc = 0;
@@ -71,20 +71,20 @@ export function partitionOfSlot(slot: number, partitions: number): number {
   return Math.floor((slot * partitions) / slotsCount);
 }
 
-/** A run of slots, both ends included. */
+/** A range of slots, inclusive at both ends. */
 export interface SlotRange {
   readonly first: number;
   readonly last: number;
 }
 
 /**
- * The slots that `partition` of `partitions` owns. Ranges differ by one slot at most; with more
- * partitions than slots some would be empty.
+ * The slots that a partition owns. Range sizes differ by at most one slot. With more partitions
+ * than slots, some ranges would be empty.
  */
 export function slotRange(partition: number, partitions: number): SlotRange {
   assert(partitions <= slotsCount, "there must not be more partitions than slots");
-  assert(partition >= 0, "a partition's number must not be negative");
-  assert(partition < partitions, "a partition's number must be below their count");
+  assert(partition >= 0, "a partition number must not be negative");
+  assert(partition < partitions, "a partition number must be below the partition count");
   const first = Math.ceil((partition * slotsCount) / partitions);
   const next = Math.ceil(((partition + 1) * slotsCount) / partitions);
   return { first, last: next - 1 };

@@ -1,28 +1,28 @@
 /**
- * `postgres://USER@HOST[:PORT][,HOST]/DATABASE?PARAMETERS`, of which every part is optional, and
- * the name of a schema. Only the list of hosts is split here: `pg` reads each resulting address,
- * and takes what it lacks from PGHOST, PGPORT and the like.
+ * Parses schema names and `postgres://USER@HOST[:PORT][,HOST]/DATABASE?PARAMETERS`, in which every
+ * part is optional. Only the host list is split here. `pg` parses each resulting address, and takes
+ * missing parts from PGHOST, PGPORT and similar variables.
  */
 
 export interface PostgresAddress {
-  /** For messages: without the password, and without parameters other than host and port. */
+  /** The address for messages, without the password or parameters other than host and port. */
   readonly text: string;
-  /** Empty: the driver's default. */
+  /** Empty for the driver's default. */
   readonly role: string;
   readonly hasPassword: boolean;
-  /** A connection string for each host. Empty text leaves everything to the driver's options. */
+  /** One connection string per host. An empty string leaves everything to the driver's options. */
   readonly urls: readonly string[];
 }
 
 export const defaultSchema = "truba";
 
-/** An `@` after the hosts, unless it is in a parameter, is the end of an unencoded password. */
+/** Rejects an `@` after the hosts, except in a parameter: it indicates an unencoded password. */
 const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]*)(?!\?[^=]*@)(\/[^/?#@]*)?(\?[^#]*)?$/;
 const malformed = "must be own or postgres://USER@HOST[:PORT][,HOST]/DATABASE";
 
-/** The problem never repeats the text, which may hold a password. */
+/** The returned problem never quotes the address, which may contain a password. */
 export function readPostgresAddress(text: string): PostgresAddress | { readonly problem: string } {
-  // A space makes `pg` encode the whole address, and so some of its escapes twice.
+  // A space makes `pg` URL-encode the whole address, which double-encodes some escapes.
   const parts = form.exec(text.replaceAll(" ", "%20"));
   if (parts === null) {
     const hint = "; in a password, write / as %2F, ? as %3F and # as %23";
@@ -44,8 +44,9 @@ export function readPostgresAddress(text: string): PostgresAddress | { readonly 
 }
 
 /**
- * `pg` 8 takes three modes for `verify-full`, and warns on the console that version 9 will check
- * less. Naming the mode keeps the check with every version, and leaves nothing to warn of.
+ * `pg` 8 treats three SSL modes as `verify-full`, and warns on the console that version 9 will
+ * verify less. Rewriting them to `verify-full` keeps the verification in every version, and avoids
+ * the warning.
  */
 function withPlainSslMode(query: string, parameters: URLSearchParams): string {
   if (parameters.get("uselibpqcompat") === "true") return query;
@@ -60,8 +61,11 @@ function decoded(text: string): string {
   }
 }
 
-/** The name stands in the bodies of routines, so only plain ones are taken. */
+/** The name is interpolated into routine bodies, so only plain identifiers are accepted. */
 export function readSchemaName(text: string): string | { readonly problem: string } {
   if (/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(text)) return text;
-  return { problem: "must be 1 to 63 of a-z, 0-9 and _, and not begin with a digit or pg_" };
+  return {
+    problem:
+      "must be 1 to 63 characters from a-z, 0-9 and _, and must not begin with a digit or pg_",
+  };
 }

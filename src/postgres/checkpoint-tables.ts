@@ -1,8 +1,9 @@
 /**
- * The checkpoints in PostgreSQL: one row for each log, and the pieces of their runs.
+ * Stores checkpoints in PostgreSQL: one row per log, and the run files split into pieces.
  *
- * A restore may run between any two statements. So reads check that the schema is complete, writes
- * fail without their primary key, and tables are locked in the order of a restore.
+ * A database restore may run between any two statements. So reads check that the schema is
+ * complete, writes fail if their primary key is missing, and tables are locked in the same order as
+ * a restore locks them.
  */
 import { limits } from "../base/limits.ts";
 import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/stored-checkpoints.ts";
@@ -60,7 +61,7 @@ export class CheckpointTables implements StoredCheckpoints {
     return rows.map(([key, start]) => ({ log, key: key ?? "", offset: Number(start) }));
   }
 
-  /** The row lock orders it with `commit_checkpoint`, which may be about to name these files. */
+  /** The row lock serializes this with `commit_checkpoint`, which may be about to use the files. */
   async dropFiles(log: number, keys: readonly string[]): Promise<void> {
     await this.#side.query(
       `DELETE FROM ${this.#schema}.runs USING ${unsynced}, (
@@ -89,7 +90,7 @@ export class CheckpointTables implements StoredCheckpoints {
     return true;
   }
 
-  /** All columns are NULL where the query finds no row. */
+  /** Runs a query and checks the schema with it. All columns are NULL if no row is found. */
   async #readRow(query: string, values: unknown[]): Promise<Row> {
     const [[incomplete, ...row] = []] = await this.#side.query(
       `SELECT * FROM (SELECT ${incompleteTablesSql(this.#name)}) i LEFT JOIN (${query}) q ON true`,
@@ -100,9 +101,10 @@ export class CheckpointTables implements StoredCheckpoints {
   }
 
   /**
-   * Frees deleted rows for the next upload. Autovacuum comes once a minute at best, and the tables
-   * would grow by all that is written meanwhile. It still gets large tables, those that the role
-   * does not own, and whatever fails here. Truncation would need a lock that stops appends.
+   * Reclaims the space of deleted rows for the next upload. Autovacuum runs once a minute at best,
+   * and the tables would grow by everything written in between. It still handles large tables,
+   * tables that the role does not own, and any failure here. Truncation is off because its lock
+   * would block appends.
    */
   async #vacuum(): Promise<void> {
     const tables = ["runs", "entries"].map((table) => `${this.#schema}.${table}`);

@@ -1,4 +1,4 @@
-/** Makes a client of the package `pg` for one connection, with the password of this moment. */
+/** Creates a `pg` client for one connection, with the current password. */
 import type { Client, ClientConfig } from "pg";
 import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
@@ -7,26 +7,26 @@ import { shown } from "../base/shown-value.ts";
 
 export interface DriverOptions {
   /**
-   * Overrides the one in the address. A function is called for every new connection. Absent: from
-   * the address, PGPASSWORD or ~/.pgpass.
+   * Overrides the password in the address. A function is called for each new connection. By default
+   * the password comes from the address, PGPASSWORD or ~/.pgpass.
    */
   readonly password?: string | ((parameters: unknown) => unknown) | undefined;
   /** Options of `pg`, except for `connectionString` and `password`. */
   readonly driver?: object | undefined;
 }
 
-/** With the parts that the driver's types leave out. */
+/** A `pg` client, including the properties that its type declarations omit. */
 export type DriverClient = Client & {
   readonly processID: number;
   readonly connectionParameters: unknown;
 };
 
-/** The parsers that the program may have set for its own queries do not apply. */
+/** Returns all values as text, ignoring any type parsers that the application has registered. */
 const asText = { getTypeParser: () => (text: string) => text };
 
 /**
- * The client is not connected yet. Rejects with TrubaError BADCONFIG, or with NOQUORUM when a
- * function of the program fails.
+ * Returns a client that is not connected yet. Rejects with TrubaError BADCONFIG, or with NOQUORUM
+ * if the application's `password` or `stream` function fails.
  */
 export async function newClient(
   url: string,
@@ -35,26 +35,26 @@ export async function newClient(
 ): Promise<DriverClient> {
   const { default: pg } = await import("pg").catch((cause: unknown) => {
     if (systemErrorCode(cause)?.endsWith("MODULE_NOT_FOUND") !== true) throw cause;
-    const text = "--log postgres:// needs the package pg: npm install pg";
+    const text = "--log postgres:// requires the pg package; run: npm install pg";
     throw new TrubaError("BADCONFIG", text, { cause });
   });
   const given: ClientConfig = { fallback_application_name: "truba", ...driver };
-  // The driver takes 0 for no limit.
+  // The driver treats 0 as no timeout.
   given.connectionTimeoutMillis ||= limits.storeConnectMaxMs;
   const make = (stream: ClientConfig["stream"]): DriverClient => {
     try {
       const config = { ...given, connectionString: url, types: asText, stream };
       return new pg.Client(config as ClientConfig) as DriverClient;
     } catch (error) {
-      if (stream === undefined) throw unusable(error, url);
+      if (stream === undefined) throw invalidAddressError(error, url);
       throw new TrubaError("NOQUORUM", `the function log.stream failed: ${errorText(error)}`);
     }
   };
-  // The program's own stream may connect at once, so it is made only when the password is there.
+  // The application's stream may connect immediately, so create it only after getting the password.
   const plain = make(undefined);
-  // The driver would throw from an event handler, and so end the process.
+  // With a string, the driver would throw from an event handler and crash the process.
   if (typeof plain.ssl === "string") {
-    const text = `ssl is ${shown(plain.ssl)}, which pg does not know; use sslmode=verify-full, no-verify or disable in the address`;
+    const text = `ssl is ${shown(plain.ssl)}, which pg does not support; use sslmode=verify-full, no-verify or disable in the address`;
     throw new TrubaError("BADCONFIG", text);
   }
   const secret =
@@ -62,7 +62,7 @@ export async function newClient(
       ? await passwordOf(() => password(plain.connectionParameters), clock)
       : password;
   const client = given.stream === undefined ? plain : make(given.stream);
-  // As an option it would lose against the connection string, even one without a password.
+  // Set directly, because the connection string would override an option, even with no password.
   if (secret !== undefined && secret !== "") client.password = secret;
   return client;
 }
@@ -72,14 +72,14 @@ export function hostOf({ host, port }: DriverClient): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Without a cause: the parser's error may hold the address. */
-function unusable(error: unknown, url: string): TrubaError {
+/** Omits `cause`, because the parser's error may contain the address and its password. */
+function invalidAddressError(error: unknown, url: string): TrubaError {
   const isFile = error instanceof Error && "syscall" in error;
   const files = url.match(/(?<=[?&])ssl(rootcert|cert|key)=[^&]*/g)?.join(", ");
   const hint = error instanceof URIError ? "; write % as %25" : "";
   const text = isFile
-    ? `a file of the address (${files}) cannot be read: ${errorText(error)}`
-    : `pg refuses the address: ${errorText(error)}${hint}`;
+    ? `cannot read a file named in the address (${files}): ${errorText(error)}`
+    : `pg rejected the address: ${errorText(error)}${hint}`;
   return new TrubaError("BADCONFIG", text);
 }
 
@@ -87,7 +87,7 @@ async function passwordOf(ask: () => unknown, clock: Clock): Promise<string | un
   const { storeAnswerMaxMs } = limits;
   const password = await new Promise((resolve, reject) => {
     const deadline = afterSilence(clock, storeAnswerMaxMs, () =>
-      reject(new Error(`it gave no answer within ${storeAnswerMaxMs} ms`)),
+      reject(new Error(`timed out after ${storeAnswerMaxMs} ms`)),
     );
     void Promise.resolve()
       .then(ask)
@@ -99,6 +99,6 @@ async function passwordOf(ask: () => unknown, clock: Clock): Promise<string | un
     });
   });
   if (password === undefined || typeof password === "string") return password;
-  const text = `the function log.password gave a value of the type ${typeof password}; it must give a string`;
+  const text = `the function log.password returned a value of type ${typeof password}; it must return a string`;
   throw new TrubaError("BADCONFIG", text);
 }

@@ -1,6 +1,7 @@
 /**
- * An exchange as the arguments of the procedure (schema.ts), and its answer. A stored batch begins
- * with its checksum (u32, little-endian), for PostgreSQL may run without checksums of its own.
+ * Encodes an exchange as arguments of the stored procedure (schema.ts), and decodes its result. A
+ * stored batch begins with a checksum (u32, little-endian), because PostgreSQL's own data checksums
+ * may be disabled.
  */
 import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
@@ -12,12 +13,12 @@ import { type Row, jsonOf } from "./session.ts";
 const sumBytes = 4;
 
 type Head = [state: LogAnswer["cursor"], oldEnd: number, newEnd: number, stampMs: number];
-/** The list has five numbers per entry: index of its request, position, mark, stamp, length. */
+/** `list` has five numbers per entry: the index of its request, position, mark, stamp, length. */
 type Answer = [server: number, isStandby: boolean, wallMs: number, heads: Head[], list: number[]];
 type Listed = [number, string, string, string, string, payload: string | null, boolean];
 type InboxColumn = [positions: number[], first: number | null, Listed[] | null, isQuiet: boolean];
 
-/** For `exchange`; `exchange_2` also takes {@link inboxArguments}. */
+/** The arguments of `exchange`. `exchange_2` takes these and {@link inboxArguments}. */
 export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exchange): unknown[] {
   const { sent, lengths } = packed(logs.flatMap((request) => request.batches));
   const arrays = [
@@ -69,20 +70,20 @@ export function inboxArguments({ inbox }: Exchange): unknown[] {
   ];
 }
 
-/** Throws TrubaError DATADAMAGED, or an Error when a standby has answered. */
+/** Throws TrubaError DATADAMAGED, or an Error if the response came from a standby. */
 export function exchangeAnswer(
   exchange: Exchange,
   [answer, fetched, inbox]: Row,
   encoding: "hex" | "base64",
 ): ExchangeAnswer {
   const [server, isStandby, wallMs, heads, list] = jsonOf(answer) as Answer;
-  // A pooler can change the server under a connection.
-  if (isStandby) throw new Error("a read-only standby has answered");
+  // A pooler can switch a connection to another server.
+  if (isStandby) throw new Error("the response came from a read-only standby");
   const entries = fetchedEntries(exchange, list, Buffer.from(fetched ?? "", encoding));
   const logs = exchange.logs.map(({ cursor, batches, maxBytes }, index): LogAnswer => {
     const [state, oldEnd, last, stampMs] = must(heads[index]);
     const read = must(entries[index]);
-    // The node's own batches do not travel back.
+    // The database does not send this node's own batches back, so add them here.
     if (state === "found" && maxBytes > 0 && (read.at(-1) ?? cursor).position === oldEnd)
       for (const [n, batch] of batches.entries())
         read.push({ position: oldEnd + n + 1, mark: exchange.mark, stampMs, batch });
@@ -91,7 +92,7 @@ export function exchangeAnswer(
   return { server: String(server), wallMs, logs, inbox: inboxAnswer(inbox) };
 }
 
-/** With NULL the procedure skips the list's statements. */
+/** NULL lets the procedure skip the statements for an empty list. */
 function listOrNull(items: readonly object[]): string | null {
   return items.length === 0 ? null : JSON.stringify(items);
 }

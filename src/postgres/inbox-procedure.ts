@@ -1,7 +1,7 @@
 /**
- * The exchange of a migrated schema: it settles and claims rows of the inbox in the commit of the
- * plain exchange, and then reads the next rows (log/inbox.ts). exchange-call.ts has its arguments.
- * It never waits for a row lock, so an operator's open transaction cannot stop the log.
+ * The exchange procedure of a migrated schema. It settles and claims inbox rows in the same commit
+ * as the plain exchange, and then reads the next rows (log/inbox.ts). exchange-call.ts builds its
+ * arguments. It never waits for a row lock, so an operator's open transaction cannot block the log.
  */
 import { limits } from "../base/limits.ts";
 import { byIndex, unsynced, wallMsSql } from "./schema.ts";
@@ -92,9 +92,9 @@ function steps(s: string): string {
 }
 
 /**
- * After a failed claim it leaves out the rows that an operator is deleting. Its lock does not
- * conflict with those of other nodes: skipping their rows would change the order of the pushes.
- * Several waiting rows at once are a sign of concurrent transactions.
+ * SQL that reads the next inbox rows. After a failed claim it skips rows that an operator is
+ * deleting. Its lock does not conflict with those of other nodes, because skipping their rows would
+ * reorder the pushes. Finding several waiting rows indicates concurrent transactions.
  */
 function read(s: string): string {
   const waiting = `${s}.inbox w WHERE number > above AND error IS NULL AND position IS NULL`;

@@ -8,10 +8,10 @@ import { exchangeProcedure } from "./inbox-procedure.ts";
 import { pushFunctions, pushSignatures } from "./push-function.ts";
 import { quoted, wallMsSql } from "./schema.ts";
 
-/** The payload of a push's notification. */
+/** The NOTIFY payload that announces a push. */
 export const inboxNews = "inbox";
 
-/** The name has passed `readSchemaName`. */
+/** `schema` must have passed `readSchemaName`. */
 export function inboxSql(schema: string): string {
   const s = quoted(schema);
   return [table(s), add(s, schema), ...pushFunctions(s), exchangeProcedure(s, schema)].join("\n\n");
@@ -26,12 +26,12 @@ GRANT EXECUTE ON ROUTINE ${s}.inbox_add, ${s}.exchange_2,
   ${pushSignatures(s).join(",\n  ")} ${to}`;
 }
 
-/** Parameters: id, cluster id, verb, target, options, payload. Text and bytes suit every driver. */
+/** Parameters: id, cluster id, verb, target, options, payload. Text and bytea suit any driver. */
 export function inboxAddCall(schema: string): string {
   return `SELECT ${quoted(schema)}.inbox_add($1, $2, $3, $4, $5, $6)`;
 }
 
-/** Half of each page stays free, so that a claim updates no index. */
+/** Half of each page stays free, so that a claim is a HOT update and touches no index. */
 function table(s: string): string {
   return `CREATE TABLE ${s}.inbox (
   number bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, id uuid NOT NULL,

@@ -1,4 +1,4 @@
-/** The queries that read the whole inbox. The exchange does the rest (exchange-call.ts). */
+/** Queries that scan the whole inbox. All other access is in the exchange (exchange-call.ts). */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type {
@@ -13,7 +13,7 @@ import type { Lane } from "./lane.ts";
 import { ownerRemedy, quoted } from "./schema.ts";
 import { type PostgresSession, type Row, jsonOf } from "./session.ts";
 
-/** The list of rights in `has_table_privilege` means "any of", so each is asked by itself. */
+/** A privilege list in `has_table_privilege` means "any of", so each one is checked separately. */
 const usableSql = `SELECT EXISTS (
   SELECT FROM pg_proc p, pg_class t, pg_class q
   WHERE (p.pronamespace, p.proname, t.relnamespace, t.relname, q.relnamespace, q.relname)
@@ -22,7 +22,7 @@ const usableSql = `SELECT EXISTS (
   AND has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'UPDATE')
   AND has_table_privilege(t.oid, 'DELETE'))`;
 
-/** SQL for whether the role has this right to the inbox of schema $1; NULL without an inbox. */
+/** SQL that checks the role's privilege on the inbox of schema $1. NULL if there is no inbox. */
 export function inboxRightSql(right: "SELECT" | "INSERT"): string {
   return `(SELECT has_table_privilege(oid, '${right}') FROM pg_class
     WHERE (relnamespace, relname) = (to_regnamespace($1), 'inbox'))`;
@@ -30,7 +30,7 @@ export function inboxRightSql(right: "SELECT" | "INSERT"): string {
 
 export class InboxTable implements StoreInbox {
   readonly schema: string;
-  /** Whether the schema is migrated, and the role has the rights to what was added. */
+  /** Whether the schema is migrated, and the role has the privileges to use the inbox. */
   isUsable = false;
   listener: () => void = () => {};
   readonly #side: Lane;
@@ -70,7 +70,7 @@ export class InboxTable implements StoreInbox {
       const [[mayRead] = []] = await session.query(`SELECT ${inboxRightSql("SELECT")}`, [s]);
       if (mayRead === null) return { rows: [], last: 0 };
       if (mayRead !== "t") {
-        const text = `a backup includes the table ${this.schema}.inbox, and the role may not read it; ${ownerRemedy}`;
+        const text = `a backup includes the table ${this.schema}.inbox, but the role has no privilege to read it; ${ownerRemedy}`;
         throw new TrubaError("BADCONFIG", text);
       }
       const rows = await session.query(pageSql(s), [Math.max(after, -Number.MAX_SAFE_INTEGER)]);
@@ -79,7 +79,7 @@ export class InboxTable implements StoreInbox {
   }
 }
 
-/** The contents of a row that is too large are not fetched. */
+/** SQL for one page of a backup. It does not fetch the contents of an oversized row. */
 function pageSql(s: string): string {
   return `SELECT number, log, position, size, CASE WHEN size <= ${limits.raftEntryMaxBytes}
       THEN json_build_array(id, verb, target, options::text, encode(payload, 'base64')) END,
@@ -104,7 +104,7 @@ function storedRowOf([number, log, position, size, content]: Row): StoredRow {
   return { number: Number(number), id, verb, target, options, payload, ...claim };
 }
 
-/** A refused row that is being retried counts as both refused and claimed. */
+/** A rejected row that is being retried counts as both rejected and claimed. */
 function summaryOf(groups: readonly (readonly (string | null)[])[]): InboxSummary {
   const totals = { waiting: 0, first: 0, oldestMs: 0, oldestWaitingMs: 0 };
   const refused = new Map<string, RefusedRows>();

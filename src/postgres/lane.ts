@@ -1,4 +1,4 @@
-/** Work for one connection, one piece at a time. After any error the next piece connects anew. */
+/** Runs jobs on one connection, one at a time. After any error, the next job reconnects. */
 import { TrubaError } from "../base/errors.ts";
 import type { Row, PostgresSession } from "./session.ts";
 
@@ -22,7 +22,7 @@ export class Lane {
     return this.run((session) => session.query(text, values));
   }
 
-  /** A query under way rejects. */
+  /** Closes the current connection. A query in progress rejects. */
   disconnect(): void {
     this.#session?.end();
   }

@@ -1,19 +1,19 @@
 /**
- * Creates the schema, and adds to one of an earlier version. Nothing is ever changed or removed, so
- * instances of that version keep running and starting.
+ * Creates the schema, or extends a schema of an earlier version. Existing objects are never changed
+ * or removed, so instances of the earlier version can still run and start.
  */
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { inboxGrantsSql, inboxSql } from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
 import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
 
-/** Each part is created as a whole, unless its routine is there. */
+/** The parts of the schema. Each is created atomically, unless its `routine` already exists. */
 const parts = [
   { routine: "log_format", sql: schemaSql, grants: grantsSql },
   { routine: "exchange_2", sql: inboxSql, grants: inboxGrantsSql },
 ] as const;
 
-/** For an owner to run. It fits an empty database, and a schema of any version. */
+/** A script for a schema owner to run. It works on an empty database and on any schema version. */
 export function migrationScript({ schema, role }: { schema: string; role: string }): string {
   const s = quoted(schema);
   const blocks = parts.map(
@@ -28,8 +28,8 @@ export function migrationScript({ schema, role }: { schema: string; role: string
 }
 
 /**
- * Says what it did; `outdated`: the role may not add the missing parts. Rejects with TrubaError
- * BADCONFIG or DATAVERSION.
+ * Creates or migrates the schema as needed. Resolves with `outdated` if the role lacks the
+ * privilege to add the missing parts. Rejects with TrubaError BADCONFIG or DATAVERSION.
  */
 export function ensureSchema(
   primary: Primary,
@@ -48,7 +48,7 @@ export function ensureSchema(
   });
 }
 
-/** Rejects with TrubaError DATAVERSION. */
+/** Rejects with TrubaError DATAVERSION if the schema has an unsupported format. */
 export async function checkFormat({ session }: Primary, schema: string): Promise<void> {
   const [[format] = []] = await session.query(`SELECT ${quoted(schema)}.log_format()`);
   if (Number(format) === schemaFormat) return;
@@ -56,7 +56,7 @@ export async function checkFormat({ session }: Primary, schema: string): Promise
   throw new TrubaError("DATAVERSION", text);
 }
 
-/** Turns a missing right, or a name that is taken, into TrubaError BADCONFIG. */
+/** Converts a missing privilege or a name conflict into TrubaError BADCONFIG. */
 export function withRights<T>(
   { facts }: Primary,
   schema: string,
@@ -69,7 +69,7 @@ export function withRights<T>(
   });
 }
 
-/** Of several nodes that start together one succeeds; the others find its tables. */
+/** If several nodes start together, one creates the schema and the others find its tables. */
 async function maybeCreate({ session, facts }: Primary, schema: string): Promise<boolean> {
   const create = facts.hasSchema ? "" : `CREATE SCHEMA ${quoted(schema)};`;
   try {

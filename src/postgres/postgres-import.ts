@@ -1,4 +1,4 @@
-/** Restores into PostgreSQL in one transaction, which also makes the schema if it is missing. */
+/** Restores a backup into PostgreSQL in one transaction, creating the schema if it is missing. */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
@@ -42,7 +42,9 @@ export class PostgresImport implements StoreImport {
     await this.#query(text, [log, key, offset, bytes]);
   }
 
-  /** The log gets one entry, which is never applied: instances find their place by its mark. */
+  /**
+   * Also inserts an anchor entry. It is never applied; instances check their position against it.
+   */
   async commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
     const { position, mark, manifest, files } = checkpoint;
     await this.#query(
@@ -58,7 +60,7 @@ export class PostgresImport implements StoreImport {
       this.#schema,
     ]);
     if (mayInsert !== "t") {
-      const text = `the backup has inbox rows, and schema ${this.#options.schema} has no inbox that the role may fill; ${ownerRemedy}`;
+      const text = `the backup contains inbox rows, but schema ${this.#options.schema} has no inbox that the role may insert into; ${ownerRemedy}`;
       throw new TrubaError("BADCONFIG", text);
     }
     const columns = ["id", "verb", "target", "options", "payload"] as const;
@@ -84,17 +86,20 @@ export class PostgresImport implements StoreImport {
     });
   }
 
-  /** Rolls back unless it has committed. */
+  /** Closes the connection, which rolls back the import unless it has committed. */
   close(): void {
     this.#primary?.session.end();
   }
 
   #query(text: string, values: unknown[] = []): Promise<Row[]> {
-    return must(this.#primary, "an import begins first").session.query(text, values);
+    return must(
+      this.#primary,
+      "begin must be called before any other step of an import",
+    ).session.query(text, values);
   }
 }
 
-/** The id of the cluster in the schema, if it holds one. Rejects as `connectPrimary` does. */
+/** The id of the cluster in the schema, if any. Rejects with the errors of `connectPrimary`. */
 export async function storedClusterId(
   options: PostgresOptions,
   clock: Clock,
@@ -110,6 +115,6 @@ export async function storedClusterId(
 }
 
 export function notEmpty({ schema, address }: PostgresOptions): TrubaError {
-  const text = `schema ${schema} of ${address.text} holds a cluster; drop it, or choose another with --log-schema`;
+  const text = `schema ${schema} of ${address.text} already contains a cluster; drop the schema, or choose another with --log-schema`;
   return new TrubaError("BADCONFIG", text);
 }

@@ -1,6 +1,6 @@
 /**
- * PostgreSQL as the {@link LogStore}. A node has two connections: one for exchanges and their news,
- * and one for beats and checkpoints, which therefore never delay a write.
+ * PostgreSQL as the {@link LogStore}. A node has two connections: one for exchanges and
+ * notifications, and one for heartbeats and checkpoints, so that those never delay a write.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -26,7 +26,7 @@ import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 import { checkWholeSchema } from "./whole-schema.ts";
 
-/** Every beat sends an empty notification. They count as working for so long after one has come. */
+/** Every heartbeat sends a notification. NOTIFY counts as working for this long after each one. */
 const notifiedMs = 2_500;
 
 export class PostgresStore implements LogStore {
@@ -42,7 +42,7 @@ export class PostgresStore implements LogStore {
   #clusterId: string | undefined;
   #server: string | undefined;
   /** The payload of this node's own notifications. */
-  #own = "";
+  #ownPayload = "";
   #notifiedAtMs = -Infinity;
   #listener: () => void = () => {};
 
@@ -71,7 +71,7 @@ export class PostgresStore implements LogStore {
       check(found);
       await ensureSchema(primary, schema);
       const cluster =
-        found ?? (await withRights(primary, schema, () => this.#found(session, founded)));
+        found ?? (await withRights(primary, schema, () => this.#createCluster(session, founded)));
       this.#clusterId = cluster.clusterId;
       await this.inbox.detect(session);
       this.#warn(primary);
@@ -80,7 +80,7 @@ export class PostgresStore implements LogStore {
   }
 
   exchange(exchange: Exchange): Promise<ExchangeAnswer> {
-    this.#own = String(exchange.node);
+    this.#ownPayload = String(exchange.node);
     return this.#main.run(async (session) => {
       const { isUsable: isMigrated } = this.inbox;
       const common = "$1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11";
@@ -92,10 +92,10 @@ export class PostgresStore implements LogStore {
         ...(isMigrated ? inboxArguments(exchange) : []),
       ];
       const [row] = await session.query(`CALL ${this.#schema}.${call}`, values);
-      // A cancelled wait for the standby succeeds, with nothing but a warning.
+      // If the wait for the standby is cancelled, the commit succeeds with only a warning.
       if (session.warning !== undefined) throw new TrubaError("UNKNOWNOUTCOME", session.warning);
       const answer = exchangeAnswer(exchange, must(row), isMigrated ? "base64" : "hex");
-      // The other connection may still lead to a deposed primary.
+      // After a failover, the other connection may still point to the old primary.
       if (answer.server !== (this.#server ?? answer.server)) this.#side.disconnect();
       this.#server = answer.server;
       return answer;
@@ -144,7 +144,7 @@ export class PostgresStore implements LogStore {
         await this.#checkCluster(session, this.#clusterId);
         await this.inbox.detect(session);
       }
-      // Behind a pooler LISTEN succeeds, and the notifications go to other clients or to none.
+      // Behind a pooler, LISTEN succeeds but the notifications go to other clients or are lost.
       if (listens && facts.pid === session.announcedPid) await this.#listen(session);
       return session;
     } catch (error) {
@@ -168,8 +168,8 @@ export class PostgresStore implements LogStore {
     return cluster.clusterId === "" ? undefined : cluster;
   }
 
-  /** Entry 0 is never applied. Its batch holds the level, so all first instances agree on it. */
-  async #found(
+  /** Creates the cluster. Entry 0 is never applied; it records the initial feature level. */
+  async #createCluster(
     session: PostgresSession,
     { clusterId, clusterName, partitions, level = firstLevel }: StoreCluster,
   ): Promise<StoreCluster & { wallMs: number }> {
@@ -187,13 +187,13 @@ export class PostgresStore implements LogStore {
 
   #warn({ facts }: Primary): void {
     if (!this.inbox.isUsable) {
-      const text = `role ${facts.role} may not add or use the inbox of ${this.name}, which pushes with tx need; ${ownerRemedy}`;
+      const text = `role ${facts.role} lacks the privileges to create or use the inbox of ${this.name}, so pushes with the tx option will not work; ${ownerRemedy}`;
       this.#logger.warn({}, text);
     }
     if (facts.settings["synchronous_standby_names"] !== "") return;
     this.#logger.warn(
       {},
-      "the database names no synchronous standby: unless its storage is replicated, a failover can lose acknowledged writes",
+      "the database has no synchronous standby; unless its storage is replicated, a failover can lose acknowledged writes",
     );
   }
 
@@ -201,7 +201,7 @@ export class PostgresStore implements LogStore {
     session.onNotification((payload) => {
       this.#notifiedAtMs = this.#clock.monotonicMs();
       if (payload === inboxNews) this.inbox.listener();
-      else if (payload !== "" && payload !== this.#own) this.#listener();
+      else if (payload !== "" && payload !== this.#ownPayload) this.#listener();
     });
     await session.query(`LISTEN ${this.#schema}`);
   }

@@ -10,7 +10,7 @@ import { tlsAdvice } from "./tls-advice.ts";
 export interface PostgresOptions extends DriverOptions {
   readonly address: PostgresAddress;
   readonly schema: string;
-  /** The operator states that commits are durable without `fsync` and `full_page_writes`. */
+  /** The operator declares that commits are durable without `fsync` and `full_page_writes`. */
   readonly hasDurableStorage?: boolean | undefined;
 }
 
@@ -41,17 +41,17 @@ const factsSql = `SELECT json_build_object(
     'default_transaction_read_only', 'synchronous_standby_names', 'neon.timeline_id']) name))
   FROM (SELECT (SELECT oid FROM pg_namespace WHERE nspname = $1) AS s) n`;
 
-/** A wrong role, password, database or port; pg's complaint about a password has no code. */
+/** Errors for a wrong role, password, database or port. pg's SASL errors have no code. */
 const refusedLogin = /^(28...|3D000|42501|ERR_SOCKET_BAD_PORT|SASL: .*)$/;
 
 /**
- * Connects to the first host that is a primary. Rejects with TrubaError BADCONFIG, which names all
- * problems, or with NOQUORUM when a host that may be the primary is out of reach, or the password
+ * Connects to the first host that is a primary. Rejects with TrubaError BADCONFIG, which lists all
+ * problems. Rejects with NOQUORUM if a host that may be the primary is unreachable, or the password
  * function fails.
  */
 export async function connectPrimary(options: PostgresOptions, clock: Clock): Promise<Primary> {
   const reasons: string[] = [];
-  let isOutOfReach = false;
+  let isUnreachable = false;
   for (const url of options.address.urls) {
     const client = await newClient(url, options, clock);
     const host = hostOf(client);
@@ -60,19 +60,22 @@ export async function connectPrimary(options: PostgresOptions, clock: Clock): Pr
       session = await PostgresSession.open(client, clock);
       const primary = { session, facts: await readFacts(session, options.schema) };
       if (!primary.facts.isStandby) return checked(primary, options);
-      reasons.push(`${host} is a read-only standby; name the primary, or all hosts`);
+      reasons.push(`${host} is a read-only standby; use the primary's address, or list all hosts`);
       session.end();
     } catch (error) {
       session?.end();
       if (error instanceof TrubaError) throw error;
       const code = systemErrorCode(error);
       const advice = tlsAdvice(error, url, options);
-      isOutOfReach ||= advice === undefined && !refusedLogin.test(code ?? errorText(error));
-      const text = errorText(error).replace(/^SASL: .*password must be.*/, "a password is needed");
+      isUnreachable ||= advice === undefined && !refusedLogin.test(code ?? errorText(error));
+      const text = errorText(error).replace(
+        /^SASL: .*password must be.*/,
+        "a password is required",
+      );
       reasons.push(`${host}: ${text.trim() || code}${advice === undefined ? "" : `; ${advice}`}`);
     }
   }
-  throw new TrubaError(isOutOfReach ? "NOQUORUM" : "BADCONFIG", reasons.join("; "));
+  throw new TrubaError(isUnreachable ? "NOQUORUM" : "BADCONFIG", reasons.join("; "));
 }
 
 export async function readFacts(session: PostgresSession, schema: string): Promise<ServerFacts> {
@@ -84,10 +87,10 @@ function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOption
   const { host } = primary.session;
   const { version, role, database, hasTables, mayCreate, settings } = primary.facts;
   const problems: string[] = [];
-  // Other systems speak the protocol, and their advisory locks may do nothing.
+  // Other databases implement the PostgreSQL protocol, but their advisory locks may do nothing.
   if (!/^PostgreSQL (?!.*-YB-)/.test(version) || Number(settings["server_version_num"]) < 130_000)
     problems.push(`${host} runs ${version}; the log needs PostgreSQL 13 or newer`);
-  // At Neon a commit waits for a quorum of its storage nodes, which pose as this standby.
+  // On Neon, a commit waits for a quorum of storage nodes, which appear as this standby.
   const isNeon =
     Boolean(settings["neon.timeline_id"]) &&
     settings["synchronous_standby_names"] === "walproposer";
@@ -96,7 +99,7 @@ function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOption
     const remedy =
       "turn it on, or if the storage makes that unnecessary, set --log-durable-storage (logDurableStorage: true)";
     problems.push(
-      `${host} runs with ${name} = off: a power cut takes back what it has acknowledged; ${remedy}`,
+      `${host} runs with ${name} = off, so a power failure can lose acknowledged writes; ${remedy}`,
     );
   }
   for (const [name, needed] of [
@@ -106,11 +109,13 @@ function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOption
     if (settings[name] === needed) continue;
     const remedy = `ALTER ROLE ${quoted(role)} SET ${name} = '${needed}'`;
     problems.push(
-      `role ${role} has ${name} = ${settings[name]}; appends need ${needed}: ${remedy}`,
+      `role ${role} has ${name} = ${settings[name]}; the log requires ${needed}; run ${remedy}`,
     );
   }
   if (!hasTables && !mayCreate) {
-    problems.push(`role ${role} may not make schema ${schema} in ${database}; ${ownerRemedy}`);
+    problems.push(
+      `role ${role} lacks the privilege to create schema ${schema} in ${database}; ${ownerRemedy}`,
+    );
   }
   if (problems.length > 0) throw new TrubaError("BADCONFIG", problems.join("\n"));
   return primary;

@@ -1,4 +1,4 @@
-/** The SQL function `push`, for triggers, ORMs and other languages: one for each payload type. */
+/** The SQL function `push`, for triggers, ORMs and other languages. Overloaded by payload type. */
 import { limits } from "../base/limits.ts";
 
 /** How each overload of `push` turns its payload into bytes. */
@@ -18,7 +18,7 @@ const pushOptions = [
   ["task_group", "text"],
 ] as const;
 
-/** As GRANT needs them. */
+/** The signatures of all overloads, for GRANT. */
 export function pushSignatures(s: string): string[] {
   const options = pushOptions.map(([, type]) => type).join(", ");
   return Object.keys(payloadTypes).map((type) => `${s}.push(text, ${type}, ${options})`);
@@ -36,7 +36,7 @@ export function pushFunctions(s: string): string[] {
   });
 }
 
-/** A row beyond a fixed limit would stay refused for ever, so its transaction fails instead. */
+/** Checks the fixed limits up front, because a row that exceeds one could never be pushed. */
 function pushBody(s: string): string {
   const { queueNameMaxBytes, valueMaxBytes, dedupIdMaxBytes, taskGroupMaxBytes } = limits;
   return `DECLARE problem text := CASE

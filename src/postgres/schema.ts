@@ -1,29 +1,30 @@
 /**
- * The tables and routines of a log in PostgreSQL.
+ * The tables and routines of a PostgreSQL log.
  *
- * - No row is updated by an append. An old snapshot elsewhere in the database would keep all its
- *   versions, and each append would be slower than the last. An advisory lock orders the writers.
- * - The procedures commit by themselves, so a stalled client never holds a lock.
+ * - An append updates no row. An old snapshot elsewhere in the database would retain every version
+ *   of that row, and each append would be slower than the last. An advisory lock orders the
+ *   writers.
+ * - The procedures commit their own transactions, so a stalled client never holds a lock.
  * - Settings are local to a transaction, as a pooler in transaction mode requires.
  */
 
-/** The version of all that is defined here. Later parts only add to it (migration.ts). */
+/** The format version of the objects defined here. Migrations only add to them (migration.ts). */
 export const schemaFormat = 1;
 
-/** The remedy in every message about a missing part of the schema, or a missing right to it. */
-export const ownerRemedy = 'let an owner run what "truba log init --print" prints';
+/** The remedy in every message about a missing schema object or a missing privilege. */
+export const ownerRemedy = 'have the schema owner run the SQL from "truba log init --print"';
 
 export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-/** The SQL that fills an empty schema. The name has passed `readSchemaName`. */
+/** The SQL that populates an empty schema. `schema` must have passed `readSchemaName`. */
 export function schemaSql(schema: string): string {
   const s = quoted(schema);
   return [tables(s), append(s), exchange(s, schema), commitCheckpoint(s)].join("\n\n");
 }
 
-/** The rights of a role that does not own the schema. */
+/** The GRANT statements for a role that does not own the schema. */
 export function grantsSql({ schema, role }: { schema: string; role: string }): string {
   const s = quoted(schema);
   const to = `TO ${quoted(role)};`;
@@ -35,12 +36,12 @@ GRANT EXECUTE
   ON ROUTINE ${s}.log_format, ${s}.append, ${s}.exchange, ${s}.commit_checkpoint ${to}`;
 }
 
-/** For writes that may be lost: they must not wait for a standby. */
+/** Turns off synchronous commit, for writes that are safe to lose and must not await a standby. */
 export const unsynced = "set_config('synchronous_commit', 'off', true)";
 
 export const wallMsSql = "floor(date_part('epoch', clock_timestamp()) * 1000)";
 
-/** Plans are cached, and a plan made for a nearly empty table would scan all of it for ever. */
+/** Forces index scans. A plan cached while a table is nearly empty would always scan all of it. */
 export const byIndex = `set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
     set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true)`;
 

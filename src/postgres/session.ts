@@ -1,7 +1,7 @@
 /**
- * One connection of the package `pg`, which counts as broken when it stays silent during a query.
- * Statements are unnamed, for poolers. Results come as text: the driver's binary mode damages
- * bytes.
+ * One `pg` connection, which counts as broken if the server stays silent during a query. Statements
+ * are unnamed, so that they work through poolers. Results are read as text, because the driver's
+ * binary mode corrupts bytes.
  */
 import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -11,8 +11,8 @@ import { UploadSpeed } from "./upload-speed.ts";
 /** Columns as text. */
 export type Row = readonly (string | null)[];
 
-/** A stream that the program has made may lack these methods of a socket. */
-type Holder = Partial<Record<"ref" | "unref", () => void>>;
+/** A stream supplied by the application may lack these socket methods. */
+type RefCounted = Partial<Record<"ref" | "unref", () => void>>;
 
 export class PostgresSession {
   /** `HOST:PORT`. */
@@ -53,12 +53,12 @@ export class PostgresSession {
     return this.#isBroken;
   }
 
-  /** The process id that the other end has announced; a pooler makes one up. */
+  /** The process id announced at connection time. A pooler invents one. */
   get announcedPid(): number {
     return this.#client.processID;
   }
 
-  /** The server's warning during the last query. */
+  /** The warning that the server sent during the last query, if any. */
   get warning(): string | undefined {
     return this.#warning;
   }
@@ -67,7 +67,7 @@ export class PostgresSession {
     this.#client.on("notification", ({ payload }) => listener(payload ?? ""));
   }
 
-  /** One at a time. Only a query under way keeps the process alive. */
+  /** Runs one query at a time. The connection keeps the process alive only during a query. */
   async query(text: string, values: unknown[] = []): Promise<Row[]> {
     const bytes = sizeOf(values);
     while (!this.#upload.isKnownFor(bytes))
@@ -77,7 +77,7 @@ export class PostgresSession {
     return this.#send(text, values, bytes);
   }
 
-  /** Says goodbye without waiting for an answer. A query under way rejects. */
+  /** Closes the connection without waiting for the server. A query in progress rejects. */
   end(): void {
     if (!this.#isBroken) this.#client.end().catch(() => {});
     this.destroy();
@@ -95,10 +95,10 @@ export class PostgresSession {
     const check = (): void => {
       const leftMs = Math.max(sentAtMs, this.#heardAtMs) + storeAnswerMaxMs - clock.monotonicMs();
       if (leftMs > 0) deadline = afterSilence(clock, leftMs, check);
-      else this.destroy(new Error(`${this.host} gave no answer within ${storeAnswerMaxMs} ms`));
+      else this.destroy(new Error(`${this.host} did not respond within ${storeAnswerMaxMs} ms`));
     };
     let deadline = afterSilence(clock, storeAnswerMaxMs, check);
-    const socket = this.#client.connection.stream as Holder;
+    const socket = this.#client.connection.stream as RefCounted;
     this.#warning = undefined;
     socket.ref?.();
     try {
@@ -109,7 +109,9 @@ export class PostgresSession {
     }
   }
 
-  /** Notifications keep coming when only the way to the database is cut, so they prove nothing. */
+  /**
+   * Tracks input, ignoring notifications: they still arrive if only the outbound path is broken.
+   */
   #watchInput(): void {
     let beforeMs = 0;
     this.#client.connection.stream.prependListener("data", () => {
@@ -120,13 +122,13 @@ export class PostgresSession {
   }
 }
 
-/** About the bytes that a parameter takes on the wire. */
+/** The approximate size of a parameter on the wire. */
 function sizeOf(value: unknown): number {
   if (typeof value === "string" || value instanceof Uint8Array) return value.length;
   return Array.isArray(value) ? value.reduce((sum: number, item) => sum + sizeOf(item), 0) : 0;
 }
 
-/** A column of JSON whose form the query has fixed. */
+/** Parses a JSON column whose shape is determined by the query. */
 export function jsonOf(column: string | null | undefined): unknown {
   return JSON.parse(column ?? "null");
 }

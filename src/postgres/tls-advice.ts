@@ -1,14 +1,14 @@
-/** Names the parameter that helps when a connection fails because of TLS. */
+/** Suggests which parameter to change when a connection fails because of TLS. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import type { DriverOptions } from "./driver.ts";
 
-const unchecked = "sslmode=no-verify encrypts without checking the server";
+const unchecked = "sslmode=no-verify encrypts without verifying the server";
 
-/** The pattern is matched against the error's code and text. */
+/** Each pattern is matched against the error's code and message. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [
     /^(\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(VERIFY|GET_ISSUER)\w+|CERT_(UNTRUSTED|SIGNATURE_FAILURE)) /,
-    `add sslmode=verify-full&sslrootcert=FILE to the address, with the certificate of the database's authority; ${unchecked}`,
+    `add sslmode=verify-full&sslrootcert=FILE to the address, where FILE is the database's CA certificate; ${unchecked}`,
   ],
   [/^ERR_TLS_CERT_ALTNAME_INVALID /, `use a host name that the certificate lists; ${unchecked}`],
   [
@@ -21,7 +21,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /^(28000|08P01|XX000) .*(no encryption|SSL off|(SSL|TLS)( connection)?( is)? required|connection is insecure)/i,
-    "if the database demands TLS, add sslmode=verify-full to the address",
+    "if the database requires TLS, add sslmode=verify-full to the address",
   ],
   [
     /^(ERR_OSSL_|ERR_SSL_\w*ALERT_\w*(CERTIFICATE|UNKNOWN_CA)|28000 .*certificate)/,
@@ -29,7 +29,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** `undefined` if the error has another cause, or may pass by itself. */
+/** Returns `undefined` if the error is unrelated to TLS or may be temporary. */
 export function tlsAdvice(
   error: unknown,
   url: string,
@@ -39,6 +39,6 @@ export function tlsAdvice(
   const remedy = remedies.find(([pattern]) => pattern.test(text))?.[1];
   if (remedy === undefined || driver === undefined) return remedy;
   if ("ssl" in driver && /[?&]ssl(mode|rootcert|cert|key)?=/.test(url))
-    return `the TLS parameters of connectionString replace the whole option ssl, so use only one of them; ${remedy}`;
-  return `${remedy}. Among the options of log, that is ssl: true, false, or { ca, cert, key, rejectUnauthorized }`;
+    return `the TLS parameters of connectionString override the entire ssl option, so use only one of them; ${remedy}`;
+  return `${remedy}. In the log options, the equivalent is ssl: true, false, or { ca, cert, key, rejectUnauthorized }`;
 }

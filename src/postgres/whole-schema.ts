@@ -1,12 +1,12 @@
 /**
- * Detects a restore in progress. `pg_restore` and the script of a dump drop the primary keys before
+ * Detects a database restore in progress. `pg_restore` and SQL dumps drop the primary keys before
  * anything else, and add them after all rows. So a schema with all its primary keys is complete.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { quoted } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 
-/** In the order in which a restore locks them. */
+/** The tables, in the order in which a restore locks them. */
 const tables = ["runs", "nodes", "entries", "cluster", "checkpoints"];
 
 /** An SQL expression: the tables that are missing or have no primary key, or NULL. */
@@ -16,16 +16,16 @@ export function incompleteTablesSql(schema: string): string {
       SELECT oid FROM pg_class WHERE relname = t AND relnamespace = ${namespaceSql(schema)})))`;
 }
 
-/** Takes the value of {@link incompleteTablesSql}. Throws TrubaError NOQUORUM unless it is NULL. */
+/** Throws TrubaError NOQUORUM unless the result of {@link incompleteTablesSql} is NULL. */
 export function refuseIncomplete(schema: string, incomplete: string | null | undefined): void {
   if (typeof incomplete !== "string") return;
-  const text = `schema ${schema} is incomplete (no table or no primary key: ${incomplete}); wait for its restore to end, or restore it again`;
+  const text = `schema ${schema} is incomplete (missing table or primary key: ${incomplete}); wait for its restore to finish, or restore it again`;
   throw new TrubaError("NOQUORUM", text);
 }
 
 /**
- * Rejects with TrubaError NOQUORUM while the schema is being restored. With `mayBeNew` it accepts
- * a schema that has no part of a log.
+ * Rejects with TrubaError NOQUORUM while the schema is being restored. With `mayBeNew`, a schema
+ * that contains no Truba objects is accepted too.
  */
 export async function checkWholeSchema(
   session: PostgresSession,
@@ -39,23 +39,23 @@ export async function checkWholeSchema(
   );
   if (mayBeNew && isBegun === "f") return;
   refuseIncomplete(schema, incomplete);
-  // A restore in one transaction shows only in its locks. Connections that waited for them would
-  // pile up in the server, and could make the restore the victim of a deadlock.
+  // A single-transaction restore is visible only through its locks. Connections that waited for
+  // them would pile up in the server, and could make the restore the victim of a deadlock.
   const names = tables.map((table) => `${quoted(schema)}.${table}`).join(", ");
   await session
     .query(
       `DO $$ BEGIN SET LOCAL lock_timeout = '500ms'; LOCK ${names} IN ACCESS SHARE MODE; END $$`,
     )
     .catch((cause: unknown) => {
-      // A missing right: the statements that follow report it better.
+      // A missing privilege: the following statements report it with a better message.
       if (systemErrorCode(cause) === "42501") return;
       if (systemErrorCode(cause) !== "55P03") throw cause;
-      const text = `another session, such as a restore, has locked the tables of schema ${schema}; wait for it to end`;
+      const text = `another session, such as a restore, has locked the tables of schema ${schema}; wait for it to finish`;
       throw new TrubaError("NOQUORUM", text, { cause });
     });
 }
 
-/** The name has passed `readSchemaName`. */
+/** `schema` must have passed `readSchemaName`. */
 function namespaceSql(schema: string): string {
   return `(SELECT oid FROM pg_namespace WHERE nspname = '${schema}')`;
 }

@@ -1,5 +1,5 @@
 /**
- * Appends to a file past the page cache (O_DIRECT), which shortens each sync. Direct
+ * Appends to a file, bypassing the page cache (O_DIRECT), which shortens each sync. Direct
  * writes are whole pages, so each repeats the last page's earlier bytes and ends in zeros:
  *
  *     | earlier bytes | new bytes ..|...............|..... | zeros |
@@ -12,25 +12,25 @@ import { systemErrorCode } from "../errors.ts";
 import type { FileHandle } from "./file-system.ts";
 
 const pageBytes = 4_096;
-/** A longer write is made in pieces. */
+/** Longer writes are split into pieces of this size. */
 const pieceMaxBytes = 4_194_304;
 
 export class DirectAppender implements FileHandle {
   readonly #cached: FileHandle;
   readonly #direct: FileHandle;
-  /** Begins with the page of `#end`, which is zero from `#end` on. */
-  readonly #memory = alignedBytes(pieceMaxBytes);
-  /** Most writes are one page: they need no new view. */
-  readonly #firstPage = this.#memory.subarray(0, pageBytes);
+  /** The write buffer. It starts with the page that contains `#end`, zeroed from `#end` on. */
+  readonly #buffer = alignedBytes(pieceMaxBytes);
+  /** Most writes fit in one page, and reuse this view. */
+  readonly #firstPage = this.#buffer.subarray(0, pageBytes);
   /** The end of the last whole page when the file was opened. */
   readonly #pagesEnd: number;
-  #isRefused = false;
-  /** The end of the last write; -1 while the memory may differ from the file. */
+  #isUnsupported = false;
+  /** The offset at which the last write ended; -1 while the buffer may differ from the file. */
   #end = -1;
-  /** Bytes of the memory that hold content. */
+  /** The number of buffer bytes that hold content. */
   #filled = 0;
 
-  /** Two handles of one file; both are closed with this one. */
+  /** Takes two handles of the same file. Closing the appender closes both. */
   constructor(handles: { cached: FileHandle; direct: FileHandle }) {
     this.#cached = handles.cached;
     this.#direct = handles.direct;
@@ -56,7 +56,7 @@ export class DirectAppender implements FileHandle {
       for (let at = position; at < end && this.#isDirect(end); at = this.#written(at))
         this.#direct.writeSync(this.#pages(bytes, at - position, at), at - (at % pageBytes));
     } catch (error) {
-      this.#refused(error);
+      this.#fallBackOrThrow(error);
     }
     if (this.#isDirect(end)) return;
     this.#end = -1;
@@ -69,7 +69,7 @@ export class DirectAppender implements FileHandle {
       for (let at = position; at < end && this.#isDirect(end); at = this.#written(at))
         await this.#direct.write(this.#pages(bytes, at - position, at), at - (at % pageBytes));
     } catch (error) {
-      this.#refused(error);
+      this.#fallBackOrThrow(error);
     }
     if (this.#isDirect(end)) return;
     this.#end = -1;
@@ -92,14 +92,14 @@ export class DirectAppender implements FileHandle {
     }
   }
 
-  /** The zeros of a direct write must not lengthen the file. */
+  /** Whether a write up to `end` can be direct: its zero padding must not extend the file. */
   #isDirect(end: number): boolean {
-    return !this.#isRefused && (end <= this.#pagesEnd || end % pageBytes === 0);
+    return !this.#isUnsupported && (end <= this.#pagesEnd || end % pageBytes === 0);
   }
 
-  /** The pages that put `bytes`, from index `from` on, at `position`: as many as fit a piece. */
+  /** Fills the buffer with the next piece: `bytes` from index `from`, to be put at `position`. */
   #pages(bytes: Uint8Array, from: number, position: number): Uint8Array {
-    const memory = this.#memory;
+    const memory = this.#buffer;
     const earlier = position % pageBytes;
     const follows = position === this.#end;
     this.#end = -1;
@@ -114,21 +114,21 @@ export class DirectAppender implements FileHandle {
     return memory.subarray(0, roundUp(this.#filled, pageBytes)).fill(0, this.#filled);
   }
 
-  /** The piece at `position` is written: keeps its last page, and returns its end. */
+  /** After the piece at `position` is written: keeps its last page and returns its end offset. */
   #written(position: number): number {
     const filled = this.#filled;
     this.#end = position - (position % pageBytes) + filled;
     if (filled >= pageBytes) {
       this.#filled = filled % pageBytes;
-      this.#memory.copyWithin(0, filled - this.#filled, filled).fill(0, this.#filled, pageBytes);
+      this.#buffer.copyWithin(0, filled - this.#filled, filled).fill(0, this.#filled, pageBytes);
     }
     return this.#end;
   }
 
-  /** EINVAL: the file system has no direct writes, or wants another alignment. */
-  #refused(error: unknown): void {
+  /** EINVAL means that the file system lacks direct writes or needs a different alignment. */
+  #fallBackOrThrow(error: unknown): void {
     if (systemErrorCode(error) !== "EINVAL") throw error;
-    this.#isRefused = true;
+    this.#isUnsupported = true;
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * Files for all code below the surfaces. `NodeFileSystem` is the real implementation. The
- * simulator's disk separates written from synced data, and loses, tears and damages it.
+ * The file system interface that all storage code uses. `NodeFileSystem` is the real
+ * implementation. The simulator's disk tracks written and synced data separately, and can lose,
+ * tear and corrupt it.
  *
  * Durability: written bytes survive a power loss only after a sync of the file. A created, renamed
  * or removed name survives only after `syncDirectorySync` of its directory. Each unsynced 512-byte
@@ -13,31 +14,32 @@ export interface FileSystem {
   /** Names in a directory, sorted. */
   listSync(directory: string): string[];
   existsSync(path: string): boolean;
-  /** Makes a directory and its parents; nothing happens if it is there. */
+  /** Creates a directory and its parents. Does nothing if it exists. */
   makeDirectorySync(path: string): void;
-  /** Replaces `to` in one step if it exists. */
+  /** Atomically replaces `to` if it exists. */
   renameSync(from: string, to: string): void;
-  /** As `renameSync`, off the event loop: where the journal is busy a rename waits for it. */
+  /** Like `renameSync`, but off the event loop: a rename may wait for the file system's journal. */
   rename(from: string, to: string): Promise<void>;
   unlinkSync(path: string): void;
-  /** As `unlinkSync`, off the event loop: to free a large file takes milliseconds. */
+  /** Like `unlinkSync`, but off the event loop: freeing a large file takes milliseconds. */
   unlink(path: string): Promise<void>;
   syncDirectorySync(path: string): void;
   syncDirectory(path: string): Promise<void>;
-  /** Bytes that a process without privileges can still write on the disk that holds `path`. */
+  /** Free bytes available to an unprivileged process on the disk that holds `path`. */
   freeBytesSync(path: string): number;
-  /** Size of that disk in bytes, with all that is on it. */
+  /** Total size in bytes of the disk that holds `path`. */
   totalBytesSync(path: string): number;
   /**
-   * Locks the directory for this process, until release or any kind of exit. Throws TrubaError
-   * DATALOCKED if another process holds it.
+   * Locks the directory until it is released or this process exits in any way. Throws TrubaError
+   * DATALOCKED if another process holds the lock.
    */
   lock(directory: string, listener?: LockListener): Promise<{ release(): void }>;
 }
 
 /**
- * For `create` the file must not exist; for the others it must. All modes can read. `append` is for
- * the only writer of a log: a write may zero the bytes behind it, up to the end of its 4 KiB page.
+ * For `create` the file must not exist; for the other modes it must. All modes can read. `append`
+ * is for the sole writer of a log: a write may zero the bytes after it, up to the end of its 4 KiB
+ * page.
  */
 export type OpenMode = "read" | "write" | "append" | "create";
 
@@ -45,24 +47,24 @@ export type OpenMode = "read" | "write" | "append" | "create";
 export interface LockListener {
   /** A message for the operator while the lock is being acquired. */
   note(text: string): void;
-  /** Another machine has taken the directory: nothing may be written any more. */
+  /** Another machine has taken over the directory, so this process must stop writing. */
   lost(error: Error): void;
 }
 
 /**
- * An open file. All positions and lengths are bytes. No two calls on one handle may overlap in
- * time, except reads with reads. A buffer handed over belongs to the file system until the call
- * returns or its promise settles.
+ * An open file. All positions and lengths are in bytes. Calls on one handle must not overlap in
+ * time, except that reads may overlap with reads. A buffer passed in belongs to the file system
+ * until the call returns or its promise settles.
  */
 export interface FileHandle {
   sizeSync(): number;
-  /** Fills `target` from `position`. Returns the count, which is short only at the file's end. */
+  /** Reads into `target` from `position`. Returns the byte count, which is short only at EOF. */
   readSync(target: Uint8Array, position: number): number;
   read(target: Uint8Array, position: number): Promise<number>;
   /** Writes all of `bytes`, or throws. */
   writeSync(bytes: Uint8Array, position: number): void;
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** Makes data and needed metadata durable (fdatasync). After a failure the handle is useless. */
+  /** Makes the data durable (fdatasync). The handle must not be used after a failure. */
   syncDataSync(): void;
   syncData(): Promise<void>;
   closeSync(): void;

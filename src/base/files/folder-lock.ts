@@ -1,16 +1,17 @@
 /**
- * Ensures that one process owns a data folder. Three locks are taken in this order:
+ * Ensures that only one process uses a data directory. Three locks are taken in this order:
  *
- * 1. **The system's lock on the folder itself.** Linux: `flock` on the open folder. Node lacks that
- *    call, so the command `flock` (util-linux, BusyBox) locks an inherited descriptor. The lock
+ * 1. **An OS lock on the directory itself.** Linux: `flock` on the open directory. Node lacks that
+ *    call, so the `flock` command (util-linux, BusyBox) locks an inherited descriptor. The lock
  *    outlives the command and ends with this process, however it exits. macOS: `O_EXLOCK` on the
- *    owner's file. Bind mounts, links, containers and another TMPDIR make no difference. The
+ *    owner file. Bind mounts, links, containers and a different TMPDIR make no difference. The
  *    fallback is a listening socket named by device and inode, visible in one network namespace.
- * 2. **The socket of earlier versions**, named by the path, so that old and new exclude each other.
- * 3. **The owner's file** (folder-owner.ts), for two machines on one network volume, which may not
+ * 2. **The socket that earlier versions use**, named by the path, so that old and new versions
+ *    exclude each other.
+ * 3. **The owner file** (folder-owner.ts), for two machines on one network volume, which may not
  *    see each other's locks.
  *
- * A leftover file never holds a lock, and deleting a file never lifts a lock.
+ * A leftover file never holds a lock, and deleting a file never releases a lock.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -24,28 +25,28 @@ import type { LockListener } from "./file-system.ts";
 import { claimFolder, ownerFile, ownerText, type Paces, usualPaces } from "./folder-owner.ts";
 
 /** A release function; `busy`: another process has the lock; `missing`: not available here. */
-type Taken = (() => void) | "busy" | "missing";
+type LockResult = (() => void) | "busy" | "missing";
 
-/** A killed process takes time to exit, and an inspecting command holds the lock briefly. */
-const patienceMs = 500;
+/** How long a busy lock is retried: a killed or inspecting process releases it soon. */
+const retryForMs = 500;
 
 const silent: LockListener = { note() {}, lost() {} };
 
 export interface LockOptions {
-  /** Tests try the ways of other systems. */
+  /** Lets tests exercise the locking methods of other platforms. */
   readonly platform?: NodeJS.Platform;
   readonly listener?: LockListener | undefined;
   readonly paces?: Paces;
 }
 
-/** Throws TrubaError DATALOCKED with a text that names the owner. */
+/** Throws TrubaError DATALOCKED with a message that names the owner. */
 export async function lockFolder(
   directory: string,
   { platform = process.platform, listener = silent, paces = usualPaces }: LockOptions = {},
 ): Promise<{ release(): void }> {
   const held: (() => void)[] = [];
   const release = (): void => {
-    for (const letGo of held.splice(0).toReversed()) letGo();
+    for (const unlock of held.splice(0).toReversed()) unlock();
   };
   try {
     const system = await takeLocks(directory, platform, held);
@@ -57,7 +58,7 @@ export async function lockFolder(
   }
 }
 
-/** A message naming the folder's user; `undefined` if this machine sees none. Changes nothing. */
+/** Describes the local process that uses the directory, if there is one. Writes nothing. */
 export async function userOfFolder(directory: string): Promise<string | undefined> {
   try {
     (await holdFolder(directory)).release();
@@ -68,11 +69,11 @@ export async function userOfFolder(directory: string): Promise<string | undefine
   }
 }
 
-/** As {@link lockFolder}, against this machine only, and without writing to the folder. */
+/** Like {@link lockFolder}, but excludes only local processes and does not write any file. */
 export async function holdFolder(directory: string): Promise<{ release(): void }> {
   const held: (() => void)[] = [];
   const release = (): void => {
-    for (const letGo of held.splice(0).toReversed()) letGo();
+    for (const unlock of held.splice(0).toReversed()) unlock();
   };
   try {
     await takeLocks(directory, process.platform, held);
@@ -83,18 +84,19 @@ export async function holdFolder(directory: string): Promise<{ release(): void }
   }
 }
 
-/** Takes the first two locks, and says whether the first is the system's. */
+/** Takes the first two locks. Returns whether the first is an OS lock instead of a socket. */
 async function takeLocks(
   directory: string,
   platform: NodeJS.Platform,
   held: (() => void)[],
 ): Promise<boolean> {
-  const own = await patiently(() => systemLock(directory, platform));
-  const folder = own === "missing" ? await patiently(() => holdInode(directory, platform)) : own;
+  const own = await withRetries(() => systemLock(directory, platform));
+  const folder = own === "missing" ? await withRetries(() => holdInode(directory, platform)) : own;
   if (typeof folder === "string") throw inUse(directory, ownerText(directory));
   held.push(folder);
-  const earlier = await patiently(() => holdPath(directory, platform));
-  if (typeof earlier === "string") throw inUse(directory, "a process with an earlier version");
+  const earlier = await withRetries(() => holdPath(directory, platform));
+  if (typeof earlier === "string")
+    throw inUse(directory, "a process that runs an earlier version of Truba");
   held.push(earlier);
   return own !== "missing";
 }
@@ -103,8 +105,8 @@ function inUse(directory: string, owner: string): TrubaError {
   return new TrubaError("DATALOCKED", `data directory "${directory}" is in use by ${owner}`);
 }
 
-async function patiently(take: () => Promise<Taken>): Promise<Taken> {
-  const end = performance.now() + patienceMs;
+async function withRetries(take: () => Promise<LockResult>): Promise<LockResult> {
+  const end = performance.now() + retryForMs;
   for (;;) {
     const taken = await take();
     if (taken !== "busy" || performance.now() >= end) return taken;
@@ -112,13 +114,13 @@ async function patiently(take: () => Promise<Taken>): Promise<Taken> {
   }
 }
 
-async function systemLock(directory: string, platform: NodeJS.Platform): Promise<Taken> {
+async function systemLock(directory: string, platform: NodeJS.Platform): Promise<LockResult> {
   if (platform === "linux") return flock(directory);
   return platform === "darwin" ? openExclusively(ownerFile(directory)) : "missing";
 }
 
-async function flock(directory: string): Promise<Taken> {
-  // Closed in programs that this process starts: they cannot keep the lock.
+async function flock(directory: string): Promise<LockResult> {
+  // Opened close-on-exec, so other child processes cannot keep the lock alive.
   const descriptor = fs.openSync(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
   const taken = await runFlock(descriptor);
   if (taken === "held") return () => fs.closeSync(descriptor);
@@ -126,30 +128,30 @@ async function flock(directory: string): Promise<Taken> {
   return taken;
 }
 
-/** `missing` also where the command says that this file system has no locks. */
+/** Resolves with `missing` if there is no `flock` command, or the file system has no locks. */
 function runFlock(descriptor: number): Promise<"held" | "busy" | "missing"> {
   return new Promise((resolve) => {
     try {
       const stdio = ["ignore", "ignore", "pipe", descriptor] as const;
       const command = spawn("flock", ["-n", "-x", "3"], { stdio: [...stdio] });
-      let complaint = "";
-      command.stderr?.on("data", (text: Buffer) => (complaint += text.toString("latin1")));
+      let stderrText = "";
+      command.stderr?.on("data", (text: Buffer) => (stderrText += text.toString("latin1")));
       command.once("error", () => resolve("missing"));
       command.once("close", (code) => {
         if (code === 0) resolve("held");
-        else resolve(code === 1 && complaint === "" ? "busy" : "missing");
+        else resolve(code === 1 && stderrText === "" ? "busy" : "missing");
       });
     } catch {
-      // Node's permission model allows no programs.
+      // Node's permission model forbids child processes.
       resolve("missing");
     }
   });
 }
 
-/** `O_EXLOCK | O_NONBLOCK` of BSD and macOS, which Node has no names for. */
+/** `O_EXLOCK | O_NONBLOCK` on BSD and macOS. Node has no constant for `O_EXLOCK`. */
 const exclusiveFlags = 0x20 | 0x4;
 
-function openExclusively(path: string): Taken {
+function openExclusively(path: string): LockResult {
   const { O_RDWR, O_CREAT } = fs.constants;
   try {
     const descriptor = fs.openSync(path, O_RDWR | O_CREAT | exclusiveFlags, 0o644);
@@ -162,26 +164,26 @@ function openExclusively(path: string): Taken {
   }
 }
 
-async function holdInode(directory: string, platform: NodeJS.Platform): Promise<Taken> {
+async function holdInode(directory: string, platform: NodeJS.Platform): Promise<LockResult> {
   const { dev, ino } = fs.statSync(directory, { bigint: true });
   const server = await hold(socketName(`${dev}:${ino}`, platform));
   return server === undefined ? "busy" : () => void server.close();
 }
 
 /**
- * Two folders may share a path: containers on the host's network, each with its own volume. So a
- * process that has locked the folder itself holds a second socket as a sign. A process that sees
- * the sign goes on without the path's socket. Earlier versions set no sign.
+ * Two different directories can have the same path: containers on the host's network, each with its
+ * own volume. So a process that has locked the directory itself also holds a marker socket. A
+ * process that sees the marker continues without the path's socket. Earlier versions set no marker.
  */
-async function holdPath(directory: string, platform: NodeJS.Platform): Promise<Taken> {
+async function holdPath(directory: string, platform: NodeJS.Platform): Promise<LockResult> {
   const name = socketName(fs.realpathSync(directory), platform);
-  const sign = `${name}+`;
+  const marker = `${name}+`;
   const server = await hold(name);
   if (server === undefined)
-    return platform === "linux" && (await answers(sign)) ? () => {} : "busy";
-  const signed = platform === "linux" ? await hold(sign) : undefined;
+    return platform === "linux" && (await isListening(marker)) ? () => {} : "busy";
+  const markerServer = platform === "linux" ? await hold(marker) : undefined;
   return () => {
-    signed?.close();
+    markerServer?.close();
     server.close();
   };
 }
@@ -199,7 +201,7 @@ async function hold(name: string): Promise<Server | undefined> {
   return (await listen(name)) ?? ((await removeStale(name)) ? await listen(name) : undefined);
 }
 
-/** Listens under the name; `undefined` if another does. */
+/** Listens on the socket. Resolves with `undefined` if another process already does. */
 function listen(name: string): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());
@@ -216,18 +218,18 @@ function listen(name: string): Promise<Server | undefined> {
 }
 
 /**
- * Removes the socket file of a killed process; true if it did. Two processes that start together
- * can race here, and the later may remove the other's new socket. Linux and Windows have no such
- * file.
+ * Removes the socket file of a killed process, and returns whether it did. Two processes that start
+ * together can race here, and the later one may remove the other's new socket. Linux and Windows
+ * have no socket file.
  */
 async function removeStale(name: string): Promise<boolean> {
-  if (name.startsWith("\0") || name.startsWith("\\\\") || (await answers(name))) return false;
+  if (name.startsWith("\0") || name.startsWith("\\\\") || (await isListening(name))) return false;
   fs.rmSync(name, { force: true });
   return true;
 }
 
-/** Whether a process listens under the name. */
-function answers(name: string): Promise<boolean> {
+/** Whether a process is listening on the socket. */
+function isListening(name: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const probe = connect(name, () => {
       probe.destroy();

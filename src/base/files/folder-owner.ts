@@ -1,11 +1,11 @@
 /**
- * `owner.json` names a data folder's owner for error messages, and gives other machines a heartbeat
- * every few seconds. It is one JSON line of fixed length, written in place so that a copy of the
- * folder never misses it. It is empty without an owner.
+ * `owner.json` names a data directory's owner for error messages, and carries a heartbeat for other
+ * machines. It is one JSON line of fixed length, written in place so that a copy of the directory
+ * never misses it. It is empty while there is no owner.
  *
- * The file decides only for processes that cannot see the owner's lock: another machine on a
- * network volume, or a container that lacks `flock`. They wait for a heartbeat, and take the folder
- * if none comes.
+ * The file acts as a lock only for processes that cannot see the owner's OS lock: another machine
+ * on a network volume, or a container that lacks `flock`. Such a process waits for a heartbeat, and
+ * takes over the directory if none arrives.
  */
 import * as fs from "node:fs";
 import { randomUUID } from "node:crypto";
@@ -15,9 +15,9 @@ import { TrubaError } from "../errors.ts";
 import type { LockListener } from "./file-system.ts";
 
 export interface Paces {
-  /** Between two signs of life. */
+  /** The interval between heartbeats. */
   readonly beatMs: number;
-  /** How long an owner may give none. */
+  /** How long an owner may go without a heartbeat before it loses the directory. */
   readonly silentMs: number;
   /** If two machines write their names at once, the name that remains after this time wins. */
   readonly settleMs: number;
@@ -31,13 +31,13 @@ interface Owner {
   readonly pid: number;
   readonly host: string;
   readonly since: string;
-  /** The machine, since it was started. */
+  /** Identifies the machine and its current boot. */
   readonly boot: string;
-  /** The network namespace, within which sockets are seen. */
+  /** The network namespace, which determines the lock sockets that the owner can see. */
   readonly network: string;
-  /** The namespace of `pid`: the first process of every container has number 1. */
+  /** The PID namespace. `pid` alone is ambiguous, because every container has a process 1. */
   readonly processes: string;
-  /** Whether it holds the lock of the system, and not a socket in its place. */
+  /** Whether the owner holds an OS lock instead of the fallback socket. */
   readonly system: boolean;
   readonly run: string;
 }
@@ -54,19 +54,19 @@ export function ownerFile(directory: string): string {
   return `${directory}/owner.json`;
 }
 
-/** Describes the folder's owner, according to the file. */
+/** Describes the directory's owner, according to the file. */
 export function ownerText(directory: string): string {
-  const owner = ownerIn(read(ownerFile(directory)));
+  const owner = parseOwner(read(ownerFile(directory)));
   if (owner === undefined) return "another process";
   const { pid, host, since, processes } = owner;
   if (pid === process.pid && host === hostname() && processes === namespace("pid"))
-    return `this very process, since ${since}`;
+    return `this process, since ${since}`;
   return `process ${pid} on ${host}, since ${since}`;
 }
 
 /**
- * Writes the file and starts the heartbeat; the locks must be held. Throws TrubaError DATALOCKED if
- * another machine is using the folder.
+ * Writes the owner file and starts the heartbeat. The caller must hold the other locks. Throws
+ * TrubaError DATALOCKED if another machine is using the directory.
  */
 export async function claimFolder(claim: FolderClaim): Promise<() => void> {
   const { directory, platform, system, listener, paces } = claim;
@@ -87,24 +87,24 @@ export async function claimFolder(claim: FolderClaim): Promise<() => void> {
     run: randomUUID(),
   };
   const before = read(path);
-  if (before !== "" && !isGone(ownerIn(before), own, volume)) {
+  if (before !== "" && !isGone(parseOwner(before), own, volume)) {
     const seconds = paces.silentMs / 1_000;
     const former = ownerText(directory);
     const text = `${directory} was last used by ${former}, perhaps on another machine`;
-    listener.note(`${text}; waiting up to ${seconds} s for a sign of life`);
-    const now = await nextText(path, before, paces.silentMs);
-    if (now === before) listener.note(`${former} has given none and loses ${directory}`);
+    listener.note(`${text}; waiting up to ${seconds} s for its heartbeat`);
+    const now = await waitForChange(path, before, paces.silentMs);
+    if (now === before) listener.note(`no heartbeat from ${former}; taking over ${directory}`);
     else if (now !== "") refuse();
   }
   write(path, own, "w");
   if (volume === "shared") {
     await sleep(paces.settleMs);
-    if (ownerIn(read(path))?.run !== own.run) refuse();
+    if (parseOwner(read(path))?.run !== own.run) refuse();
   }
   return keepAlive(claim, own, system && volume === "local");
 }
 
-/** `certain`: nobody else can have taken the folder. */
+/** `certain`: a takeover is impossible, so the heartbeat does not check for one. */
 function keepAlive(
   { directory, listener, paces }: FolderClaim,
   own: Owner,
@@ -113,7 +113,7 @@ function keepAlive(
   const path = ownerFile(directory);
   let beats = 0;
   const timer = setInterval(() => {
-    const other = certain ? undefined : ownerIn(read(path));
+    const other = certain ? undefined : parseOwner(read(path));
     if (other === undefined || other.run === own.run) return write(path, own, "r+", ++beats);
     clearInterval(timer);
     const text = `data directory "${directory}" was taken over by ${ownerText(directory)}`;
@@ -121,19 +121,19 @@ function keepAlive(
   }, paces.beatMs).unref();
   return () => {
     clearInterval(timer);
-    if (ownerIn(read(path))?.run === own.run) ignoringFailure(() => fs.truncateSync(path));
+    if (parseOwner(read(path))?.run === own.run) ignoringFailure(() => fs.truncateSync(path));
   };
 }
 
-/** Whether the former owner is surely gone: we hold its lock, and no other machine could have. */
+/** Whether the former owner has certainly exited, because this process holds the same lock. */
 function isGone(former: Owner | undefined, own: Owner, volume: Volume): boolean {
   if (former === undefined) return own.system && volume === "local";
   const sameLock = former.system ? own.system : !own.system && former.network === own.network;
   return sameLock && (volume === "local" || former.boot === own.boot);
 }
 
-/** The content of the file once it is another, or the same after the time given. */
-async function nextText(path: string, before: string, forMs: number): Promise<string> {
+/** Polls the file for up to `forMs` until its content changes. Returns the last content read. */
+async function waitForChange(path: string, before: string, forMs: number): Promise<string> {
   const end = performance.now() + forMs;
   let now = before;
   while (now === before && performance.now() < end) {
@@ -145,13 +145,13 @@ async function nextText(path: string, before: string, forMs: number): Promise<st
 
 type Volume = "local" | "shared" | "unknown";
 
-/** Single-machine types in statfs(2): ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, bcachefs. */
+/** Local file system types in statfs(2): ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, bcachefs. */
 const localTypes: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
 ]);
 
 function volumeOf(directory: string): Volume {
-  // Some come with their sign bits.
+  // Some platforms sign-extend the type.
   return localTypes.has(fs.statfsSync(directory).type % 2 ** 32) ? "local" : "shared";
 }
 
@@ -163,17 +163,17 @@ function systemText(take: () => string): string {
   try {
     return take();
   } catch {
-    // Not Linux, or /proc is hidden: a machine is known by its name then.
+    // Not Linux, or /proc is hidden: identify the machine by its host name.
     return hostname();
   }
 }
 
-function ownerIn(text: string): Owner | undefined {
+function parseOwner(text: string): Owner | undefined {
   try {
     const owner: unknown = JSON.parse(text);
     return isOwner(owner) ? owner : undefined;
   } catch {
-    // Empty, or read while it was written.
+    // The file is empty, or was read in the middle of a write.
     return undefined;
   }
 }
@@ -198,8 +198,8 @@ function read(path: string): string {
 }
 
 /**
- * Ignores failures (a full disk, a removed folder). Only messages need the file, and other
- * machines, which will notice by themselves.
+ * Ignores failures such as a full disk or a removed directory. The file is needed only for messages
+ * and by other machines, which will notice the missing heartbeat.
  */
 function write(path: string, owner: Owner, mode: "w" | "r+", beats = 0): void {
   const text = JSON.stringify({ ...owner, beats });
@@ -217,6 +217,6 @@ function ignoringFailure(action: () => void): void {
   try {
     action();
   } catch {
-    // As the caller says.
+    // The owner file is best effort; see `write`.
   }
 }

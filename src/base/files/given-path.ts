@@ -1,9 +1,10 @@
 /**
- * Paths as users give them: typed, from a variable or file, or as a URL. Quotes, blanks and
- * invisible characters (a Windows carriage return) are trimmed, and `~` is expanded. An obvious
- * mistake is refused, since it would become a folder of that name in the working directory.
+ * Parses paths that users supply: typed, from a variable or file, or as a URL. Quotes, whitespace
+ * and invisible characters (a Windows carriage return) are trimmed, and `~` is expanded. An obvious
+ * mistake is rejected, since it would create a directory of that name in the working directory.
  *
- * An existing path is taken literally: earlier versions made such folders, and any name is legal.
+ * An existing path is taken literally: earlier versions created such directories, and any name is
+ * legal.
  */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
@@ -12,10 +13,10 @@ import { systemErrorCode } from "../errors.ts";
 import { bareText, quotePairs } from "./given-text.ts";
 import { limits } from "../limits.ts";
 
-/** A path, or why there is none: to finish "it …". */
+/** A path, or a problem phrased to complete the sentence "it …". */
 export type PathReading = { readonly path: string } | { readonly problem: string };
 
-/** The machine, as far as paths depend on it; tests bring others. */
+/** The parts of the system that affect path parsing. Tests replace them. */
 export interface PathSurroundings {
   readonly platform: NodeJS.Platform;
   readonly home: () => string;
@@ -26,7 +27,7 @@ const machine: PathSurroundings = { platform: process.platform, home: homedir, e
 
 const range = `must be a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`;
 
-/** Invisible characters that would name another folder. Joiners stay: some scripts need them. */
+/** Invisible characters that would change a path. Joiners are allowed: some scripts need them. */
 const invisible =
   /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060-\u206f\ufeff]/u;
 
@@ -38,7 +39,7 @@ export function readPath(given: unknown, surroundings = machine): PathReading {
   return meantPath(text, surroundings);
 }
 
-/** As `readPath`, without checking whether the literal path exists. */
+/** Like `readPath`, but does not check whether the literal path exists. */
 export function meantPath(given: string, surroundings = machine): PathReading {
   const text = bareText(given);
   if (/^file:/i.test(text)) return fromUrl(text, surroundings);
@@ -47,7 +48,7 @@ export function meantPath(given: string, surroundings = machine): PathReading {
   return text.startsWith("~") ? fromHome(text, surroundings) : { path: text };
 }
 
-/** URLs of other realms (the sandbox of a test runner) are no instances of ours. */
+/** Avoids `instanceof`, which fails for URLs from another realm, such as a test sandbox. */
 function isUrl(given: unknown): given is URL {
   return (
     typeof given === "object" &&
@@ -63,12 +64,14 @@ function fromUrl(text: string, surroundings: PathSurroundings): PathReading {
   if (!/^file:\/\//i.test(text))
     return { problem: "must be a path, or a URL that begins with file:///" };
   if (/[?#]/.test(text))
-    return { problem: "has a ? or #, which ends the path of a URL; write %3F or %23" };
+    return { problem: "contains ? or #, which ends the path in a URL; write %3F or %23" };
   let path: string;
   try {
     path = fileURLToPath(text, { windows: surroundings.platform === "win32" });
   } catch (error) {
-    return { problem: `is no URL of a file here (${systemErrorCode(error) ?? "malformed"})` };
+    return {
+      problem: `is not a valid file URL on this system (${systemErrorCode(error) ?? "malformed"})`,
+    };
   }
   const problem = problemOf(path, surroundings.platform);
   return problem === undefined ? { path } : { problem };
@@ -77,37 +80,38 @@ function fromUrl(text: string, surroundings: PathSurroundings): PathReading {
 function fromHome(text: string, { home, platform }: PathSurroundings): PathReading {
   const rest = text.slice(1);
   if (rest !== "" && !rest.startsWith("/") && !(platform === "win32" && rest.startsWith("\\")))
-    return { problem: "begins with ~ and a name; only ~ alone stands for a home directory here" };
+    return { problem: "begins with ~NAME, which is not expanded; use ~/ or an absolute path" };
   let directory = "";
   try {
     directory = home();
   } catch {
-    // A user that the system does not know.
+    // The user has no entry in the system's user database.
   }
-  if (directory === "") return { problem: "begins with ~, and this user has no home directory" };
+  if (directory === "") return { problem: "begins with ~, but this user has no home directory" };
   return { path: `${directory === "/" && rest !== "" ? "" : directory}${rest}` };
 }
 
-/** Why the text names nothing that can be meant; completes "it …". */
+/** Explains why the text is unlikely to be an intended path, completing the sentence "it …". */
 function problemOf(text: string, platform: NodeJS.Platform): string | undefined {
   if (text === "" || Buffer.byteLength(text) > limits.pathMaxBytes) return range;
   if (invisible.test(text))
-    return 'has an invisible character in it; where "\\t" is read as a tab, write "/" for "\\"';
-  if (text.includes("\ufffd")) return "has a character that was no UTF-8";
-  if (text === ":memory:") return "names no folder";
+    return 'contains an invisible character; if "\\t" was read as a tab, use "/" instead of "\\"';
+  if (text.includes("\ufffd")) return "contains a character that is not valid UTF-8";
+  if (text === ":memory:") return "is not a directory name";
   if (quotePairs.some(([open = "", close = ""]) => text.startsWith(open) || text.endsWith(close)))
-    return "has a quote at one of its ends";
-  if (/^[a-z][a-z\d+.-]+:\/\//i.test(text)) return "is the URL of something else than a file";
+    return "begins or ends with a quote";
+  if (/^[a-z][a-z\d+.-]+:\/\//i.test(text)) return "is a URL, but not a file: URL";
   if (text.startsWith("-"))
-    return 'begins with "-", as an option does; write "./-…" if it is meant';
-  if (/[,;]$| #( |$)/.test(text)) return "has a comma, semicolon or comment behind it";
+    return 'begins with "-" like an option; write "./-…" if that is intended';
+  if (/[,;]$| #( |$)/.test(text)) return "ends with a comma, a semicolon or a comment";
   if (/(^|[\\/])(undefined|null|NaN|\[object \w+\])([\\/]|$)/.test(text))
-    return "was made from a value that is not set, or is no text";
+    return "appears to be built from a value that is unset or is not a string";
   if (
     /(^|[\\/])(\$\w+|\$\{[^}]*\}|\$\(.*\)|\{\{.*\}\}|<[^<>]*>|%\w+%|%[A-Za-z])([\\/]|$)/.test(text)
   )
-    return "has a variable or placeholder in it, which nobody replaces here";
+    return "contains an unexpanded variable or placeholder";
   if (platform === "win32") return undefined;
-  if (/^[a-z]:([\\/]|$)/i.test(text)) return "names a drive of Windows; there are none here";
-  return text.includes("\\") ? 'has a backslash in it; write "/" between folders' : undefined;
+  if (/^[a-z]:([\\/]|$)/i.test(text))
+    return "begins with a Windows drive letter, but this system is not Windows";
+  return text.includes("\\") ? 'contains a backslash; separate directories with "/"' : undefined;
 }

@@ -1,4 +1,4 @@
-/** Files in memory, for users' tests and other temporary data. Never slow, full or damaged. */
+/** An in-memory file system for users' tests and temporary data. It simulates no faults. */
 import { assert } from "../assert.ts";
 import { TrubaError, systemError } from "../errors.ts";
 import type { FileHandle, FileSystem, OpenMode } from "./file-system.ts";

@@ -11,7 +11,7 @@ import { type Logger, silentLogger } from "../logger.ts";
 
 const openFlags = { read: "r", write: "r+", append: "r+", create: "wx+" } as const;
 
-/** Errors of file systems without directory sync: shared VM folders, some network mounts. */
+/** Error codes from file systems that cannot sync a directory: VM shares, some network mounts. */
 const noDirectorySync: ReadonlySet<string | undefined> = new Set([
   "EINVAL",
   "ENOTSUP",
@@ -20,20 +20,18 @@ const noDirectorySync: ReadonlySet<string | undefined> = new Set([
   "EBADF",
 ]);
 
-/** No page of memory is larger, and no local file system counts in larger blocks. */
+/** An upper bound on the memory page size, and on the block size of local file systems. */
 const blockMaxBytes = 65_536;
 
 export class NodeFileSystem implements FileSystem {
   readonly #platform: NodeJS.Platform;
   readonly #logger: Logger;
-  /** It was said that names may not last a power loss. */
+  /** Whether the warning about unsupported directory sync has been logged. */
   #warned = false;
-  /** By transfer size: the size that blocks are counted in. */
+  /** Caches the fundamental block size for each transfer size. */
   readonly #blockBytes = new Map<number, number>();
 
-  /**
-   * `platform` selects the locking method, for tests. `logger` gets warnings of missing features.
-   */
+  /** `platform` selects the locking method, for tests. `logger` is warned of missing features. */
   constructor(platform: NodeJS.Platform = process.platform, logger: Logger = silentLogger) {
     this.#platform = platform;
     this.#logger = logger;
@@ -48,7 +46,7 @@ export class NodeFileSystem implements FileSystem {
       direct = new NodeFileHandle(fs.openSync(path, O_WRONLY | O_DIRECT), path);
       return new DirectAppender({ cached, direct });
     } catch {
-      // No direct writes on this file system, or no descriptor to spare: the cache serves too.
+      // No O_DIRECT on this file system, or no spare descriptor: fall back to the page cache.
       direct?.closeSync();
       return cached;
     }
@@ -63,7 +61,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   makeDirectorySync(path: string): void {
-    // Node's `recursive` loops for ever, with growing memory, in places such as /proc.
+    // Node's `recursive` option loops forever, with growing memory, in places such as /proc.
     try {
       fs.mkdirSync(path);
     } catch (error) {
@@ -93,13 +91,13 @@ export class NodeFileSystem implements FileSystem {
   }
 
   syncDirectorySync(path: string): void {
-    // Windows has no sync of a directory; NTFS journals names by itself.
+    // Windows cannot sync a directory; NTFS journals directory changes automatically.
     if (this.#platform === "win32") return;
     const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
     try {
       fs.fsyncSync(descriptor);
     } catch (error) {
-      this.#unsynced(path, error);
+      this.#directorySyncFailed(path, error);
     } finally {
       fs.closeSync(descriptor);
     }
@@ -111,39 +109,39 @@ export class NodeFileSystem implements FileSystem {
     try {
       await handle.sync();
     } catch (error) {
-      this.#unsynced(path, error);
+      this.#directorySyncFailed(path, error);
     } finally {
       await handle.close();
     }
   }
 
-  /** Without directory sync, names are only as durable as the file system makes them. */
-  #unsynced(path: string, error: unknown): void {
-    if (!noDirectorySync.has(systemErrorCode(error))) throw named(error, path);
+  /** Warns once if the file system does not support directory sync. Rethrows any other error. */
+  #directorySyncFailed(path: string, error: unknown): void {
+    if (!noDirectorySync.has(systemErrorCode(error))) throw withPath(error, path);
     if (this.#warned) return;
     this.#warned = true;
     this.#logger.warn(
       { path, error: errorText(error) },
-      "this file system has no sync of directories: new files may be lost when the power fails",
+      "this file system cannot sync directories; new files may be lost in a power failure",
     );
   }
 
   freeBytesSync(path: string): number {
     const found = fs.statfsSync(path);
-    return found.bavail * this.#countedBytes(path, found);
+    return found.bavail * this.#blockSize(path, found);
   }
 
   totalBytesSync(path: string): number {
     const found = fs.statfsSync(path);
-    return found.blocks * this.#countedBytes(path, found);
+    return found.blocks * this.#blockSize(path, found);
   }
 
   /**
-   * The unit of block counts, which Node reports from version 24.21 on. Earlier it gives only the
-   * transfer size: equal on local disks, but up to 256 times larger on VM mounts. There `stat` is
-   * asked, with the transfer size as fallback.
+   * The unit of statfs block counts, which Node reports from version 24.21 on. Earlier versions
+   * report only the transfer size, which is equal on local disks but up to 256 times larger on VM
+   * mounts. There the `stat` command is used, with the transfer size as fallback.
    */
-  #countedBytes(path: string, found: { bsize: number; frsize?: number }): number {
+  #blockSize(path: string, found: { bsize: number; frsize?: number }): number {
     if (found.frsize !== undefined) return found.frsize;
     const transferBytes = found.bsize;
     if (transferBytes <= blockMaxBytes || this.#platform !== "linux") return transferBytes;
@@ -209,7 +207,7 @@ class NodeFileHandle implements FileHandle {
       for (let done = 0; done < bytes.length;)
         done += fs.writeSync(this.#descriptor, bytes, done, bytes.length - done, position + done);
     } catch (error) {
-      throw named(error, this.#path);
+      throw withPath(error, this.#path);
     }
   }
 
@@ -219,7 +217,7 @@ class NodeFileHandle implements FileHandle {
       for (let done = 0; done < bytes.length;)
         done += await writeSome(this.#descriptor, bytes, done, position + done);
     } catch (error) {
-      throw named(error, this.#path);
+      throw withPath(error, this.#path);
     }
   }
 
@@ -228,7 +226,7 @@ class NodeFileHandle implements FileHandle {
     try {
       fs.fdatasyncSync(this.#descriptor);
     } catch (error) {
-      throw named(error, this.#path);
+      throw withPath(error, this.#path);
     }
   }
 
@@ -236,12 +234,12 @@ class NodeFileHandle implements FileHandle {
     this.#mustBeOpen();
     return new Promise((resolve, reject) => {
       fs.fdatasync(this.#descriptor, (error) =>
-        error === null ? resolve() : reject(named(error, this.#path)),
+        error === null ? resolve() : reject(withPath(error, this.#path)),
       );
     });
   }
 
-  /** Nothing happens the second time. */
+  /** Closing twice is harmless. */
   closeSync(): void {
     if (!this.#open) return;
     this.#open = false;
@@ -254,22 +252,22 @@ class NodeFileHandle implements FileHandle {
   }
 }
 
-/** The system's error, with the path that it leaves out where a descriptor was given. */
-function named(error: unknown, path: string): unknown {
+/** Appends the path to a system error's message. Node omits it for calls on a descriptor. */
+function withPath(error: unknown, path: string): unknown {
   if (error instanceof Error && systemErrorCode(error) !== undefined && !("path" in error))
     error.message += ` '${path}'`;
   return error;
 }
 
-/** Asks `stat`, from coreutils or BusyBox. */
+/** Runs `stat` from coreutils or BusyBox. */
 function fundamentalBlockBytes(path: string): number | undefined {
   try {
-    const told = execFileSync("stat", ["-f", "-c", "%S", path], {
+    const output = execFileSync("stat", ["-f", "-c", "%S", path], {
       encoding: "utf8",
       timeout: 5_000,
       stdio: ["ignore", "pipe", "ignore"],
     });
-    const bytes = Number(told);
+    const bytes = Number(output);
     return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
   } catch {
     return undefined;

@@ -1,6 +1,6 @@
 /**
- * A writable view of files that must not change. Writes, renames and removals stay in memory, so
- * the code that recovers a folder can run on a read-only one.
+ * A writable overlay on files that must not change. Writes, renames and removals stay in memory, so
+ * recovery code can run on a read-only data directory.
  */
 import { basename, dirname } from "node:path";
 import { systemError } from "../errors.ts";
@@ -14,13 +14,13 @@ interface OverlaidFile {
   readonly source: string | undefined;
   /** The pages that were written, by number. */
   readonly pages: Map<number, Buffer>;
-  /** The end of the highest write. */
+  /** The highest offset that any write has reached. */
   writtenBytes: number;
 }
 
 export class OverlayFileSystem implements FileSystem {
   readonly #lower: FileSystem;
-  /** `undefined`: removed. Other paths are as in the lower file system. */
+  /** Changed paths; `undefined` marks a removal. Other paths are read from the lower layer. */
   readonly #changed = new Map<string, OverlaidFile | "directory" | undefined>();
 
   constructor(lower: FileSystem) {
@@ -89,7 +89,7 @@ export class OverlayFileSystem implements FileSystem {
     return freeBytes;
   }
 
-  /** The caller keeps writers of the lower files away. */
+  /** Takes no lock. The caller must ensure that nothing writes to the lower files. */
   async lock(): Promise<{ release(): void }> {
     return { release() {} };
   }
@@ -155,7 +155,7 @@ class OverlayHandle implements FileHandle {
   }
 }
 
-/** Splits a range at page ends: `bytes` from `start` in page `number` are those from `at` on. */
+/** Splits a range by page. `start` is a span's offset in its page, `at` its offset in the range. */
 function* spans(position: number, length: number) {
   for (let at = 0; at < length;) {
     const start = (position + at) % pageBytes;

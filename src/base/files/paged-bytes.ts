@@ -27,7 +27,7 @@ export class PagedBytes {
     return this.#size;
   }
 
-  /** Pages that take memory here, shared ones included. */
+  /** The number of pages held in memory, including those shared with clones. */
   get storedPages(): number {
     return this.#pages.size;
   }
@@ -65,13 +65,13 @@ export class PagedBytes {
     this.#clear(position, position + length);
   }
 
-  /** Makes it at least `size` bytes long. */
+  /** Grows the file to at least `size` bytes. */
   extend(size: number): void {
-    assert(Number.isSafeInteger(size), "a file has a whole number of bytes");
+    assert(Number.isSafeInteger(size), "a file size must be an integer");
     this.#size = Math.max(this.#size, size);
   }
 
-  /** Cuts it to at most `size` bytes. If it grows again, the cut part reads as zeros. */
+  /** Shrinks the file to at most `size` bytes. If it grows again, that part reads as zeros. */
   truncate(size: number): void {
     if (size >= this.#size) return;
     this.#clear(size, this.#size);
@@ -99,7 +99,7 @@ export class PagedBytes {
     if (this.#pages.size === 0 || start >= end) return;
     const first = Math.floor(start / pageBytes);
     const last = Math.floor((end - 1) / pageBytes);
-    // Few pages in a long range: look at the pages, not at the range.
+    // If the range is long and few pages are stored, iterating over the pages is cheaper.
     if (last - first > this.#pages.size) {
       for (const index of this.#pages.keys()) this.#clearPage(index, start, end);
     } else {

@@ -8,9 +8,9 @@ import { randomHex } from "../random.ts";
 import { SystemRandom } from "../system-random.ts";
 
 /**
- * The file is readable by its owner only, and replaces an existing one. After a rejection, which
- * may come from `chunks`, nothing has changed. A killed process leaves `PATH.….partial`. A device
- * or a named pipe is written directly.
+ * The file is readable only by its owner, and replaces any existing file. If the call rejects, for
+ * example because `chunks` throws, nothing has changed. A killed process leaves `PATH.….partial`
+ * behind. A device or a named pipe is written directly.
  */
 export async function writeWholeFile(
   given: string,
@@ -18,7 +18,7 @@ export async function writeWholeFile(
 ): Promise<void> {
   const found = await fs.stat(given).catch(() => undefined);
   if (found?.isFile() === false) return fs.writeFile(given, chunks);
-  // A symbolic link stays one.
+  // Replace the target of a symbolic link, not the link itself.
   const path = found === undefined ? given : await fs.realpath(given);
   // Two writers of one path must not share a temporary file.
   const partial = `${path}.${randomHex(new SystemRandom(), 4)}.partial`;
@@ -41,7 +41,7 @@ async function writeAll(file: fs.FileHandle, chunks: AsyncIterable<Uint8Array>):
     await file.appendFile(chunk);
     unsyncedBytes += chunk.length;
     if (unsyncedBytes < limits.runSyncEveryBytes) continue;
-    // Gigabytes synced at once would hold up the syncs of a node on the same disk.
+    // Syncing gigabytes at once would stall the syncs of a node on the same disk.
     await file.datasync();
     unsyncedBytes = 0;
   }

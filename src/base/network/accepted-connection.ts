@@ -1,9 +1,10 @@
 /**
- * An accepted connection whose reads and short writes bypass Node's streams. Those allocate 64 KiB
- * for each read, and a request object and a tick for each write.
+ * An accepted connection whose reads and short writes bypass Node's streams. Streams allocate 64
+ * KiB for each read, and a request object and a tick for each write.
  *
- * Node offers `onread` only for new sockets, so the accepted socket's handle moves into a new one.
- * The handle is not documented: without the expected shape, as on Windows, the streams do it all.
+ * Node offers `onread` only for new sockets, so the accepted socket's handle is moved into a new
+ * one. The handle is undocumented. If it lacks the expected shape, as on Windows, the connection
+ * falls back to streams.
  */
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
@@ -15,10 +16,10 @@ interface SocketHandle {
   readonly useUserBuffer?: unknown;
 }
 
-/** Below a stream's high-water mark, so that no `drained` is owed for it. */
+/** Below a stream's high-water mark, so a write of this size never needs a `drained` event. */
 const shortMaxBytes = 8_192;
 
-/** `socket` must not have begun to read. `input` may serve any number of connections. */
+/** `socket` must not have started reading. All connections may share one `input` buffer. */
 export function acceptedConnection(socket: Socket, input: Buffer): NodeConnection {
   const handle = Reflect.get(socket, "_handle") as SocketHandle | null | undefined;
   if (typeof handle?.useUserBuffer !== "function" || !(handle.fd >= 0))
@@ -34,7 +35,7 @@ class AcceptedConnection extends NodeConnection {
   readonly #descriptor: number;
   #events: ConnectionEvents | undefined;
   #isPaused = false;
-  /** A paused connection reads on until one chunk has come, so that it notices its end. */
+  /** One chunk read while paused. Reading continues until then, to detect a disconnect. */
   #held: Buffer | undefined;
 
   constructor(handle: SocketHandle, input: Buffer) {
@@ -64,7 +65,7 @@ class AcceptedConnection extends NodeConnection {
       if (isIdle && text.length <= shortMaxBytes)
         sent = writeSync(this.#descriptor, text, null, "latin1");
     } catch {
-      // The stream waits for room, or meets the same error and closes.
+      // Fall back to the stream, which waits for buffer space, or hits the same error and closes.
     }
     if (sent < text.length) super.writeText(text.slice(sent));
   }
@@ -78,7 +79,7 @@ class AcceptedConnection extends NodeConnection {
     if (this.#held !== undefined) process.nextTick(() => this.#deliverHeld());
   }
 
-  /** Returns whether to read on. */
+  /** Returns whether to continue reading. */
   #read(input: Buffer, bytes: number): boolean {
     const chunk = input.subarray(0, bytes);
     if (this.#isPaused) this.#held = Buffer.from(chunk);

@@ -1,5 +1,5 @@
-/** HTTP requests as the web platform makes them: browsers, and Node too. Tests bring their own. */
+/** The web platform's `fetch`, available in browsers and in Node. Tests substitute their own. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** The platform's own. */
+/** The global `fetch`. */
 export const browserFetch: Fetch = (url, init) => fetch(url, init);

@@ -1,4 +1,4 @@
-/** A connection over one socket of Node, through its streams. */
+/** A connection over a Node socket, using its stream interface. */
 import type { Socket } from "node:net";
 import { assert } from "../assert.ts";
 import type { Address, Connection, ConnectionEvents } from "./network.ts";
@@ -18,7 +18,7 @@ export class NodeConnection implements Connection {
     this.#socket = socket;
     this.remote = { host: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
     this.localHost = socket.localAddress;
-    // Every error ends in "close", which is all that the owner is told.
+    // Every error is followed by "close", which is the only event that the owner receives.
     socket.on("error", () => {});
   }
 
@@ -27,7 +27,7 @@ export class NodeConnection implements Connection {
   }
 
   bind(events: ConnectionEvents): void {
-    assert(!this.#bound, "a connection is bound once");
+    assert(!this.#bound, "a connection must be bound only once");
     this.#bound = true;
     const socket = this.#socket;
     if (socket.closed) {
@@ -41,7 +41,7 @@ export class NodeConnection implements Connection {
     socket.on("data", this.#data);
   }
 
-  /** Hands the socket over. This connection emits no more events and must not be used. */
+  /** Hands the socket to the caller. This connection emits no more events and must not be used. */
   release(): Socket {
     const socket = this.#socket;
     socket.off("close", this.#closed);

@@ -1,4 +1,4 @@
-/** TCP over `node:net`. Half-open: a peer that shuts its sending side still gets its answers. */
+/** TCP over `node:net`. A peer that closes its sending side still receives its responses. */
 import { createServer, type Server, Socket } from "node:net";
 import { acceptedConnection } from "./accepted-connection.ts";
 import { assert } from "../assert.ts";
@@ -6,9 +6,9 @@ import { limits } from "../limits.ts";
 import type { Address, Connection, Listener, Network } from "./network.ts";
 import { NodeConnection } from "./node-connection.ts";
 
-/** Connections that wait to be accepted; the operating system lowers it to its own limit. */
+/** The length of the accept queue. The operating system caps it at its own limit. */
 const backlog = 4_096;
-/** Of one read, as in Node's streams. */
+/** The size of one read, the same as in Node's streams. */
 const inputBytes = 65_536;
 const socketOptions = {
   noDelay: true,
@@ -37,12 +37,12 @@ export class NodeNetwork implements Network {
   connect(address: Address, signal?: AbortSignal): Promise<Connection> {
     return new Promise((resolve, reject) => {
       const socket = new Socket({ allowHalfOpen: true });
-      const giveUp = (): void => void socket.destroy(signal?.reason as Error);
-      signal?.addEventListener("abort", giveUp);
+      const abort = (): void => void socket.destroy(signal?.reason as Error);
+      signal?.addEventListener("abort", abort);
       socket.once("error", reject);
       socket.connect({ host: address.host, port: address.port }, () => {
-        signal?.removeEventListener("abort", giveUp);
-        // As an option of `connect` it is ignored, and a small write may wait 40 ms.
+        signal?.removeEventListener("abort", abort);
+        // `connect` ignores `noDelay` as an option, and without it a small write may wait 40 ms.
         socket.setNoDelay(true);
         socket.setKeepAlive(true, limits.tcpKeepAliveMs);
         socket.off("error", reject);
@@ -60,7 +60,7 @@ class NodeListener implements Listener {
     const address = server.address();
     assert(
       address !== null && typeof address === "object",
-      "a TCP server has an address and a port",
+      "a TCP server must have an address and a port",
     );
     this.address = { host: address.address, port: address.port };
     this.#server = server;

@@ -4,20 +4,20 @@ import { connect, type ConnectionOptions } from "node:tls";
 import type { Address, Connection, Listener, Network } from "./network.ts";
 import { NodeConnection } from "./node-connection.ts";
 
-/** A client's trusted authorities and own certificate, in PEM. */
+/** The CA certificates that a client trusts, and its own certificate, in PEM. */
 export interface TlsTrust {
-  /** Authorities of the node's certificate. Default: those that Node comes with. */
+  /** CA certificates that verify the server. Default: those bundled with Node.js. */
   readonly authorities?: string | undefined;
-  /** The client's own certificate and its key, for a node that wants one. */
+  /** The client certificate and its key, for a server that requires one. */
   readonly certificate?: string | undefined;
   readonly key?: string | undefined;
-  /** The name in the node's certificate, if it is not that of the address. */
+  /** The name to expect in the server's certificate, if it differs from the host in the address. */
   readonly serverName?: string | undefined;
 }
 
 /** Connects over TLS, and verifies the server's certificate and name. Cannot listen. */
 export class NodeTlsNetwork implements Network {
-  /** Read for each connection, so it may be replaced. */
+  /** Read for each new connection, so it can be replaced at runtime. */
   trust: TlsTrust;
 
   constructor(trust: TlsTrust = {}) {
@@ -25,13 +25,13 @@ export class NodeTlsNetwork implements Network {
   }
 
   listen(): Promise<Listener> {
-    return Promise.reject(new Error("connections over TLS are accepted by NodeTls"));
+    return Promise.reject(new Error("NodeTlsNetwork cannot listen; use NodeTls"));
   }
 
-  /** Waits for the handshake. Rejects with a system error, or OpenSSL's for a bad certificate. */
+  /** Resolves after the handshake. Rejects with a system error or an OpenSSL certificate error. */
   connect({ host, port }: Address, signal?: AbortSignal): Promise<Connection> {
     const { authorities, certificate, key } = this.trust;
-    // SNI takes only names (RFC 6066 §3). An IP address is still checked against the certificate.
+    // SNI allows only names (RFC 6066 §3). An IP address is still checked against the certificate.
     const serverName = this.trust.serverName ?? (isIP(host) === 0 ? host : undefined);
     const options: ConnectionOptions & { allowHalfOpen: boolean } = {
       host,
@@ -46,11 +46,11 @@ export class NodeTlsNetwork implements Network {
     return new Promise((resolve, reject) => {
       const socket = connect(options);
       socket.setNoDelay(true);
-      const giveUp = (): void => void socket.destroy(signal?.reason as Error);
-      signal?.addEventListener("abort", giveUp);
+      const abort = (): void => void socket.destroy(signal?.reason as Error);
+      signal?.addEventListener("abort", abort);
       socket.once("error", reject);
       socket.once("secureConnect", () => {
-        signal?.removeEventListener("abort", giveUp);
+        signal?.removeEventListener("abort", abort);
         socket.off("error", reject);
         resolve(new NodeConnection(socket));
       });

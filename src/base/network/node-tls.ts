@@ -1,6 +1,6 @@
 /**
- * TLS for connections accepted in the clear. It hands sockets to a `tls.Server` that never listens,
- * because its events are the only documented way to verify the peer's certificate.
+ * Upgrades accepted plaintext connections to TLS. Sockets are handed to a `tls.Server` that never
+ * listens, because its events are the only documented way to verify the peer's certificate.
  */
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
@@ -14,11 +14,11 @@ export interface TlsFiles {
   /** This node's certificate, with its intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
-  /** Authorities whose certificates clients must have; `undefined`: clients need none. */
+  /** CA certificates that verify clients; `undefined` if client certificates are not required. */
   readonly clientAuthorities: string | undefined;
 }
 
-/** For TLS and HTTPS servers: TLS 1.2 or later, and client certificates if authorities are set. */
+/** Options for TLS and HTTPS servers: TLS 1.2 or later, and client certificates if a CA is set. */
 export function tlsOptions({ certificate, key, clientAuthorities }: TlsFiles): TlsOptions {
   return {
     cert: certificate,
@@ -33,36 +33,36 @@ export function tlsOptions({ certificate, key, clientAuthorities }: TlsFiles): T
 
 export class NodeTls implements Encryption {
   readonly #server: Server;
-  /** Connections whose handshake is under way, by their two ends. */
+  /** Connections whose handshake is in progress, keyed by {@link endsOf}. */
   readonly #handshakes = new Map<string, TlsConnection>();
 
-  /** Throws OpenSSL's error for files that are none, or do not belong together. */
+  /** Throws an OpenSSL error if a file is invalid, or the key does not match the certificate. */
   constructor(files: TlsFiles) {
     this.#server = createServer(tlsOptions(files));
     this.#server.on("secureConnection", (socket) => {
       const connection = this.#handshakes.get(endsOf(socket));
-      // Nobody waits for it any more.
+      // The connection was closed during the handshake.
       if (connection === undefined) socket.destroy();
       else connection.encrypted(socket);
     });
-    // Node leaves closing to this listener. The owner learns of it from the plain socket.
+    // Node expects this listener to close the socket. The plain socket then notifies the owner.
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
   }
 
-  /** For later handshakes. Whether clients need a certificate stays as it was at the start. */
+  /** Applies to future handshakes. It cannot change whether client certificates are required. */
   replace(files: TlsFiles): void {
     this.#server.setSecureContext(tlsOptions(files));
   }
 
   accept(plain: Connection, first: Uint8Array): Connection {
-    assert(plain instanceof NodeConnection, "TLS is spoken over a socket");
+    assert(plain instanceof NodeConnection, "TLS requires a real socket");
     const socket = plain.release();
     const ends = endsOf(socket);
     const connection = new TlsConnection(socket, plain.remote, () => {
       this.#handshakes.delete(ends);
     });
     this.#handshakes.set(ends, connection);
-    // Close at once, not on timeout, if the peer ends during the handshake.
+    // If the peer disconnects during the handshake, close without waiting for the timeout.
     socket.allowHalfOpen = false;
     socket.unshift(first);
     this.#server.emit("connection", socket);
@@ -70,7 +70,7 @@ export class NodeTls implements Encryption {
   }
 }
 
-/** Four numbers that no other open connection has. */
+/** The addresses and ports of both ends, which uniquely identify an open connection. */
 function endsOf(socket: Socket | TLSSocket): string {
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress} ${socket.localPort}`;
 }
@@ -81,9 +81,9 @@ class TlsConnection implements Connection {
   readonly localHost: string | undefined;
   readonly #plain: Socket;
   readonly #handshakeOver: () => void;
-  /** Once the handshake is done. */
+  /** Set once the handshake is complete. */
   #inner: NodeConnection | undefined;
-  #early: ((inner: NodeConnection) => void)[] = [];
+  #queuedCalls: ((inner: NodeConnection) => void)[] = [];
   #events: ConnectionEvents | undefined;
 
   constructor(plain: Socket, remote: Address, handshakeOver: () => void) {
@@ -93,21 +93,21 @@ class TlsConnection implements Connection {
     this.#handshakeOver = handshakeOver;
     plain.once("close", () => {
       handshakeOver();
-      this.#early = [];
+      this.#queuedCalls = [];
       if (this.#inner === undefined) this.#events?.closed();
     });
   }
 
-  /** The handshake is done, and the peer's certificate, if it must have one, is good. */
+  /** Called when the handshake is complete and any required client certificate is verified. */
   encrypted(socket: TLSSocket): void {
-    assert(this.#events !== undefined, "a connection is bound in the turn in which it comes");
+    assert(this.#events !== undefined, "a connection must be bound as soon as it is accepted");
     this.#handshakeOver();
     socket.allowHalfOpen = true;
     const inner = new NodeConnection(socket);
     this.#inner = inner;
     inner.bind(this.#events);
-    for (const act of this.#early) act(inner);
-    this.#early = [];
+    for (const act of this.#queuedCalls) act(inner);
+    this.#queuedCalls = [];
   }
 
   get bufferedBytes(): number {
@@ -115,42 +115,42 @@ class TlsConnection implements Connection {
   }
 
   bind(events: ConnectionEvents): void {
-    assert(this.#events === undefined, "a connection is bound once");
+    assert(this.#events === undefined, "a connection must be bound only once");
     this.#events = events;
   }
 
   writeText(text: string): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.writeText(text));
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.writeText(text));
     else this.#inner.writeText(text);
   }
 
   writeBytes(bytes: Uint8Array): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.writeBytes(bytes));
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.writeBytes(bytes));
     else this.#inner.writeBytes(bytes);
   }
 
   cork(): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.cork());
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.cork());
     else this.#inner.cork();
   }
 
   uncork(): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.uncork());
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.uncork());
     else this.#inner.uncork();
   }
 
   pause(): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.pause());
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.pause());
     else this.#inner.pause();
   }
 
   resume(): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.resume());
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.resume());
     else this.#inner.resume();
   }
 
   end(): void {
-    if (this.#inner === undefined) this.#early.push((inner) => inner.end());
+    if (this.#inner === undefined) this.#queuedCalls.push((inner) => inner.end());
     else this.#inner.end();
   }
 

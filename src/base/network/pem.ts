@@ -7,7 +7,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorText } from "../errors.ts";
 import { readText } from "../files/given-text.ts";
 
-/** PEM that OpenSSL reads whole, or why there is none: to finish "FILE …". */
+/** PEM that OpenSSL can read completely, or a problem phrased to complete "FILE …". */
 export type PemReading = { readonly pem: string } | { readonly problem: string };
 
 interface PemBlock {
@@ -23,28 +23,28 @@ const certificateLabels: ReadonlySet<string> = new Set([
   "TRUSTED CERTIFICATE",
 ]);
 
-/** Certificates, in the order in which they stand. */
+/** Reads all certificates, in file order. */
 export function readCertificates(bytes: Uint8Array): PemReading {
   const found = certificatesIn(bytes);
   return "problem" in found ? found : { pem: found.map(({ text }) => text).join("") };
 }
 
-/** A private key. */
+/** Reads exactly one unencrypted private key. */
 export function readKey(bytes: Uint8Array): PemReading {
   const found = blocksIn(bytes);
   if ("problem" in found) return found;
   const [key, second] = found.filter(({ label }) => label.endsWith("PRIVATE KEY"));
-  if (key === undefined) return { problem: `holds no private key, but ${labelsOf(found)}` };
-  if (second !== undefined) return { problem: "holds more than one private key" };
+  if (key === undefined) return { problem: `contains no private key (found: ${labelsOf(found)})` };
+  if (second !== undefined) return { problem: "contains more than one private key" };
   if (key.label.startsWith("ENCRYPTED") || key.text.includes("ENCRYPTED"))
     return {
       problem:
-        "is encrypted with a passphrase, which nobody can type at a start; `openssl pkey -in FILE -out NEW-FILE` takes it off",
+        "is encrypted with a passphrase, which is not supported; remove it with `openssl pkey -in FILE -out NEW-FILE`",
     };
   try {
     createPrivateKey(key.text);
   } catch (error) {
-    return { problem: `holds a private key that cannot be read: ${errorText(error)}` };
+    return { problem: `contains a private key that cannot be read: ${errorText(error)}` };
   }
   return { pem: key.text };
 }
@@ -73,14 +73,16 @@ function certificatesIn(bytes: Uint8Array): readonly PemBlock[] | { readonly pro
   const found = blocksIn(bytes);
   if ("problem" in found) return found;
   const certificates = found.filter(({ label }) => certificateLabels.has(label));
-  if (certificates.length === 0) return { problem: `holds no certificate, but ${labelsOf(found)}` };
+  if (certificates.length === 0)
+    return { problem: `contains no certificate (found: ${labelsOf(found)})` };
   for (const [at, { text }] of certificates.entries()) {
     try {
       // Throws if the certificate is unreadable.
       void new X509Certificate(text).serialNumber;
     } catch (error) {
-      const which = certificates.length === 1 ? "a certificate" : `certificate ${at + 1}`;
-      return { problem: `holds ${which} that cannot be read: ${errorText(error)}` };
+      const which =
+        certificates.length === 1 ? "a certificate" : `a certificate (number ${at + 1})`;
+      return { problem: `contains ${which} that cannot be read: ${errorText(error)}` };
     }
   }
   return certificates;
@@ -97,15 +99,15 @@ function blocksIn(bytes: Uint8Array): readonly PemBlock[] | { readonly problem: 
   }));
   const begun = text.match(/-----BEGIN /g)?.length ?? 0;
   if (begun > found.length)
-    return { problem: "is cut off: something in it begins and does not end" };
+    return { problem: "is truncated: a BEGIN line has no matching END line" };
   if (found.length > 0) return found;
-  // ASN.1 begins so, and PKCS #12 is that, too.
+  // DER and PKCS #12 files both begin with an ASN.1 SEQUENCE tag.
   if (bytes[0] === 0x30)
     return {
       problem:
-        "is in DER or PKCS #12, not in PEM; `openssl x509` or `openssl pkcs12` makes PEM of it",
+        "is in DER or PKCS #12 format; convert it to PEM with `openssl x509` or `openssl pkcs12`",
     };
-  return { problem: "holds nothing in PEM" };
+  return { problem: "contains no PEM data" };
 }
 
 function labelsOf(found: readonly PemBlock[]): string {

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "./clock.ts";
 import { ExactTimer, type TimerHost } from "./exact-timer.ts";
 
-/** The clock of the machine, in a browser. */
+/** The system clock in a browser. */
 export class BrowserClock implements Clock, TimerHost {
   wallMs(): number {
     return Date.now();
@@ -15,14 +15,14 @@ export class BrowserClock implements Clock, TimerHost {
     return new ExactTimer(this, delayMs, task);
   }
 
-  start(stepMs: number, ring: () => void): NodeJS.Timeout {
-    return setTimeout(ring, stepMs);
+  start(stepMs: number, callback: () => void): NodeJS.Timeout {
+    return setTimeout(callback, stepMs);
   }
 
   /** Uses a message: browsers lack `setImmediate`, and a nested `setTimeout` waits 4 ms. */
   soon(task: () => void): void {
     const { port1, port2 } = new MessageChannel();
-    // By name, because the types are Node's, whose ports are made differently.
+    // Set through `Reflect`, because Node's `MessagePort` type has no `onmessage`.
     Reflect.set(port1, "onmessage", () => {
       port1.close();
       task();

@@ -1,11 +1,11 @@
 /**
- * Time for all code below the surfaces. `SystemClock` is the real clock; the simulator's clock
+ * The source of time for all core code. `SystemClock` is the real clock; the simulator's clock
  * advances only when nothing is left to run.
  */
 export interface Clock {
-  /** Milliseconds since 1970-01-01 UTC, whole. May jump either way. */
+  /** Whole milliseconds since 1970-01-01 UTC. May jump forward or backward. */
   wallMs(): number;
-  /** Milliseconds since an arbitrary start, with a fraction. Never goes back. */
+  /** Fractional milliseconds since an arbitrary start. Never decreases. */
   monotonicMs(): number;
   /**
    * Runs `task` once, after at least `delayMs`, which may be any length. After a stall of the
@@ -13,9 +13,9 @@ export interface Clock {
    */
   after(delayMs: number, task: () => void, keepsAlive?: boolean): Timer;
   /**
-   * As {@link after}, for a periodic check that finds nothing new while nothing else happens. The
-   * clock may postpone it through idle time, until `latestMs` from now. Only a clock that never
-   * stalls, and knows of every change of its wall time, may have this method.
+   * Like {@link after}, for a periodic check that has nothing to do while the system is idle. The
+   * clock may postpone the task during idle time, up to `latestMs` from now. A clock may implement
+   * this only if it never stalls and knows about every change of its wall time.
    */
   afterOrLater?(delayMs: number, task: () => void, latestMs: number): Timer;
   /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
@@ -24,11 +24,11 @@ export interface Clock {
 
 /** The result of `Clock.after`. */
 export interface Timer {
-  /** The task will not run; nothing happens if it has run. */
+  /** Prevents the task from running. Does nothing if it has already run. */
   cancel(): void;
 }
 
-/** Sets the timer of a periodic check: {@link Clock.afterOrLater} if the clock has it. */
+/** Schedules a periodic check, with {@link Clock.afterOrLater} if the clock implements it. */
 export function checkAfter(
   clock: Clock,
   delayMs: number,
@@ -41,7 +41,10 @@ export function checkAfter(
 /** A timer this late means that the process stalled: SIGSTOP, a paused container, a migration. */
 export const standstillMs = 1_000;
 
-/** As {@link Clock.after}, for idle timeouts. It restarts after a stall, which blocks input. */
+/**
+ * Like {@link Clock.after}, for idle timeouts. The timer restarts after a stall of this process,
+ * because no input could be read during the stall.
+ */
 export function afterSilence(clock: Clock, maxMs: number, task: () => void): Timer {
   const dueMs = clock.monotonicMs() + maxMs;
   let timer = clock.after(maxMs, () => {
@@ -51,7 +54,7 @@ export function afterSilence(clock: Clock, maxMs: number, task: () => void): Tim
   return { cancel: () => timer.cancel() };
 }
 
-/** Resolves one turn of the event loop later: how long work in slices lets others run. */
+/** Resolves one event loop turn later. Long-running work awaits it to let other tasks run. */
 export function nextTurn(clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     clock.soon(resolve);

@@ -1,9 +1,9 @@
 /**
- * The duration parser of all surfaces: `500ms`, `30s`, `1m30s`, `2h`, `7d`. Each unit appears at
+ * Parses durations for every interface: `500ms`, `30s`, `1m30s`, `2h`, `7d`. Each unit appears at
  * most once, larger units first. A caller may also allow plain numbers in a default unit.
  */
 
-/** Larger ones first. `ms` stands behind `s` and `m`, which its letters are. */
+/** Milliseconds per unit, from largest to smallest. Parsing and formatting rely on this order. */
 export const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 
 export type DurationUnit = keyof typeof unitsMs;
@@ -18,15 +18,15 @@ export const durationPattern = `^(?=\\d)${units.map((unit) => `(?:${number}${uni
 
 const withUnits = new RegExp(durationPattern);
 
-/** For texts that say how a duration is written. */
+/** Examples of valid durations, for help and error messages. */
 export const durationExamples = "500ms, 30s, 1m30s, 2h or 7d";
 
-/** Longest text that is looked at. */
+/** Longer input is rejected without parsing. */
 const textMaxLength = 64;
 
 /**
- * Whole milliseconds, or `undefined` for invalid text. Fractions round up, so nothing is due early.
- * A number without a unit counts in `plain`, and is refused if `plain` is absent.
+ * Returns whole milliseconds, or `undefined` for invalid text. Fractions round up, so nothing is
+ * due early. A number without a unit is read in the unit `plain`, or rejected if that is absent.
  */
 export function readDuration(text: string, plain?: DurationUnit): number | undefined {
   if (text.length > textMaxLength) return undefined;
@@ -37,13 +37,13 @@ export function readDuration(text: string, plain?: DurationUnit): number | undef
   return Number.isSafeInteger(ms) ? ms : undefined;
 }
 
-/** 4.35 s are 4,350 ms, though the product of the two numbers is a little less. */
+/** Discards floating-point error before rounding up, so that 4.35 s is exactly 4,350 ms. */
 function partMs(digits: string | undefined, unit: DurationUnit): number {
   const ms = Number(digits ?? 0) * unitsMs[unit];
   return Number.isInteger(ms) ? ms : Math.ceil(Number(ms.toPrecision(15)));
 }
 
-/** Whole milliseconds as {@link readDuration} reads them: `1m30s`. */
+/** Formats whole milliseconds in the syntax of {@link readDuration}, such as `1m30s`. */
 export function durationText(ms: number): string {
   let rest = ms;
   const parts = units.map((unit) => {
@@ -63,8 +63,8 @@ const spelledUnits: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * `; did you mean 30s?` for spellings such as `30 sec`, `1,5h` or `PT30S`; else empty. `plain` is
- * as in {@link readDuration}.
+ * Returns a hint, `; did you mean 30s?`, for spellings such as `30 sec`, `1,5h` or `PT30S`, or else
+ * "". `plain` has the same meaning as in {@link readDuration}.
  */
 export function meantDuration(given: string, plain?: DurationUnit): string {
   if (given.length > textMaxLength) return "";
@@ -79,6 +79,6 @@ export function meantDuration(given: string, plain?: DurationUnit): string {
     .replace(/^(\d+)w(?:eeks?)?$/, (_, weeks: string) => `${Number(weeks) * 7}d`);
   for (const [spelled, unit] of spelledUnits) text = text.replace(spelled, unit);
   if (plain === undefined && plainNumber.test(text)) return `; did you mean ${text}s or ${text}ms?`;
-  // Unchanged text needs no hint: it was refused for its size.
+  // If normalizing changed nothing, the syntax was valid and the value was out of range.
   return text === given || readDuration(text, plain) === undefined ? "" : `; did you mean ${text}?`;
 }

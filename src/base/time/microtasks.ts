@@ -1,8 +1,8 @@
 /** Waits for the end of Node's microtask queue, whichever clock is in use. */
 
-/** Resolves when all promise callbacks have run, and theirs too; before any timer or input. */
+/** Resolves after all promise callbacks, including chained ones, and before any timer or I/O. */
 export async function microtasksDone(): Promise<void> {
-  // Only a tick that a promise callback queues runs after the other callbacks.
+  // `nextTick` waits for the other promise callbacks only if it is called from one of them.
   await Promise.resolve();
   return new Promise((resolve) => process.nextTick(resolve));
 }

@@ -10,23 +10,23 @@ export class ProcessHold {
     this.#timer.unref();
   }
 
-  /** Something begins. */
+  /** Marks the start of work that must keep the process alive. */
   take(): void {
     if (this.#count++ === 0) this.#timer.ref();
   }
 
-  /** It has ended: once for each `take`. */
+  /** Marks the end of that work. Call it once for each acquisition. */
   give(): void {
     if (--this.#count === 0) this.#timer.unref();
   }
 
-  /** Nothing more is to come. */
+  /** Releases the process permanently. */
   end(): void {
     clearInterval(this.#timer);
   }
 }
 
-/** Things that keep the process as long as they are in it. */
+/** A set that keeps the process alive while it is not empty. */
 export class HeldSet<Item> extends Set<Item> {
   readonly #hold: ProcessHold | undefined;
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "./clock.ts";
 import { ExactTimer, type TimerHost } from "./exact-timer.ts";
 
-/** The clock of the machine. */
+/** The system clock in Node.js. */
 export class SystemClock implements Clock, TimerHost {
   readonly #keepsAlive: boolean;
 
@@ -22,8 +22,8 @@ export class SystemClock implements Clock, TimerHost {
     return new ExactTimer(this, delayMs, task, keepsAlive);
   }
 
-  start(stepMs: number, ring: () => void, keepsAlive: boolean): NodeJS.Timeout {
-    const step = setTimeout(ring, stepMs);
+  start(stepMs: number, callback: () => void, keepsAlive: boolean): NodeJS.Timeout {
+    const step = setTimeout(callback, stepMs);
     if (!keepsAlive) step.unref();
     return step;
   }

@@ -8,8 +8,8 @@
  *     await clock.advance("1h");
  *
  * A node checks its disk, its memory and the wall clock every second. In virtual time these change
- * only by an event: a call of `advance` or `shiftWall`, or a timer that cannot wait. So checks run
- * on time for a few seconds after each event, and are then postponed until the next one.
+ * only through an event: a call of `advance` or `shiftWall`, or an ordinary timer. So periodic
+ * checks run on time for a few seconds after each event, and are then postponed until the next one.
  */
 import type { Clock, Timer } from "./clock.ts";
 import { durationExamples, meantDuration, readDuration } from "./duration.ts";
@@ -19,18 +19,18 @@ import { shown } from "../shown-value.ts";
 interface PendingTimer {
   readonly setAt: number;
   readonly at: number;
-  /** Later than `at` only for a check. */
+  /** Later than `at` only for a periodic check, which may be postponed. */
   readonly latestAt: number;
   readonly task: () => void;
 }
 
-/** After so many idle turns of the event loop, all work counts as finished. */
+/** After this many idle event loop turns, all pending work is considered finished. */
 const quietTurns = 3;
 
-/** Checks set within this time after an event run on time: one may start work for the next. */
+/** Checks scheduled this soon after an event run on time, since one may start work for another. */
 const settleMs = 2_000;
 
-/** A clock for tests, which moves by {@link VirtualClock.advance} only. */
+/** A clock for tests that moves only through {@link VirtualClock.advance}. */
 export class VirtualClock implements Clock {
   readonly #startMs: number;
   #elapsedMs = 0;
@@ -50,22 +50,24 @@ export class VirtualClock implements Clock {
     return Math.floor(this.#startMs + this.#shiftMs + this.#elapsedMs);
   }
 
-  /** Milliseconds by which it was advanced so far. */
+  /** The total time by which the clock has been advanced, in milliseconds. */
   monotonicMs(): number {
     return this.#elapsedMs;
   }
 
-  /** Runs `task` once when it has been advanced so far. */
+  /** Runs `task` once, when the clock has advanced by `delayMs`. */
   after(delayMs: number, task: () => void): Timer {
     return this.#set(delayMs, task, delayMs);
   }
 
-  /** As {@link after}, but idle time may postpone `task`, until `latestMs` from now. */
+  /**
+   * Like {@link after}, but `task` may be postponed during idle time, up to `latestMs` from now.
+   */
   afterOrLater(delayMs: number, task: () => void, latestMs: number): Timer {
     return latestMs > delayMs ? this.#set(delayMs, task, latestMs) : this.after(delayMs, task);
   }
 
-  /** Runs `task` one turn of the event loop later, whatever the time. */
+  /** Runs `task` in the next event loop turn, without advancing the clock. */
   soon(task: () => void): void {
     this.#soon++;
     setImmediate(() => {
@@ -75,25 +77,28 @@ export class VirtualClock implements Clock {
   }
 
   /**
-   * Advances by milliseconds, or by text with units such as `"3d"`. Runs each due timer at its
-   * time, and waits for the work that it starts. Rejects with TrubaError BADVALUE.
+   * Advances the clock by a number of milliseconds, or by a duration such as `"3d"`. Runs each due
+   * timer at its scheduled time, and waits for the work that it starts. Rejects with TrubaError
+   * BADVALUE for an invalid duration.
    */
   async advance(duration: number | string): Promise<void> {
     const end = this.#elapsedMs + advanceMs(duration);
     this.#eventMs = this.#elapsedMs;
-    await this.#rest();
+    await this.#untilIdle();
     for (let next = this.#first(end); next !== undefined; next = this.#first(end)) {
       this.#elapsedMs = Math.max(this.#elapsedMs, this.#runsAt(next, end));
       if (this.#elapsedMs >= next.latestAt) this.#eventMs = this.#elapsedMs;
       this.#timers.delete(next);
       next.task();
-      await this.#rest();
+      await this.#untilIdle();
     }
     this.#elapsedMs = end;
-    await this.#rest();
+    await this.#untilIdle();
   }
 
-  /** Shifts only the wall time, as sleep or a clock change does. Nothing runs until `advance`. */
+  /**
+   * Shifts only the wall time by `ms`, like a system clock change. Nothing runs until `advance`.
+   */
   shiftWall(ms: number): void {
     this.#shiftMs += ms;
     this.#eventMs = this.#elapsedMs;
@@ -107,7 +112,7 @@ export class VirtualClock implements Clock {
     return { cancel: () => this.#timers.delete(timer) };
   }
 
-  /** The next timer to run up to `end`. Of those with one time, the one that was set first. */
+  /** The next timer to run up to `end`. A tie goes to the timer that was set first. */
   #first(end: number): PendingTimer | undefined {
     let first: PendingTimer | undefined;
     let firstAt = Infinity;
@@ -120,12 +125,12 @@ export class VirtualClock implements Clock {
     return first;
   }
 
-  /** An event before `end` makes a postponed check overdue, so that it runs right after it. */
+  /** When a timer runs. A postponed check waits for `end`, unless a new event makes it overdue. */
   #runsAt({ setAt, at, latestAt }: PendingTimer, end: number): number {
     return setAt > this.#eventMs + settleMs ? Math.min(latestAt, end) : at;
   }
 
-  async #rest(): Promise<void> {
+  async #untilIdle(): Promise<void> {
     for (let quiet = 0; quiet < quietTurns; quiet = this.#soon === 0 ? quiet + 1 : 0)
       await new Promise((resolve) => {
         setImmediate(resolve);
@@ -133,13 +138,13 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** Unlike other durations, a number keeps its fraction, as monotonic time has one. */
+/** Unlike other durations, a number is not rounded, because monotonic time is fractional. */
 function advanceMs(duration: number | string): number {
   const isText = typeof duration === "string";
   const ms = isText ? readDuration(duration) : duration;
   if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
   throw new TrubaError(
     "BADVALUE",
-    `the time to advance is ${shown(duration)}; it must be a number of milliseconds from 0 on, or text with units such as ${durationExamples}${isText ? meantDuration(duration) : ""}`,
+    `the time to advance is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? meantDuration(duration) : ""}`,
   );
 }
