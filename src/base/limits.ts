@@ -543,7 +543,7 @@ export const limits = {
   documentHandOverMaxMs: 2_000,
   /** A stopping member rejects requests this long before closing, so that its clients fail over. */
   stopLingerMs: 300,
-  /** Longest pause between two attempts to reach a node. */
+  /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: how long a node is silent before its leases and sessions are freed. */
   deadAfterMs: 10_000,

@@ -4,7 +4,7 @@ import type { Address } from "../base/network/network.ts";
 import type { InboxSummary } from "../log/inbox.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
 
-/** `full`: every member holds every partition. `spread`: only as many as the factor needs. */
+/** `full`: every member holds every partition. `spread`: only a partition's voters hold it. */
 export type Placement = "full" | "spread";
 
 export interface MemoryBudget {

@@ -90,9 +90,10 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   const votes = (id: ReplicaId): boolean => voters.includes(id);
   const isHealthy = (id: ReplicaId): boolean =>
     replicas("up").includes(id) && (votes(id) || isLevel(status, id));
-  // Candidates, best first. A learner is listed only if it is up and caught up (rule 1). It
-  // outranks a dead voter but not a silent one, so a restart alone does not move a vote. The
-  // current voters come last, and stay until a better candidate exists (rules 3 and 4).
+  // Candidates, best first. A learner is listed only if it is up and caught up (rule 1). Unless it
+  // is preferred, it outranks a dead voter but not a silent one, so a restart alone does not move a
+  // vote. Dead and leaving voters come last, and stay until a better candidate exists (rules 3 and
+  // 4).
   const ranked = new Set([
     status.id,
     ...seating.preferred.filter(isHealthy),
@@ -105,8 +106,7 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   ]);
   const leaves = seating.seats.some((seat) => seat.replica === status.id && seat.isLeaving);
   // A sole voter cannot transfer leadership. So only the preferred leader may reduce the number of
-  // voters, or partitions would be stranded on different nodes. A leaving leader never does (rule
-  // 4).
+  // voters, or partitions would be stranded on different nodes. A leaving leader never does.
   const least = seating.preferred[0] === status.id && !leaves ? 1 : voters.length;
   // Rule 2: grow only as far as there are healthy replicas, and round down to an odd number. Two
   // voters would stop when either fails.

@@ -143,7 +143,7 @@ export class Peers {
     } catch (error) {
       const why = errorText(error);
       if (why !== attempts.lastLogged && this.#isOpen)
-        logger.warn({ address: addressText(target.address), why }, "cannot reach peer");
+        logger.warn({ address: addressText(target.address), why }, "a node is not reached");
       attempts.lastLogged = why;
       if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
     }

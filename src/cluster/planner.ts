@@ -93,7 +93,7 @@ export function planned(roster: Roster, survey: Survey): Roster {
     plan.repair(group);
   for (const group of led) plan.trim(group);
   if (survey.isCalm && (roster.leaving ?? []).length === 0) plan.balance(led);
-  const leaders = plan.leaders({ mayChange: led.every(isStable) });
+  const leaders = plan.leaders({ mayChange: led.every(isIdle) });
   const isSame = leaders?.join() === roster.leaders?.join();
   return isSame && !led.some(({ isChanged }) => isChanged) ? roster : { ...plan.roster, leaders };
 }
@@ -158,7 +158,7 @@ class Plan {
 
   /** Rule 1. The replica being replaced is marked as draining in the same roster change. */
   repair(group: Group): void {
-    if (!isStable(group) || group.kept.length > this.wanted) return;
+    if (!isIdle(group) || group.kept.length > this.wanted) return;
     const target = this.#targetFor(group);
     if (target === undefined) return;
     if (group.kept.length === this.wanted) drain(group, leastUseful(group));
@@ -254,7 +254,7 @@ class Plan {
     let best: (Move & { rank: number; isFree: boolean }) | undefined;
     for (const group of groups) {
       if (!canTake(target, group)) continue;
-      const isFree = group.kept.length === this.wanted && isStable(group);
+      const isFree = group.kept.length === this.wanted && isIdle(group);
       for (const source of group.kept) {
         if (source.host.count < target.count + 2) continue;
         const isFollower = source.replica !== group.leader;
@@ -315,7 +315,7 @@ function usableCount({ kept }: Group): number {
   return kept.filter(isUsable).length;
 }
 
-function isStable({ isChanged, draining, kept }: Group): boolean {
+function isIdle({ isChanged, draining, kept }: Group): boolean {
   if (isChanged || draining !== undefined) return false;
   return kept.every((held) => held.isCaughtUp || isStuck(held));
 }
