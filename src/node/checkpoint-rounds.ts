@@ -1,10 +1,11 @@
 /**
- * Schedules checkpoints. When the log has enough segments, each partition writes one in turn, so
- * that old segments can be recycled. A full disk starts a round sooner, because deleted data frees
- * its space only with the next checkpoint.
+ * Schedules checkpoints. When the log has enough segments, the partitions are checkpointed one
+ * after another, so that old segments can be recycled. A full disk starts such a round sooner,
+ * because deleted data frees its space only at the next checkpoint.
  *
- * New rows must be written once in any case, so waiting gains nothing for them. Overwritten rows
- * are written by every round, so a round waits until the log has twice their bytes.
+ * New rows must be written once in any case, so delaying a round saves nothing for them.
+ * Overwritten rows are rewritten by every round, so a round waits until the log is twice their
+ * size.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -13,12 +14,12 @@ import type { Logger } from "../base/logger.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { Replicas } from "./replicas.ts";
 
-/** After a failed round, and on a full disk after each: how long the next waits. */
+/** The minimum delay after a failed round, or after any round while the disk is full. */
 const retryAfterMs = 1_000;
 
-/** Another user of the log that keeps it from being trimmed. */
+/** Another user of the log, which must also checkpoint before the log can be trimmed. */
 export interface CheckpointedGuest {
-  /** Resolves with whether all is durable. */
+  /** Resolves with whether everything was made durable. */
   checkpoint(): Promise<boolean>;
 }
 
@@ -32,7 +33,7 @@ export class CheckpointRounds {
   readonly #guest: () => CheckpointedGuest | undefined;
   #running: Promise<boolean> | undefined;
   #notBeforeMs = 0;
-  /** The flush of the log that makes the last round's trims durable. */
+  /** The number of the WAL flush that makes the last round's trims durable. */
   #trimFlush = 0;
   #stopped = false;
 
@@ -43,7 +44,7 @@ export class CheckpointRounds {
     logger: Logger;
     wake: () => void;
     isAlone: () => boolean;
-    /** `undefined` until it has been opened. */
+    /** Returns `undefined` until the guest has been opened. */
     guest: () => CheckpointedGuest | undefined;
   }) {
     this.#replicas = parts.replicas;
@@ -58,15 +59,17 @@ export class CheckpointRounds {
 
   /** Set by the node. */
   isDiskFull = false;
-  /** Fully durable rounds, and the end of the last (wall clock, ms; at first the node's start). */
+  /** The count of successful rounds, and the wall-clock time of the last one (or of startup). */
   completed = 0;
   completedMs: number;
   /** Whether the last round ended with every partition durable. */
   durable = true;
-  /** The live segments at which the last round was due. */
+  /** The live segment count at which the last round became due. */
   segmentsCount: number = limits.checkpointSegmentsCount;
 
-  /** Starts a round, unless one runs: when the log is long enough, or on changes to a full disk. */
+  /**
+   * Starts a round if none is running and the log is long, or the disk is full and data changed.
+   */
   maybeRun(): void {
     const { liveSegments } = this.#wal;
     const isLong = liveSegments >= limits.checkpointSegmentsCount;
@@ -74,16 +77,18 @@ export class CheckpointRounds {
     if (this.#running !== undefined || this.#stopped || this.#isTrimming) return;
     if (!this.isDiskFull && liveSegments < this.#dueSegmentsCount) return;
     if (this.#clock.monotonicMs() < this.#notBeforeMs) return;
-    if (isLong ? !this.#isLogKept : this.#hasNews) void this.run();
+    if (isLong ? !this.#isLogRetained : this.#hasChanges) void this.run();
   }
 
-  /** The segments that the last round has freed still count as live. */
+  /**
+   * Whether segments freed by the last round still count as live, because its trims are unflushed.
+   */
   get #isTrimming(): boolean {
     const { busy, flushes, stagedRecords } = this.#wal;
     return busy ? flushes <= this.#trimFlush : stagedRecords > 0 && flushes < this.#trimFlush;
   }
 
-  /** The open segment counts too. */
+  /** The live segment count, including the open segment, at which a round is due. */
   get #dueSegmentsCount(): number {
     let bytes = 0;
     for (const { state } of this.#replicas.partitions) bytes += state.rewrittenBytes;
@@ -93,10 +98,11 @@ export class CheckpointRounds {
   }
 
   /**
-   * The log is kept for a member that lags: another round would free nothing. A lone node keeps
-   * none. If a crash has lost a trim there, it has no ticks that would repeat it, so a round must.
+   * Whether the log is being retained for a lagging member, in which case another round would free
+   * nothing. A standalone node never retains its log. It also has no ticks to redo a trim that was
+   * lost in a crash, so a round must do that.
    */
-  get #isLogKept(): boolean {
+  get #isLogRetained(): boolean {
     if (this.#isAlone()) return false;
     const { groups } = this.#replicas;
     return groups.some(
@@ -104,14 +110,14 @@ export class CheckpointRounds {
     );
   }
 
-  /** Something was done since the last checkpoints. */
-  get #hasNews(): boolean {
+  /** Whether any partition has applied entries since its last checkpoint. */
+  get #hasChanges(): boolean {
     return this.#replicas.partitions.some(
       ({ position, checkpointer }) => position > checkpointer.position,
     );
   }
 
-  /** Checkpoints every partition, or joins a round. Resolves with whether all are durable. */
+  /** Checkpoints all partitions, or joins the running round. Resolves with whether it succeeded. */
   run(): Promise<boolean> {
     this.#running ??= this.#round().finally(() => {
       this.#running = undefined;
@@ -119,7 +125,7 @@ export class CheckpointRounds {
     return this.#running;
   }
 
-  /** Lets the checkpoint in progress end, and no other begin. */
+  /** Waits for the checkpoint in progress and prevents further ones. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#running;
@@ -129,7 +135,7 @@ export class CheckpointRounds {
     const started = this.#clock.monotonicMs();
     this.segmentsCount = this.#dueSegmentsCount;
     let durable = true;
-    // By number: another object may take the place of one meanwhile.
+    // Iterate by index, because a partition object may be replaced during the round.
     for (let id = 0; id < this.#replicas.partitions.length; id++) {
       if (this.#stopped) return false;
       const partition = must(this.#replicas.partitions[id]);
@@ -149,7 +155,7 @@ export class CheckpointRounds {
     if (!durable || this.isDiskFull) this.#notBeforeMs = this.#clock.monotonicMs() + retryAfterMs;
     this.#logger.debug(
       { durable, ms: Math.round(this.#clock.monotonicMs() - started) },
-      "checkpoint round",
+      "checkpoint round finished",
     );
     return durable;
   }

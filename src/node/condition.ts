@@ -1,4 +1,4 @@
-/** How a node is: one reason to refuse operations at a time, the gravest. */
+/** Tracks why a node rejects operations. If several reasons apply, the most severe is reported. */
 import { limits } from "../base/limits.ts";
 import { growths } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
@@ -8,9 +8,9 @@ import type { DiskSpace } from "../wal/wal-options.ts";
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
 
 export interface MemoryRefusals {
-  /** Set while any live member is full. */
+  /** Set while any live member is at its memory limit. */
   readonly anywhere: WriteRefusal | undefined;
-  /** Set once the cluster has been spread: only a partition's own holders count for it. */
+  /** Set in a spread cluster, where only the nodes that hold a partition can block its writes. */
   readonly byPartition?: readonly (WriteRefusal | undefined)[] | undefined;
 }
 
@@ -19,34 +19,34 @@ const stopped = errorOutcome("STOPPED", "the node has stopped");
 
 export class NodeCondition {
   readonly #onChange: () => void;
-  #life: "serving" | "draining" | "stopped" = "serving";
+  #phase: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
   #memoryFull: MemoryRefusals = { anywhere: undefined };
   #forming: WriteRefusal | undefined;
 
-  /** `onChange` is called when the refusals may have changed. */
+  /** `onChange` is called whenever the reasons for rejecting operations may have changed. */
   constructor(onChange: () => void) {
     this.#onChange = onChange;
   }
 
   get current(): Condition {
-    return this.#life === "serving" && this.diskFull ? "diskfull" : this.#life;
+    return this.#phase === "serving" && this.diskFull ? "diskfull" : this.#phase;
   }
 
-  /** Why operations are refused; `undefined`: they are not. */
+  /** Why operations are rejected, or `undefined` if they are accepted. */
   get refusal(): WriteRefusal | undefined {
     return this.#ownRefusal ?? this.#memoryFull.anywhere;
   }
 
-  /** As {@link refusal}, for the operations of one partition. */
+  /** Like {@link refusal}, but for the operations of one partition. */
   refusalIn(partition: number): WriteRefusal | undefined {
     const { anywhere, byPartition } = this.#memoryFull;
     return this.#ownRefusal ?? (byPartition === undefined ? anywhere : byPartition[partition]);
   }
 
   get #ownRefusal(): WriteRefusal | undefined {
-    if (this.#life === "draining") return { outcome: draining, admits: undefined };
-    if (this.#life === "stopped") return { outcome: stopped, admits: undefined };
+    if (this.#phase === "draining") return { outcome: draining, admits: undefined };
+    if (this.#phase === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
     if (space === undefined) return this.#forming;
     return { outcome: diskFull(space), admits: space.level === "short" ? growths.none : undefined };
@@ -57,7 +57,7 @@ export class NodeCondition {
   }
 
   get stopped(): boolean {
-    return this.#life === "stopped";
+    return this.#phase === "stopped";
   }
 
   setDiskSpace(space: DiskSpace): void {
@@ -65,13 +65,15 @@ export class NodeCondition {
     this.#onChange();
   }
 
-  /** Changes neither {@link current} nor readiness nor leadership. */
+  /** Does not affect {@link current}, readiness or leadership. */
   setMemoryFull(refusals: MemoryRefusals): void {
     this.#memoryFull = refusals;
     this.#onChange();
   }
 
-  /** See `Roster.expected`. A write to the founder alone would be lost with its disk. */
+  /**
+   * See `Roster.expected`. A write stored only on the founding node would be lost with its disk.
+   */
   setExpectedNodes(count: number | undefined): void {
     if ((count === undefined) === (this.#forming === undefined)) return;
     const text = `the cluster is being created, and accepts writes once all ${count} nodes have joined and have their replicas`;
@@ -81,23 +83,25 @@ export class NodeCondition {
   }
 
   drain(): void {
-    if (this.#life !== "stopped") this.#life = "draining";
+    if (this.#phase !== "stopped") this.#phase = "draining";
     this.#onChange();
   }
 
   stop(): void {
-    this.#life = "stopped";
+    this.#phase = "stopped";
     this.#onChange();
   }
 }
 
 function diskFull({ level, freeBytes, neededBytes }: DiskSpace): ErrorOutcome {
-  const goesOn =
-    level === "short" ? "reads, pops, acknowledgements and deletions go on" : "reads go on";
-  const free = `${freeBytes} bytes are free on the disk of the data`;
+  const stillWorking =
+    level === "short"
+      ? "reads, pops, acknowledgements and deletions still work"
+      : "reads still work";
+  const free = `${freeBytes} bytes are free on the data disk`;
   const cause =
     freeBytes < neededBytes
-      ? `${free}, and new data needs ${neededBytes} (see disk-reserve-bytes)`
-      : `${free}, and the system refuses writes all the same: a quota is used up, or there are too many files (df -i)`;
-  return errorOutcome("DISKFULL", `${cause}; ${goesOn}`, limits.diskCheckEveryMs);
+      ? `${free}, but new data needs ${neededBytes} (see disk-reserve-bytes)`
+      : `${free}, but the operating system rejects writes: a quota is exceeded or no inodes are left (see df -i)`;
+  return errorOutcome("DISKFULL", `${cause}; ${stillWorking}`, limits.diskCheckEveryMs);
 }

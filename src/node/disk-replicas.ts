@@ -2,15 +2,15 @@
  * Reconciles the replicas on disk with the wanted ones, before anything is loaded. A replica is
  * either in both the log and the checkpoints, or in neither.
  *
- *     on disk              wanted          action
- *     nothing              a replica          it begins
- *     a replica               the same        it goes on; if it is damaged it is retired
- *     a replica               another, none   it is removed; the other begins
- *     a retired replica       the same        stays retired: it has forgotten its promises (P7)
- *     a retired replica       another, none   the other begins
+ *     on disk             wanted          action
+ *     nothing             a replica       create it
+ *     a replica           the same        keep it, or retire it if it is damaged
+ *     a replica           another, none   remove it; create the other, if any
+ *     a retired replica   the same        leave it retired: it has lost its promises (P7)
+ *     a retired replica   another, none   create the other, if any
  *
- * A replica is removed from the log first, which keeps its last term and vote for ever, followed by
- * a mark with its id. Then its checkpoints go.
+ * A replica is first removed from the log, which permanently keeps its last term and vote, followed
+ * by a mark with its id. Then its checkpoints are deleted.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -32,12 +32,12 @@ const noMembers: Configuration = {
 };
 
 /**
- * A placeholder id for an unwanted replica whose damaged log does not name it. Any replica wanted
- * later is a different one, since ids are never reused.
+ * A placeholder id for an unwanted replica whose id cannot be read from its damaged log. It differs
+ * from the id of any replica that is wanted later, since ids are never reused.
  */
 const noneWanted: ReplicaId = Number.MAX_SAFE_INTEGER;
 
-/** The replica found in a log; `retired`: only its mark is left. */
+/** The replica found in a log. `retired` means that only its mark remains. */
 interface FoundReplica {
   readonly replica: ReplicaId;
   readonly retired: boolean;
@@ -51,19 +51,21 @@ export class DiskReplicas {
   /** Why a partition's checkpoints cannot be opened. */
   readonly #damage = new Map<number, string>();
 
-  /** `directory` is the node's. */
+  /** `directory` is the node's data directory. */
   constructor(environment: Environment, directory: string) {
     this.#environment = environment;
     this.#directory = directory;
   }
 
-  /** Opens all checkpoints. Damage is noted with `keepOn`, else throws TrubaError DATADAMAGED. */
-  async openStores(partitions: number, keepOn: boolean): Promise<void> {
+  /**
+   * Opens all checkpoint stores. Records damage if `tolerateDamage`; otherwise throws DATADAMAGED.
+   */
+  async openStores(partitions: number, tolerateDamage: boolean): Promise<void> {
     for (let partition = 0; partition < partitions; partition++) {
       try {
         this.#stores[partition] = await this.#openStore(partition);
       } catch (error) {
-        if (!keepOn || !isDamage(error)) throw error;
+        if (!tolerateDamage || !isDamage(error)) throw error;
         this.#damage.set(partition, errorText(error));
       }
     }
@@ -74,9 +76,9 @@ export class DiskReplicas {
   }
 
   /**
-   * Carries out the table above, and returns the plans of the replicas that may be opened.
-   * `damage`: reasons by partition, for replicas known to be damaged. `flush` syncs the log's
-   * staged records.
+   * Applies the table above and returns the plans of the replicas that may be opened. `damage` maps
+   * each partition with a known damaged replica to the reason. `flush` syncs the log's staged
+   * records.
    */
   async settle(parts: {
     wal: Wal;
@@ -89,13 +91,13 @@ export class DiskReplicas {
     const dropped: number[] = [];
     for (const [partition, plan] of plans.entries()) {
       const group = wal.group(partition);
-      // After `wal.group`: the log reports a forgotten group's damage only once asked for it.
+      // Must follow `wal.group`: damage to an unknown group is reported only once it is requested.
       const lost = wal.damaged.get(partition);
       const found = foundIn(group, lost !== undefined);
       const damage = parts.damage.get(partition) ?? lost ?? this.#damage.get(partition);
       if (found === undefined && damage === undefined) continue;
-      // A damaged log may name an earlier replica, if its successor's record is the damaged one.
-      // Then the wanted replica may have been here.
+      // A damaged log may name an earlier replica, if the record of its successor is the damaged
+      // one. In that case the wanted replica may have been stored here.
       const isNamed = lost === undefined && found !== undefined && found.replica !== nobody;
       const known = isNamed ? found.replica : undefined;
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;
@@ -106,10 +108,10 @@ export class DiskReplicas {
       else if (known === undefined) stageMark(wal, partition, replica);
       dropped.push(partition);
       if (!isSame) continue;
-      const reason = damage ?? "it was retired at an earlier start";
+      const reason = damage ?? "it was retired during an earlier startup";
       this.retired.push({ partition, replica, reason });
       opened[partition] = undefined;
-      this.#environment.logger.error({ partition, replica, reason }, "a copy is retired");
+      this.#environment.logger.error({ partition, replica, reason }, "retired a replica");
     }
     await flush();
     for (const partition of dropped) await this.drop(partition);
@@ -121,16 +123,21 @@ export class DiskReplicas {
     return opened;
   }
 
-  /** For a disk that is a cache: drops checkpoints that did not open, and those of `damage`. */
+  /**
+   * For a disk used as a cache: drops checkpoints that failed to open or are listed in `damage`.
+   */
   async dropDamaged(damage: ReadonlyMap<number, string>): Promise<void> {
     for (const [partition, reason] of [...this.#damage, ...damage]) {
-      const text = "a checkpoint on disk is damaged; the database's takes its place";
+      const text =
+        "a local checkpoint is damaged; replacing it with the checkpoint from the database";
       this.#environment.logger.error({ partition, reason }, text);
       await this.drop(partition);
     }
   }
 
-  /** Removes the leftovers of crashes. Not part of opening: a refused start changes nothing. */
+  /**
+   * Removes files left by crashes. Separate from opening, so that a refused start changes nothing.
+   */
   async removeLeftovers(): Promise<void> {
     for (const store of this.#stores) await store?.removeLeftovers();
   }
@@ -158,7 +165,7 @@ export class DiskReplicas {
   }
 }
 
-/** Where the checkpoints of a partition are, in a node's directory. */
+/** Returns the path of a partition's checkpoints within a data directory. */
 export function partitionDirectory(directory: string, partition: number): string {
   return `${directory}/partitions/${String(partition).padStart(4, "0")}`;
 }
@@ -176,12 +183,12 @@ export function stageMark(wal: Wal, partition: number, replica: ReplicaId): void
   wal.stageReset(partition, 0, 0, encodeToken(mark));
 }
 
-/** A new replica where another one was. */
+/** Stages the first record of a new replica that replaces an earlier one. */
 export function stageBeginning(wal: Wal, partition: number, identity: ReplicaIdentity): void {
   wal.stageReset(partition, 0, 0, encodeToken({ ...identity, term: 0, configurationIndex: 0 }));
 }
 
-/** Whether an error at the start means damaged or malformed data. */
+/** Whether a startup error indicates damaged or malformed data. */
 export function isDamage(error: unknown): error is TrubaError {
   return error instanceof TrubaError && error.code === "DATADAMAGED";
 }
@@ -189,7 +196,7 @@ export function isDamage(error: unknown): error is TrubaError {
 function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
   const { reset, hardState, lastIndex, removed } = group;
   if (reset === undefined) {
-    // A lone node has made it, or its damaged log does not name the replica.
+    // Either a standalone node created this log, or damage has destroyed the replica's id.
     if (hardState !== undefined || lastIndex > 0)
       return damaged ? undefined : { replica: 1, retired: false };
     return removed === undefined ? undefined : { replica: nobody, retired: true };
@@ -199,9 +206,9 @@ function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
   return { replica, retired: members === 0 };
 }
 
-/** All files of a directory and of those in it. The names are gone for good when this returns. */
+/** Durably removes all files in a directory and its subdirectories. */
 export async function removeFiles(files: FileSystem, directory: string): Promise<void> {
-  assert(directory.includes("/partitions/"), "only the files of a partition are removed");
+  assert(directory.includes("/partitions/"), "only partition directories may be emptied");
   if (!files.existsSync(directory)) return;
   for (const name of files.listSync(directory)) {
     const path = `${directory}/${name}`;

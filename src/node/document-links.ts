@@ -1,4 +1,4 @@
-/** A served node's document links: to configured peers and to the members of its cluster. */
+/** Creates a server node's document links to configured peers and to the members of its cluster. */
 import type { Environment } from "../base/environment.ts";
 import { addressText } from "../client/addresses.ts";
 import { sourceOf } from "../cluster/roster.ts";
@@ -11,11 +11,11 @@ import type { Node } from "./node.ts";
 export interface DocumentDialers {
   readonly peers: ClusterPeers["dialer"];
   readonly members: ClusterPeers["dialer"];
-  /** All nodes of a cluster use TLS, or none. */
+  /** Either all nodes of a cluster use TLS or none does. */
   readonly usesTls: boolean;
 }
 
-/** `listens`: the node has an HTTP port. Nothing is dialed before `Links.start`. */
+/** `listens` is true if the node has an HTTP port. No peer is dialed before `Links.start`. */
 export function documentLinks(
   node: Node,
   { clock, random, logger }: Environment,

@@ -1,12 +1,12 @@
 /**
- * One operation on every partition, answered once: with the greatest count, or the first refusal. A
- * retry does the remaining work.
+ * Combines the outcomes of an operation that runs on every partition. The result is the largest
+ * count, or the first error. Retrying after an error completes the remaining partitions.
  */
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { Verb } from "../protocol/requests.ts";
 
-/** They change rows that every partition has. */
+/** Verbs that change rows present in every partition. */
 export const verbsForAll: ReadonlySet<Verb> = new Set([
   "session.createkind",
   "session.closekind",

@@ -1,12 +1,13 @@
 /**
- * A data directory's identity, made once and kept in `node.json`: one line of JSON and its
- * checksum, like a manifest.
+ * A data directory's identity, created once and stored in `node.json`. Like a manifest, the file
+ * holds one line of JSON and its checksum.
  *
- * It is written as `node.json.new`, and renamed only once the log has begun. So `node.json` without
- * a log means a lost log, and a directory with neither was never used. An interrupted first start
- * is simply repeated.
+ * The file is written as `node.json.new` and renamed only after the log has been created. So
+ * `node.json` without a log means that the log was lost, and a directory with neither was never
+ * used. An interrupted first start is simply repeated.
  *
- * A restore writes it first, as `node.json.restoring`, and renames it last. No node starts between.
+ * A restore first writes `node.json.restoring` and renames it as its last step. Until then, no node
+ * starts on the directory.
  */
 import { dirname } from "node:path";
 import { must } from "../base/assert.ts";
@@ -32,46 +33,48 @@ interface IdentityFacts {
   readonly format: 1;
   readonly clusterId: string;
   readonly clusterName: string;
-  /** Never used by any other node, and not again if the disk is wiped. */
+  /** Unique to this node, and not reused after the disk is wiped. */
   readonly nodeId: number;
   readonly name: string;
-  /** Its name as an author of documents; absent: its name. */
+  /** The node's name as an author of document transactions. Defaults to `name`. */
   readonly source?: string | undefined;
   readonly partitions: number;
-  /** It has founded its cluster for this many nodes: see `Roster.expected`. */
+  /** The number of nodes that this node founded its cluster for. See `Roster.expected`. */
   readonly expected?: number | undefined;
-  /** Its cluster was made from a backup, and succeeds the cluster of that backup. */
+  /**
+   * Set if the cluster was restored from a backup, and so replaces the cluster that was backed up.
+   */
   readonly wasRestored?: true | undefined;
 }
 
-/** The whole line of `node.json`. */
+/** The complete contents of `node.json`. */
 export type StoredIdentity = IdentityFacts &
   StoredReplicationFactor &
   StoredPlacement & {
     readonly membership?: ClusterMembership;
     /** The log is not in this directory. */
     readonly log?: "store";
-    /** Restored, and not started since: the first start may choose the name. */
+    /** Set from a restore until the first start, which may choose the node's name. */
     readonly isRestored?: true;
-    /** Set when that cluster has called. The node does not serve again. */
+    /** Set once this node has been contacted by its former cluster. The node never serves again. */
     readonly formerCluster?: FormerCluster;
   };
 
 export interface Identity extends IdentityFacts {
   readonly replicationFactor: ReplicationFactor;
-  /** Counts only while the node is alone: see {@link StoredPlacement}. */
+  /** Applies only while the node is standalone. See {@link StoredPlacement}. */
   readonly placement: Placement | undefined;
-  /** Durable on return; throws the system's error. */
+  /** Durable on return. Throws system errors. */
   storePlacement(placement: Placement): void;
-  /** `undefined` while the node is alone. */
+  /** `undefined` while the node is standalone. */
   readonly membership: ClusterMembership | undefined;
-  /** Durable on return; throws the system's error. */
+  /** Durable on return. Throws system errors. */
   storeMembership(membership: ClusterMembership): void;
-  /** Durable on return; throws the system's error. */
+  /** Durable on return. Throws system errors. */
   storeFormerCluster(formerCluster: FormerCluster): void;
 }
 
-/** Choices for a new directory; later they must agree or be left out. */
+/** Settings for a new data directory. On later starts they must match or be omitted. */
 export interface BootstrapOptions {
   readonly clusterName?: string | undefined;
   readonly name?: string | undefined;
@@ -83,9 +86,9 @@ export interface BootstrapOptions {
 export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
 
 /**
- * Reads or makes the directory's identity; {@link confirmIdentity} must follow. `joined`: the
- * part of a new identity that its cluster or store decides. Throws TrubaError DATADAMAGED,
- * DATAVERSION, or BADCONFIG when an option differs from the stored choice.
+ * Reads or creates the directory's identity. The caller must then call {@link confirmIdentity}.
+ * `joined` holds the fields of a new identity that the cluster or store determines. Throws
+ * TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG if an option differs from the stored setting.
  */
 export function readOrMakeIdentity(
   environment: Environment,
@@ -108,7 +111,7 @@ export function readOrMakeIdentity(
     return { ...identity, ...memberReplicationFactor(identity, { named, option }) };
   }
   const begun = readUnconfirmed(files, directory);
-  if (begun === undefined) warnOfOthers(environment, directory);
+  if (begun === undefined) warnOfUnrelatedFiles(environment, directory);
   const identity: StoredIdentity = {
     format: 1,
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
@@ -120,7 +123,7 @@ export function readOrMakeIdentity(
     ...acceptPlacement({}, { chosen: undefined, option: options.placement }),
     ...joined,
   };
-  // In one step, because a log may already be there that only this file explains.
+  // Replace the file atomically, because a log that depends on it may already exist.
   writeIdentity(files, `${directory}/node.json.new`, identity);
   return identity;
 }
@@ -129,17 +132,17 @@ export function randomName(random: Random): string {
   return `node-${randomHex(random, 4)}`;
 }
 
-/** A folder that was named by mistake is used all the same, but not without a word. */
-function warnOfOthers({ files, logger }: Environment, directory: string): void {
+/** Warns about unrelated files, which suggest a mistyped path. The directory is used anyway. */
+function warnOfUnrelatedFiles({ files, logger }: Environment, directory: string): void {
   const others = files
     .listSync(directory)
     .filter((name) => !/^(\.|lost\+found$|owner\.json$|node\.json\.)/.test(name));
   if (others.length === 0) return;
-  const text = "the data directory holds files that are not Truba's; the data will lie among them";
+  const text = "the data directory contains files that do not belong to Truba; using it anyway";
   logger.warn({ directory, count: others.length, others: others.slice(0, 5) }, text);
 }
 
-/** Whether the identity has its name: the directory has been in use. */
+/** Whether `node.json` exists, which means that the directory has been in use. */
 export function isConfirmed(files: FileSystem, directory: string): boolean {
   return files.existsSync(`${directory}/node.json`);
 }
@@ -150,20 +153,20 @@ export const restoringName = "node.json.restoring";
 export function beginRestore(files: FileSystem, directory: string, identity: StoredIdentity): void {
   writeIdentity(files, `${directory}/${restoringName}`, {
     ...identity,
-    // The roster of a restore onto several members has their names.
+    // After a restore onto several members, the roster already fixes their names.
     ...(identity.membership === undefined && { isRestored: true }),
     wasRestored: true,
   });
 }
 
-/** Everything else in the directory must be durable. */
+/** Marks the restore as complete. Everything else in the directory must already be durable. */
 export function finishRestore(files: FileSystem, directory: string): void {
   files.syncDirectorySync(directory);
   files.renameSync(`${directory}/${restoringName}`, `${directory}/node.json`);
   files.syncDirectorySync(directory);
 }
 
-/** The identity that an unfinished restore has left, if any. */
+/** Returns the identity left by an unfinished restore, if any. */
 export function interruptedRestore(
   files: FileSystem,
   directory: string,
@@ -179,7 +182,7 @@ export function mustNotBeRestoring(files: FileSystem, directory: string): void {
   throw new TrubaError("DATADAMAGED", text);
 }
 
-/** The log has begun: the identity is there for good. */
+/** Makes the identity permanent. Call after the log has been created. */
 export function confirmIdentity(
   files: FileSystem,
   directory: string,
@@ -195,7 +198,7 @@ export function confirmIdentity(
     files.renameSync(`${directory}/node.json.new`, `${directory}/node.json`);
   }
   if (lineOf(readIdentity(files, `${directory}/node.json`)) !== lineOf(stored)) write(stored);
-  // Also when it was there: an earlier start may have been killed before it synced the names.
+  // Sync even if the file existed: an earlier start may have been killed before syncing the rename.
   files.syncDirectorySync(directory);
   const { format, clusterId, clusterName, nodeId, name, partitions } = stored;
   const { source, expected, wasRestored } = stored;
@@ -224,7 +227,8 @@ export function confirmIdentity(
 }
 
 /**
- * Durably makes the directory and its parents. Throws TrubaError BADCONFIG if a file is in the way.
+ * Durably creates the directory and its parents. Throws TrubaError BADCONFIG if the path or one of
+ * its parents is a file.
  */
 export function makeDataDirectory(files: FileSystem, directory: string): void {
   try {
@@ -232,7 +236,7 @@ export function makeDataDirectory(files: FileSystem, directory: string): void {
     files.listSync(directory);
   } catch (error) {
     if (!/^(ENOTDIR|EEXIST)$/.test(systemErrorCode(error) ?? "")) throw error;
-    const text = `data directory "${directory}" cannot be one: a file is there, or above it`;
+    const text = `cannot create data directory "${directory}": the path or one of its parents is a file`;
     throw new TrubaError("BADCONFIG", text, { cause: error });
   }
 }
@@ -246,12 +250,12 @@ function makeDirectory(files: FileSystem, directory: string): void {
   }
 }
 
-/** An existing directory's name may be unsynced: made by a killed start, or by an operator. */
+/** Syncs the directory's own entry, which an operator or a killed start may have left unsynced. */
 function syncParent(files: FileSystem, directory: string): void {
   try {
     files.syncDirectorySync(dirname(directory));
   } catch (error) {
-    // A user without read access to the parent has not made the directory.
+    // A user without read access to the parent cannot have created the directory.
     if (systemErrorCode(error) !== "EACCES") throw error;
   }
 }
@@ -268,7 +272,7 @@ function readUnconfirmed(files: FileSystem, directory: string): StoredIdentity |
       damage = error;
     }
   }
-  // A log and partitions are begun only when this file is durable.
+  // The log and partitions are created only after this file is durable, so it must have been lost.
   if (files.existsSync(`${directory}/wal`) || files.existsSync(`${directory}/partitions`)) {
     throw new TrubaError(
       "DATADAMAGED",
@@ -291,12 +295,12 @@ function readIdentity(files: FileSystem, path: string): StoredIdentity {
   if (!isIdentity(parsed))
     throw new TrubaError(
       "DATAVERSION",
-      `${path} has a form that this version of Truba cannot read`,
+      `${path} has a format that this version of Truba cannot read`,
     );
   return parsed;
 }
 
-/** Takes the place of the file in one step, and is durable on return. */
+/** Replaces the file atomically. Durable on return. */
 function writeIdentity(files: FileSystem, path: string, identity: StoredIdentity): void {
   const directory = dirname(path);
   const temporary = `${directory}/node.json.tmp`;
@@ -331,12 +335,12 @@ function isIdentity(value: unknown): value is StoredIdentity {
   );
 }
 
-/** Ignores Unicode forms that look alike, and quotes that earlier versions kept in a name. */
+/** Compares names, ignoring equivalent Unicode forms and quotes that earlier versions stored. */
 export function isSame(wanted: string | number, stored: string | number): boolean {
-  return plain(wanted) === plain(stored);
+  return normalized(wanted) === normalized(stored);
 }
 
-function plain(given: string | number): string {
+function normalized(given: string | number): string {
   return bareText(String(given))
     .normalize()
     .replaceAll(/\p{Zs}/gu, " ");
@@ -348,7 +352,7 @@ function checkUnchanged(identity: StoredIdentity, options: BootstrapOptions): vo
     if (wanted === undefined || isSame(wanted, identity[name])) continue;
     throw new TrubaError(
       "BADCONFIG",
-      `${name} is ${must(identity[name])} since the data directory was made; it cannot become ${wanted}`,
+      `${name} is ${must(identity[name])} in this data directory and cannot be changed to ${wanted}`,
     );
   }
 }

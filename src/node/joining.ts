@@ -25,7 +25,7 @@ interface JoinOptions extends BootstrapOptions {
   readonly cluster: (ClusterOptions & Build) | undefined;
 }
 
-/** Reads or makes the identity. Throws TrubaError BADCONFIG when the node must not start. */
+/** Reads or creates the identity. Throws TrubaError BADCONFIG if the node must not start. */
 export async function identify(
   environment: Environment,
   options: JoinOptions,
@@ -41,28 +41,30 @@ export async function identify(
   }
   const stored = readOrMakeIdentity(environment, path, options);
   if (stored.log !== undefined) {
-    const text = `the data directory ${path} is the cache of a log in PostgreSQL; name that by --log, or by the option log of open`;
+    const text = `the data directory ${path} is the cache of a log in PostgreSQL; specify the database with --log, or with the log option of open()`;
     throw new TrubaError("BADCONFIG", text);
   }
   if (stored.formerCluster !== undefined) throw formerClusterError(stored.formerCluster);
-  // Going on would delete the replicas, which the roster no longer names.
+  // Continuing would delete the local replicas, because the roster does not list them.
   if (stored.membership !== undefined && isRemoved(stored.membership.roster, stored.nodeId))
     throw new TrubaError("BADCONFIG", removalText(stored.clusterId));
   if (cluster !== undefined) await checkCluster(environment, cluster, stored);
   else if (stored.membership !== undefined || stored.expected !== undefined) {
-    const text = `the data directory ${path} belongs to a node of a cluster: run it by "truba serve", and connect to that`;
+    const text = `the data directory ${path} belongs to a cluster member; start it with "truba serve" and connect to that server`;
     throw new TrubaError("BADCONFIG", text);
   }
   return withOwnSource(random, stored);
 }
 
-/** The cluster's part of a new identity. Throws TrubaError BADCONFIG on a conflicting option. */
+/**
+ * Returns the identity fields set by the cluster. Throws TrubaError BADCONFIG if options conflict.
+ */
 function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity> {
   const { clusterId, clusterName, partitions, roster } = welcome;
   for (const name of ["clusterName", "partitions"] as const) {
     const wanted = options[name];
     if (wanted === undefined || isSame(wanted, welcome[name])) continue;
-    const text = `${name} is ${welcome[name]} in the cluster to join, and this node names ${wanted}`;
+    const text = `${name} is ${welcome[name]} in the cluster being joined, but this node is configured with ${wanted}`;
     throw new TrubaError("BADCONFIG", text);
   }
   const address = options.cluster?.port?.advertised;
@@ -78,11 +80,11 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
   return { clusterId, clusterName, partitions, ...factor, ...placement, membership };
 }
 
-/** Until a roster lists it, a node gives up a source that another node may have used. */
+/** A node not yet in the roster picks a new source name if another node may have used its own. */
 function withOwnSource(random: Random, identity: StoredIdentity): StoredIdentity {
   const roster = identity.membership?.roster;
   if (roster !== undefined && memberOf(roster, identity.nodeId) !== undefined) return identity;
-  // The nodes of a restored cluster may have the names of the old one's.
+  // Nodes of a restored cluster may have the same names as nodes of the old cluster.
   const mayBeOld = (roster ?? identity).wasRestored === true && identity.source === undefined;
   const isTaken = roster !== undefined && isSourceTaken(roster, sourceOf(identity));
   if (!mayBeOld && !isTaken) return identity;

@@ -1,4 +1,4 @@
-/** The nodes of a key, for `where` on every surface. */
+/** Finds the nodes that hold a key. Implements `where` for every surface. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { addressText } from "../client/addresses.ts";
@@ -13,7 +13,7 @@ export interface PlacingNode {
   readonly partitions: readonly unknown[];
 }
 
-/** `own`: this node's client port as the asking client reaches it. */
+/** `own` is this node's client address as seen by the requesting client. */
 export function listedNode(known: KnownNode, own?: Address): ListedNode {
   const { name, role, http, isSelf, address = isSelf ? own : undefined } = known;
   const text = (at: Address): string =>

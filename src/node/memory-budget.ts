@@ -1,4 +1,4 @@
-/** Divides a memory limit between data and all else, and says how full that is. Pure. */
+/** Pure functions that split a memory limit between data and overhead, and compute its usage. */
 import { limits } from "../base/limits.ts";
 import type { MemoryBudget } from "../cluster/cluster-view.ts";
 
@@ -7,20 +7,20 @@ export interface MemoryOptions {
   readonly maxBytes?: number | undefined;
   /** The container's limit, or else the machine's memory. */
   readonly machineBytes: number;
-  /** Absent where the process belongs to an application: only Truba's share is bounded then. */
+  /** Absent if Truba is embedded in an application, where only Truba's own memory is limited. */
   readonly ownProcess?: OwnProcess | undefined;
 }
 
 export interface OwnProcess {
   residentBytes(): number;
-  /** Collects garbage if what is allocated beside the data has grown by `maxBytes`. */
+  /** Collects garbage if allocations other than the data have grown by `maxBytes`. */
   boundGarbage(bound: { dataBytes: number; maxBytes: number }): void;
 }
 
 export interface MemoryUse {
-  /** Of all partitions and documents. */
+  /** The size of all partitions and documents. */
   readonly dataBytes: number;
-  /** Of the largest partition, if a peer's checkpoint could replace it; otherwise 0. */
+  /** The size of the largest partition if a peer's checkpoint could replace it, otherwise 0. */
   readonly transferBytes: number;
 }
 
@@ -28,7 +28,7 @@ export function budgetOf({ maxBytes, machineBytes, ownProcess }: MemoryOptions):
   const limitBytes = maxBytes ?? machineBytes;
   const processBytes = ownProcess === undefined ? 0 : limits.memoryProcessBytes;
   if (maxBytes === undefined) {
-    // Nobody has asked for a limit, so no headroom is held back: it only prevents an abort.
+    // Without a configured limit, reserve no headroom. The budget only prevents an abort.
     const share = limitBytes * limits.memoryResidentMaxRatio;
     const dataBytes = Math.floor(Math.max(share - processBytes, share / 4));
     return { limitBytes, dataBytes, reservesTransfer: false };
@@ -39,8 +39,9 @@ export function budgetOf({ maxBytes, machineBytes, ownProcess }: MemoryOptions):
 }
 
 /**
- * 1 is full. A replica that installs a checkpoint holds the old state and the new one at once. It
- * applies no writes meanwhile, so half of the second state fits into the memory for requests.
+ * Returns the used fraction of the budget; 1 means full. A replica that installs a checkpoint holds
+ * both the old and the new state. It applies no writes meanwhile, so half of the new state fits
+ * into the memory reserved for requests.
  */
 export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: MemoryUse): number {
   return (dataBytes + (budget.reservesTransfer ? transferBytes / 2 : 0)) / budget.dataBytes;
@@ -52,9 +53,9 @@ export function replicaBytesWithin(budget: MemoryBudget, ratio: number): number 
 }
 
 /**
- * Raises a fill ratio if the process is larger than its data explains, as with a fragmented heap.
- * The allocator keeps freed memory for reuse, so the size of the process alone must not count:
- * deleting data has to end the refusals.
+ * Raises a fill ratio if the process is larger than its data accounts for, as with a fragmented
+ * heap. Process size alone must not decide, because the allocator keeps freed memory for reuse, and
+ * deleting data must make writes possible again.
  */
 export function withResident(ratio: number, budget: MemoryBudget, residentBytes: number): number {
   const resident = residentBytes / (budget.limitBytes * limits.memoryResidentMaxRatio);

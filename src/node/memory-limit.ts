@@ -1,13 +1,13 @@
 /**
- * Keeps a node under its memory limit (docs/operations/memory.md). Nothing is evicted: writes are
- * refused before the log, by the growth of their operations.
+ * Keeps a node under its memory limit (docs/operations/memory.md). Nothing is evicted. Instead,
+ * writes are rejected before they reach the log, according to their growth class.
  *
- *     80 %    a warning; sparse slabs are compacted
- *     100 %   new data is refused, until the data is below 95 % again
- *     105 %   the reserve is used up: results and steps of sessions are refused too
+ *     80 %    a warning is logged, and sparse slabs are compacted
+ *     100 %   new data is rejected until usage falls below 95 %
+ *     105 %   the reserve is used up: results and session steps are rejected too
  *
- * A partition is full when any of its live replicas is, so a node also applies the budgets of the
- * other members. Documents are on all nodes, and any full one stops them.
+ * A partition is full when any of its live replicas is, so a node also enforces the budgets of the
+ * other members. Documents are stored on every node, so any full node blocks document writes.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -37,7 +37,7 @@ import {
   withResident,
 } from "./memory-budget.ts";
 
-/** The node, as its limit sees it. */
+/** The parts of the node that the memory limit uses. */
 interface LimitedNode {
   readonly partitions: readonly Partition[];
   readonly documents: Documents;
@@ -53,44 +53,44 @@ interface MemoryLimitParts {
   readonly node: LimitedNode;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Absent: this node has no limit, and only those of other members apply. */
+  /** If absent, this node has no limit of its own, and only other members' limits apply. */
   readonly options: MemoryOptions | undefined;
   readonly refuse: (refusals: MemoryRefusals) => void;
 }
 
-/** How full one member is. */
+/** The memory usage of one member. */
 interface Fill {
   readonly node: number;
   readonly name: string;
-  /** Unknown for a member that holds other partitions than this node. */
+  /** `undefined` in a spread cluster for other members, which hold different partitions. */
   readonly dataBytes: number | undefined;
   readonly limitBytes: number;
   readonly ratio: number;
 }
 
-/** By partition: the memory of the replica, if it is here and has caught up. */
+/** The memory size of each partition's local replica, if there is one and it has caught up. */
 type Sizes = readonly (number | undefined)[];
 
 const warnRatio = 0.8;
 const resumeRatio = 0.95;
 const reserveRatio = 1.05;
-/** Growth between two measurements. */
+/** Memory is measured again once the data size has changed by this much. */
 const stepBytes = 262_144;
 
 export class MemoryLimit {
   readonly budget: MemoryBudget | undefined;
   /** The memory of partitions and documents at the last measurement. */
   dataBytes = 0;
-  /** This node's data as a share of what its limit allows. */
+  /** This node's data size as a fraction of its budget. */
   ratio = 0;
   readonly #parts: MemoryLimitParts;
   #isFull = false;
   #fullest: Fill | undefined;
   #admits: Growth = growths.data;
-  /** By partition, once the cluster has been spread. */
+  /** The growth class that each partition admits. Used only in a spread cluster. */
   #admitsIn: readonly Growth[] = [];
   #sizes: Sizes = [];
-  /** The sizes before another member's report arrived. */
+  /** The local sizes just before each report from another member arrived. */
   readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
   #measuredSize = 0;
   #isReclaiming = false;
@@ -101,17 +101,19 @@ export class MemoryLimit {
     this.budget = parts.options && budgetOf(parts.options);
   }
 
-  /** Whether new data is refused, for this node's sake or another's. */
+  /** Whether new data is rejected because this node or another member is full. */
   get refuses(): boolean {
     return this.#admits < growths.data;
   }
 
-  /** For the other members. */
+  /** The memory report that is sent to the other members. */
   get report(): MemoryReport | undefined {
     return this.budget && { ...this.budget, isFull: this.#isFull, ratio: this.ratio };
   }
 
-  /** The largest replica that this node could take without a warning. */
+  /**
+   * The size of the largest replica that this node could add without reaching the warning level.
+   */
   get spareBytes(): number {
     if (this.budget === undefined) return Infinity;
     return replicaBytesWithin(this.budget, warnRatio - this.ratio);
@@ -122,7 +124,9 @@ export class MemoryLimit {
     return this.#describe(this.#fullest, this.refuses);
   }
 
-  /** The bound of a buffer of requests or answers: `maxBytes`, or its share of a small limit. */
+  /**
+   * Limits a request or response buffer to `maxBytes`, or to `share` of the memory limit if less.
+   */
   bufferBytes(maxBytes: number, share: number): number {
     return Math.min(maxBytes, Math.floor(share * (this.budget?.limitBytes ?? Infinity)));
   }
@@ -185,7 +189,9 @@ export class MemoryLimit {
     this.#admit(fills.sort((a, b) => b.ratio - a.ratio));
   }
 
-  /** A peer's own verdict arrives up to two seconds late, and much can be written in that time. */
+  /**
+   * Estimates a peer's usage from local growth, because its own report is up to two seconds old.
+   */
   #fillOf({ node, name }: KnownNode, memory: MemoryReport, use: MemoryUse): Fill {
     const { directory } = this.#parts.node.peers;
     const { limitBytes } = memory;
@@ -213,7 +219,7 @@ export class MemoryLimit {
     };
   }
 
-  /** `fills`: the fullest first. */
+  /** `fills` must be sorted with the fullest member first. */
   #admit(fills: readonly Fill[]): void {
     const { node, logger, refuse } = this.#parts;
     const { directory } = node.peers;
@@ -239,15 +245,16 @@ export class MemoryLimit {
 
   #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
     if (cause === undefined || admits === growths.data) return undefined;
-    const remedy = "work off or delete data, or raise the limit; reads, pops and deletions go on";
+    const remedy =
+      "consume or delete data, or raise the limit; reads, pops and deletions still work";
     const text = `${this.#describe(cause, true)}; ${remedy}`;
     return { outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs), admits };
   }
 
   #describe({ name, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {
     const state = isFull ? "full" : `${Math.floor(ratio * 100)} % full`;
-    const data = dataBytes === undefined ? "it has" : `${sizeText(dataBytes)} of data, and`;
-    return `the memory of ${name} is ${state}: ${data} a limit (max-memory) of ${sizeText(limitBytes)}`;
+    const data = dataBytes === undefined ? "" : `it holds ${sizeText(dataBytes)} of data, and `;
+    return `the memory of ${name} is ${state}: ${data}its limit (max-memory) is ${sizeText(limitBytes)}`;
   }
 
   /** Deleted rows and the recent changes of documents stay in memory until a checkpoint. */

@@ -1,10 +1,10 @@
-/** A node's documents: they open, take turns, refuse writes and stop with the node. */
+/** Opens a node's documents, which share the node's turns, write restrictions and lifecycle. */
 import type { Environment } from "../base/environment.ts";
 import { sourceOf } from "../cluster/roster.ts";
 import { Documents } from "../documents/documents.ts";
 import type { OpenedDirectory } from "./node-start.ts";
 
-/** Throws TrubaError DATADAMAGED or DATAVERSION when their journal cannot be read. */
+/** Throws TrubaError DATADAMAGED or DATAVERSION if the document journal cannot be read. */
 export function openDocuments(
   { files, clock, random, logger }: Environment,
   { path, wal, identity, entryMaxBytes, historyDays }: OpenedDirectory,

@@ -27,33 +27,35 @@ import { type ReplicaPlan, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
 export interface DocumentOptions {
-  /** How many days the history of documents is kept once all members have it; absent: for ever. */
+  /** Days to keep document history after all members have it. If absent, it is kept forever. */
   readonly historyDays?: number | undefined;
 }
 
 export interface NodeOptions extends BootstrapOptions {
   readonly dataDirectory: string;
-  /** Absent: `walSegmentBytes` of the limits, on a small disk `walSegmentMinBytes`. */
+  /** Defaults to `limits.walSegmentBytes`, or to `limits.walSegmentMinBytes` on a small disk. */
   readonly walSegmentBytes?: number | undefined;
   /**
    * Disk space that new data must leave free. Default `limits.diskReserveBytes`; less on small
    * disks.
    */
   readonly diskReserveBytes?: number | undefined;
-  /** How long another process may go on using the directory before this one gives up. Default 0. */
+  /** How long to wait for another process to release the data directory. Default 0. */
   readonly waitForDataMs?: number | undefined;
-  /** The kinds of sessions; absent: the state's kinds stay. Invalid ones throw BADCONFIG. */
+  /** The session kinds. If absent, the stored kinds are kept. Invalid kinds cause BADCONFIG. */
   readonly kinds?: readonly KindSettings[] | undefined;
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
-  /** Absent: no limit. */
+  /** If absent, memory is not limited. */
   readonly memory?: MemoryOptions | undefined;
-  /** Absent: other nodes cannot join, and the directory of a member is refused. */
+  /** If absent, other nodes cannot join, and a cluster member's data directory is rejected. */
   readonly cluster?: ClusterOptions | undefined;
-  /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */
+  /** Keeps the log in a database and uses the directory as a cache. Excludes `cluster`. */
   readonly log?: StoreOptions | undefined;
-  /** A lower feature level than this version supports: the simulator's older version. */
+  /**
+   * Lowers the highest supported feature level. The simulator uses it to act as an older version.
+   */
   readonly maxLevel?: number | undefined;
 }
 
@@ -61,7 +63,7 @@ export function ownBuild(options: NodeOptions): Build {
   return { version: options.cluster?.version ?? "", maxLevel: options.maxLevel ?? maxLevel };
 }
 
-/** A log record's largest overhead beside its entry. */
+/** The maximum number of bytes that a log record adds to its entry. */
 const recordExtraBytes = 1_024;
 
 function entryMaxBytesOf(segmentBytes: number): number {
@@ -74,7 +76,7 @@ function segmentBytesOf(files: FileSystem, options: NodeOptions): number {
   return isSmall ? limits.walSegmentMinBytes : limits.walSegmentBytes;
 }
 
-/** The log has failed, or disk space has become short or is there again. */
+/** A log failure, or a change in the available disk space. */
 export type DiskEvent = Error | DiskSpace;
 
 export interface OpenedDirectory {
@@ -83,23 +85,25 @@ export interface OpenedDirectory {
   readonly lock: { release(): void };
   readonly wal: Wal;
   readonly disk: DiskReplicas;
-  /** The largest entry of the log: two fit into a segment. */
+  /** The maximum size of a log entry, chosen so that two entries fit into a segment. */
   readonly entryMaxBytes: number;
   /** How long documents keep their history. */
   readonly historyDays: number | undefined;
   /** The replicas that may be opened, by partition. */
   readonly plans: readonly (ReplicaPlan | undefined)[];
-  /** Other nodes can replace a damaged replica: it is retired, and the node starts. */
+  /**
+   * Whether other nodes can replace a damaged replica, so that startup may retire it and continue.
+   */
   readonly mayRetire: boolean;
-  /** `undefined` on the own log. */
+  /** `undefined` unless the log is in a database. */
   readonly store: OpenedStore | undefined;
-  /** Told of disk events, and at once of those that came earlier. One listener. */
+  /** Sets the single listener for disk events. Earlier events are delivered immediately. */
   watch(listener: (event: DiskEvent) => void): void;
-  /** Lets the directory go without writing anything. */
+  /** Releases the directory without writing anything. */
   abandon(): Promise<void>;
 }
 
-/** Keeps disk events until there is a listener. */
+/** Buffers disk events until a listener is set. */
 class DiskEvents {
   #failure: Error | undefined;
   #space: DiskSpace | undefined;
@@ -128,7 +132,8 @@ class DiskEvents {
 
 /**
  * Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or BADCONFIG, after releasing the
- * directory. `damage`: replicas known to be damaged; only where they can be replaced.
+ * directory. `damage` lists replicas that are known to be damaged; pass it only if they can be
+ * replaced.
  */
 export async function openDirectory(
   environment: Environment,
@@ -139,12 +144,12 @@ export async function openDirectory(
     return await openWritable(environment, options, damage);
   } catch (error) {
     if (error instanceof Error && isUnwritable(error))
-      error.message = `the data directory "${options.dataDirectory}" cannot be written; is it read-only, or another user's? ${error.message}`;
+      error.message = `the data directory "${options.dataDirectory}" is not writable; check whether it is read-only or owned by another user: ${error.message}`;
     throw error;
   }
 }
 
-/** Node makes an ENOENT of it when a directory is to be made on a read-only file system. */
+/** Node.js reports ENOENT for `mkdir` on a read-only file system. */
 function isUnwritable(error: Error): boolean {
   const code = systemErrorCode(error) ?? "";
   return ["EROFS", "EACCES", "EPERM"].includes(code) || /^ENOENT.* mkdir /.test(error.message);
@@ -159,7 +164,7 @@ async function openWritable(
   const path = options.dataDirectory;
   const [problem] = checkKinds(options.kinds ?? []);
   if (problem !== undefined)
-    throw new TrubaError("BADCONFIG", `kinds of sessions: ${problem.text}`);
+    throw new TrubaError("BADCONFIG", `invalid session kinds: ${problem.text}`);
   makeDataDirectory(files, path);
   const events = new DiskEvents();
   const lock = await lockWhenFree(environment, options, events);
@@ -230,7 +235,7 @@ function planOf(
   return seat === undefined ? undefined : memberReplica(seat);
 }
 
-/** Takes the directory, if need be when its owner has gone. Throws TrubaError DATALOCKED. */
+/** Locks the directory, waiting up to `waitForDataMs` for it. Throws TrubaError DATALOCKED. */
 async function lockWhenFree(
   { files, clock, logger }: Environment,
   { dataDirectory, waitForDataMs = 0 }: NodeOptions,
@@ -248,14 +253,14 @@ async function lockWhenFree(
       const isLocked = error instanceof TrubaError && error.code === "DATALOCKED";
       if (!isLocked || clock.monotonicMs() >= end) throw error;
       if (tries === 0)
-        logger.info({ waitForDataMs }, `${error.message}; waiting until it has gone`);
+        logger.info({ waitForDataMs }, `${error.message}; waiting for the lock to be released`);
     }
-    await delay(clock, lookAgainMs);
+    await delay(clock, lockRetryMs);
   }
 }
 
-/** How often a directory that is waited for is tried. */
-const lookAgainMs = 100;
+/** The interval between attempts to lock the data directory. */
+const lockRetryMs = 100;
 
 function openWal(
   { files, clock, logger }: Environment,
@@ -277,7 +282,7 @@ function openWal(
   });
 }
 
-/** Makes the log's staged records durable. */
+/** Returns a function that makes the log's staged records durable. */
 function flusher(wal: Wal, { clock }: Environment, events: DiskEvents): () => Promise<void> {
   return async () => {
     wal.flush(() => {});
@@ -291,6 +296,6 @@ export function mustHoldLog(files: FileSystem, directory: string): void {
   if (listLog(files, `${directory}/wal`).segments.length > 0) return;
   throw new TrubaError(
     "DATADAMAGED",
-    `${directory}/wal holds no segment, although ${directory}/node.json is there: the log is lost`,
+    `${directory}/wal has no segments, although ${directory}/node.json exists: the log is lost`,
   );
 }

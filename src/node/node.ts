@@ -1,9 +1,10 @@
 /**
- * One node: a WAL, its replicas of the partitions, and the turns that serve them all (turns.ts).
+ * A node: one WAL, the local replicas of the partitions, and the turns that drive them (turns.ts).
  *
- * `open` recovers (node-start.ts), and a lone node then leads. A cluster member opens as soon as it
- * has recovered; elections follow. `drain` refuses new operations and waits for pending ones.
- * `stop` makes all durable and releases the directory.
+ * `open` recovers the data directory (node-start.ts). A standalone node then leads every partition.
+ * A cluster member opens as soon as it has recovered, and elections follow. `drain` rejects new
+ * operations and waits for pending ones. `stop` makes everything durable and releases the
+ * directory.
  */
 import { assert, must } from "../base/assert.ts";
 import { delay, nextTurn } from "../base/time/clock.ts";
@@ -57,29 +58,29 @@ export class Node {
   readonly build: Build;
   readonly wal: Wal;
   readonly startedMs: number;
-  /** This run of the node: no other run of any node has the same. */
+  /** A random id for this run of the node, unique across all nodes and restarts. */
   readonly run: number;
-  /** Does requests, for every surface. */
+  /** Executes requests for every surface. */
   readonly requests: Requests;
-  /** The ways of requests to partitions, here or on other nodes. */
+  /** Routes requests to partitions on this node or on other nodes. */
   readonly routing: Routing;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   readonly runCounters = new RunCounters();
-  /** Replicas that are gone from here for good: new ones, under other ids, must replace them. */
+  /** Replicas that this node has permanently lost. New replicas with new ids must replace them. */
   readonly retired: readonly RetiredReplica[];
-  /** The nodes that share the log, as the surfaces show them. */
+  /** The nodes that share the log, as reported to clients. */
   readonly cluster: ClusterView;
-  /** The links to the other nodes; the owner of the client port starts them. */
+  /** The links to the other nodes. The server that owns the client port starts them. */
   readonly peers: Cluster;
-  /** `undefined` on the own log. */
+  /** `undefined` unless the log is in a database. */
   readonly store: StoreEngine | undefined;
-  /** That of the store. */
+  /** The store's inbox, if there is a store. */
   readonly inbox: StoreInbox | undefined;
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
-  /** Other nodes have replicas too. */
+  /** Whether other nodes also have replicas. */
   #replicated: boolean;
   readonly #logs: RaftLogs;
   readonly #replicas: Replicas;
@@ -153,7 +154,7 @@ export class Node {
         wake,
         onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
         onCutOff: (partition, isDone) => {
-          // A forwarded route judges by itself: its replica may be absent, coming or going.
+          // A forwarded route detects cut-offs itself; its local replica may be absent or moving.
           if (this.routes[partition]?.local !== undefined) this.#cutOff(partition, isDone);
         },
       },
@@ -165,7 +166,7 @@ export class Node {
       wal,
       replicas: this.#replicas,
       load: this.load,
-      node: Node.#seenByTurns(this),
+      node: Node.#turnCallbacks(this),
       guest,
     });
     const replicas = this.#replicas;
@@ -180,9 +181,9 @@ export class Node {
   }
 
   /**
-   * Opens and recovers the data directory. A lone node serves when this resolves, and changes
-   * nothing if it refuses to start. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or
-   * BADCONFIG. In a cluster a damaged replica is retired instead: see {@link retired}.
+   * Opens and recovers the data directory. A standalone node is serving when this resolves, and
+   * modifies nothing if it refuses to start. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION
+   * or BADCONFIG. In a cluster, a damaged replica is retired instead: see {@link retired}.
    */
   static async open(environment: Environment, options: NodeOptions): Promise<Node> {
     const damage = new Map<number, string>();
@@ -194,8 +195,8 @@ export class Node {
           options.log?.store.close();
           throw error;
         }
-        // Begins again without the replica.
-        assert(!damage.has(error.partition), "a copy is retired once");
+        // Retry without the damaged replica.
+        assert(!damage.has(error.partition), "a replica must be retired at most once");
         damage.set(error.partition, error.message);
       }
     }
@@ -223,8 +224,8 @@ export class Node {
   }
 
   /**
-   * By partition number; without a local replica the object is empty and does not lead. Do not keep
-   * an object: it is replaced together with its state.
+   * The partitions, by number. A partition without a local replica is an empty placeholder that
+   * never leads. Do not cache the elements: each is replaced when its state is replaced.
    */
   get partitions(): readonly Partition[] {
     return this.#replicas.partitions;
@@ -235,7 +236,7 @@ export class Node {
     return this.partitions.filter(({ isAbsent }) => !isAbsent);
   }
 
-  /** By partition. */
+  /** The routes, by partition number. */
   get routes(): readonly Route[] {
     return this.routing.routes;
   }
@@ -245,25 +246,27 @@ export class Node {
     return this.requests.routeOf(slot);
   }
 
-  /** The replicas for membership and transport, by partition; `undefined` where there is none. */
+  /** The Raft groups, by partition number; `undefined` where there is no local replica. */
   get groups(): readonly (RaftGroup | undefined)[] {
     return this.#replicas.groups;
   }
 
-  /** The documents, which are not partitioned: this node writes them by itself. */
+  /** The documents. They are not partitioned, and this node writes them without coordination. */
   get documents(): Documents {
     return must(this.#documents, "the node has not been opened");
   }
 
-  /** Told after each turn has settled its outcomes: the time to send answers. Returns a remover. */
+  /**
+   * Calls `listener` after each turn, when responses can be sent. Returns an unsubscribe function.
+   */
   onTurnEnd(listener: () => void): () => void {
     this.#turnEnded.add(listener);
     return () => void this.#turnEnded.delete(listener);
   }
 
   /**
-   * Told once when writes can no longer be made durable, or the state is found wrong. The node has
-   * stopped acknowledging by then.
+   * Calls `listener` once if writes cannot be made durable or the state is found to be corrupt. By
+   * then the node has stopped acknowledging writes.
    */
   onFatal(listener: (error: Error) => void): void {
     this.#fatal = listener;
@@ -274,7 +277,7 @@ export class Node {
     return this.#condition.current;
   }
 
-  /** The disk of the data folder; `undefined` in memory, or if the system does not tell. */
+  /** The size of the data disk; `undefined` for an in-memory node or if the size is unavailable. */
   diskSize(): { freeBytes: number; totalBytes: number } | undefined {
     const { files } = this.#environment;
     const { path } = this.#directory;
@@ -286,14 +289,14 @@ export class Node {
     }
   }
 
-  /** New data is refused while space is short, and every write once the log cannot go on. */
+  /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
   setDiskSpace(space: DiskSpace): void {
     this.#condition.setDiskSpace(space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
     this.#turns.wake();
   }
 
-  /** Hands out nothing more, and gives the holders up to `graceMs` to settle their work. */
+  /** Stops delivering work, and gives workers up to `graceMs` to settle the work that they hold. */
   async finishWork(graceMs: number): Promise<void> {
     const { clock } = this.#environment;
     const { owners, takes } = this.requests;
@@ -301,13 +304,13 @@ export class Node {
     takes.pause();
     const over = new AbortController();
     const timer = clock.after(graceMs, () => over.abort());
-    // One wait in any case, for the pops that are in the log already.
+    // Always wait at least once, for pops that are already in the log.
     do await delay(clock, limits.finishWorkCheckMs);
     while (this.#failure === undefined && (await owners.holdAny(over.signal)));
     timer.cancel();
   }
 
-  /** Refuses new operations, waits for those in flight, and gives back the work that is held. */
+  /** Rejects new operations, waits for those in flight, and releases the work that clients hold. */
   async drain(): Promise<void> {
     const { clock } = this.#environment;
     this.#condition.drain();
@@ -318,12 +321,12 @@ export class Node {
       const { routes, hosting } = this.routing;
       return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
     };
-    // Without a majority nothing is committed any more: `stop` gives it up. A stop drains twice,
-    // and must not wait twice.
+    // Without a majority nothing commits, so limit the wait and let `stop` fail what remains. A
+    // shutdown drains twice, and both calls share one deadline.
     const maxMs = this.#replicated ? limits.peerSilenceMaxMs : Infinity;
     const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
     while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
-      // A write that waits for space would wait for ever: `stop` gives it up.
+      // A write that is waiting for disk space may never finish, so leave it for `stop` to fail.
       if (this.wal.statistics.waits && this.#logs.busy) return;
       this.#turns.wake();
       if (this.#logs.busy || this.#replicated) await delay(clock, 1);
@@ -331,7 +334,7 @@ export class Node {
     }
   }
 
-  /** Makes all durable and releases the directory. Undrained operations are answered. */
+  /** Makes everything durable and releases the directory. Pending operations get a response. */
   async stop(): Promise<void> {
     this.peers.stop();
     this.routing.stop();
@@ -342,7 +345,7 @@ export class Node {
       this.#documents?.stopCheckpoints();
       await this.#rounds.stop();
       await this.store?.stop();
-      // A backup writes checkpoints outside the rounds.
+      // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
       await this.backups.stop();
       await this.wal.close();
@@ -352,7 +355,7 @@ export class Node {
       }
       for (const partition of this.partitions) partition.fail();
       this.#documents?.fail(new Error("the node has stopped"));
-      // Releases the logs' waiters; the next start finds a half-changed replica.
+      // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
       this.#logs.fail(new Error("the node has stopped"));
       await this.#replicas.settled();
       await this.#directory.disk.close();
@@ -361,7 +364,7 @@ export class Node {
     }
   }
 
-  /** The results of its checkpoint rounds. */
+  /** Statistics of the checkpoint rounds. */
   get checkpoints(): Pick<
     CheckpointRounds,
     "completed" | "completedMs" | "durable" | "segmentsCount"
@@ -375,52 +378,56 @@ export class Node {
   }
 
   /**
-   * Exports the newest checkpoint, making a first one if needed. Throws TrubaError NOTLEADER
-   * without a local replica.
+   * Exports the newest checkpoint, creating one if there is none. Throws TrubaError NOTLEADER if
+   * there is no local replica.
    */
   async exportCheckpoint(partition: number): Promise<ExportedCheckpoint> {
     return this.#replicas.exportCheckpoint(partition);
   }
 
-  /** Where a checkpoint of a peer is put while it arrives. */
+  /** Returns a receiver that stores a checkpoint sent by a peer. */
   receiveCheckpoint(partition: number): CheckpointReceiver {
     return this.#directory.disk.store(partition).receive();
   }
 
   /**
    * Replaces a replica's state with a fetched checkpoint, which the snapshot `message` announced.
-   * Resolves with `false`, changing nothing, if it is stale. Pending writes that the checkpoint may
-   * hold get an unknown outcome. Meanwhile the replica applies and checkpoints nothing.
+   * If the message is stale, changes nothing and resolves with `false`. Pending writes that the
+   * checkpoint may contain get an unknown outcome. During the installation, the replica neither
+   * applies entries nor writes checkpoints.
    */
   installCheckpoint(
     partition: number,
     received: ReceivedCheckpoint,
     message: Message,
   ): Promise<boolean> {
-    return this.#changed(this.#replicas.install(partition, received, message));
+    return this.#awaitReplicaChange(this.#replicas.install(partition, received, message));
   }
 
   /**
-   * Adds a replica to the running node, as a learner with a fresh id; its leader's
-   * `RaftGroup.propose` makes it a member. It starts from a peer's `checkpoint`, or gets everything
-   * from its leader. Throws TrubaError BADCHANGE if the partition has a replica here.
+   * Adds a replica to the running node, as a learner with a new id. The leader then makes it a
+   * member with `RaftGroup.propose`. The replica starts from a peer's `checkpoint`, or else
+   * receives everything from the leader. Throws TrubaError BADCHANGE if the partition already has a
+   * local replica.
    */
   addReplica(partition: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
-    return this.#changed(this.#replicas.add(partition, plan, checkpoint));
+    return this.#awaitReplicaChange(this.#replicas.add(partition, plan, checkpoint));
   }
 
-  /** Removes a replica's log and state for good. Throws TrubaError BADCHANGE when there is none. */
+  /**
+   * Permanently deletes a replica's log and state. Throws TrubaError BADCHANGE if there is none.
+   */
   removeReplica(partition: number): Promise<void> {
     if (this.peers.directory.forwards) this.routes[partition]?.useHost();
-    return this.#changed(this.#replicas.remove(partition));
+    return this.#awaitReplicaChange(this.#replicas.remove(partition));
   }
 
-  /** The node cannot go on. Writes in flight have an unknown outcome. */
+  /** Stops the node after a fatal error. Writes in flight have an unknown outcome. */
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
-    const why = `the node stops: it ${isRefused ? "is refused" : "can no longer make writes durable"}`;
+    const why = `stopping the node: ${isRefused ? "its configuration was rejected" : "it can no longer make writes durable"}`;
     this.#environment.logger.error({ error: errorText(error) }, why);
     this.#condition.stop();
     this.#logs.fail(error);
@@ -429,7 +436,7 @@ export class Node {
     for (const partition of this.partitions) partition.fail();
     this.routing.stop();
     this.#documents?.fail(error);
-    // A state that may be wrong must not become a checkpoint.
+    // The state may be corrupt, so it must not be checkpointed.
     void this.#rounds.stop();
     for (const { checkpointer } of this.partitions) checkpointer.stop();
     this.#environment.clock.soon(() => {
@@ -439,10 +446,10 @@ export class Node {
   }
 
   /**
-   * Awaits a change of a replica. Any failure but a refusal stops the node: the change may be half
-   * done, and the next start finds out.
+   * Awaits a replica change. Any failure other than BADCHANGE stops the node, because the change
+   * may be incomplete. The next start detects that.
    */
-  async #changed<T>(change: Promise<T>): Promise<T> {
+  async #awaitReplicaChange<T>(change: Promise<T>): Promise<T> {
     try {
       return await change;
     } catch (error) {
@@ -553,7 +560,7 @@ export class Node {
     this.#condition.setExpectedNodes(membership ? membership.roster.expected : expected);
     this.#refuseDocuments();
     this.routing.tick(0);
-    // Before the first turn, and so before the first checkpoint.
+    // This must precede the first turn, and therefore the first checkpoint.
     await this.#directory.disk.removeLeftovers();
     this.#turns.begin(this.#replicated && this.store === undefined);
     await this.store?.serving().catch(async (error: unknown) => {
@@ -567,7 +574,9 @@ export class Node {
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
   }
 
-  /** Runs until every partition serves: a sole voter needs only its disk and initial operations. */
+  /**
+   * Runs until every partition is serving. A sole voter needs only its disk and initial operations.
+   */
   async #lead(): Promise<void> {
     const { clock } = this.#environment;
     for (;;) {
@@ -576,14 +585,14 @@ export class Node {
         for (const partition of this.partitions) if (partition.gathered) partition.seal();
       if (!this.#logs.busy && this.#logs.ready) this.#logs.flush();
       else if (this.#logs.busy) await delay(clock, 1);
-      // Entries committed from here on may come too late for this replay.
+      // Sample this first: entries committed later may be missed by the replay below.
       const idle = !this.#logs.busy && !this.#logs.ready;
       for (const partition of this.partitions) await this.#replay(partition);
       if (this.partitions.every(({ serves }) => serves)) return;
       if (idle && !this.#logs.ready && !this.partitions.some(({ gathered }) => gathered)) {
         throw new TrubaError(
           "BADCONFIG",
-          `the data directory ${this.#directory.path} belongs to a node of a cluster, whose other copies are needed`,
+          `the data directory ${this.#directory.path} belongs to a cluster member and cannot run without the other replicas`,
         );
       }
     }
@@ -599,8 +608,8 @@ export class Node {
     return this.#failure !== undefined || this.#condition.stopped;
   }
 
-  /** The node as its turns see it. */
-  static #seenByTurns(node: Node): TurningNode {
+  /** Returns the callbacks through which the turns use the node. */
+  static #turnCallbacks(node: Node): TurningNode {
     return {
       hasEnded: () => node.#ended,
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
@@ -619,7 +628,7 @@ export class Node {
   }
 }
 
-/** Of a node that nobody can join. */
+/** Returns the cluster options of a node that no other node can join. */
 function closedCluster({ network }: Environment): ClusterOptions {
   const { deadAfterMs } = limits;
   return { join: [], deadAfterMs, network, version: "", secret: undefined, admits: () => false };

@@ -1,4 +1,4 @@
-/** This node's connections as owners of leases and sessions, and the partitions holding these. */
+/** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
 import { assert, must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import { type Owner, isDetached, noRun } from "../machines/owner.ts";
@@ -9,26 +9,28 @@ import type { Route } from "./routing/route.ts";
 
 /** An owner's connection. */
 export interface OwnerListener {
-  /** Must tell the client, and give back all that it holds. */
+  /** Must notify the client and release everything that it holds. */
   cutOff(): void;
   notice?(notice: Notice): void;
 }
 
 export class Owners {
-  /** The node is about to stop, so no holder is at fault when its connection ends. */
+  /** Set during shutdown, when a closed connection is not the holder's fault. */
   isStopping = false;
   readonly #self: Omit<Owner, "connection">;
   readonly #routes: readonly Route[];
   #connections = 0;
-  /** Connection → partitions on which it may hold something. */
+  /** Maps each connection to the partitions on which it may hold work. */
   readonly #held = new Map<number, Set<number>>();
-  /** Partitions on which any connection of this run may hold something. */
+  /** The partitions on which any connection of this run may hold work. */
   readonly #everHeld = new Set<number>();
-  /** By connection. */
+  /** Keyed by connection. */
   readonly #listeners = new Map<number, OwnerListener>();
 
-  /** A gateway cannot count what is left, so it goes on while the slices are full. */
-  readonly #givenBack: OutcomeSink = {
+  /**
+   * A gateway cannot count the remaining work, so it keeps releasing while the batches are full.
+   */
+  readonly #releaseSink: OutcomeSink = {
     settle: (partition, outcome) => {
       const isFull = outcome.kind === "count" && outcome.count >= limits.sweepMaxRows;
       if (isFull) this.#everHeld.add(partition);
@@ -64,7 +66,9 @@ export class Owners {
     else held.add(partition);
   }
 
-  /** All that the owner holds goes back; it may take more. `isOrderly`: it goes back uncounted. */
+  /**
+   * Releases the owner's work; the owner stays usable. If `isOrderly`, the deliveries do not count.
+   */
   giveBack(owner: Owner, isOrderly = false): void {
     for (const id of this.#held.get(owner.connection) ?? []) {
       const route = must(this.#routes[id]);
@@ -81,8 +85,9 @@ export class Owners {
   }
 
   /**
-   * For a draining node, which proposes nothing by itself: gives back a slice of all its holdings
-   * on each idle partition. From feature level 2 on, the deliveries do not count.
+   * Releases one batch of this node's held work on each idle partition. Called while draining, when
+   * the node proposes nothing automatically. From feature level 2 on, the deliveries do not count
+   * as attempts.
    */
   giveBackAll(): void {
     const { node } = this.#self;
@@ -92,7 +97,7 @@ export class Owners {
       if (local ? !local.serves || local.stack.heldOn(node) === 0 : !this.#everHeld.delete(id))
         continue;
       route.open().write(route.level >= 2 ? stopped(node) : restarted(node, noRun), undefined);
-      route.enqueue(this.#givenBack, id);
+      route.enqueue(this.#releaseSink, id);
     }
   }
 
@@ -103,7 +108,7 @@ export class Owners {
   /** See `PartitionParts.onCutOff`. */
   cutOff(partition: number, isDone: boolean): void {
     const { local, mayForward } = must(this.#routes[partition]);
-    // A node of a spread cluster stays ready, so nothing else would send its idle workers away.
+    // A spread node stays ready, so its idle workers must be disconnected here as well.
     const stack = !mayForward && local?.isAbsent === false ? local.stack : undefined;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;

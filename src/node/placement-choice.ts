@@ -1,12 +1,12 @@
-/** The placement as an option and in `node.json`. In a cluster the roster decides instead. */
+/** Reconciles the placement option with `node.json`. In a cluster, the roster takes precedence. */
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import type { Placement } from "../cluster/cluster-view.ts";
 
 export interface StoredPlacement {
-  /** Of the cluster that this node founds; absent: nobody has chosen one, so it is `full`. */
+  /** The placement of a cluster founded by this node. If absent, it is `full`. */
   readonly placement?: Placement | undefined;
-  /** The last accepted option. It stays accepted after the placement was changed at run time. */
+  /** The last accepted option. It remains accepted after the placement is changed at run time. */
   readonly placementOption?: Placement | undefined;
 }
 
@@ -17,8 +17,8 @@ export function readPlacement(text: string): Placement {
 }
 
 /**
- * The fields to store after a start with `option`. `chosen` is the placement in force, if there is
- * one. Throws TrubaError BADCONFIG when the option contradicts it.
+ * Returns the fields to store after a start with `option`. `chosen` is the current placement, if
+ * any. Throws TrubaError BADCONFIG if the option conflicts with it.
  */
 export function acceptPlacement(
   stored: StoredPlacement,
@@ -28,7 +28,7 @@ export function acceptPlacement(
   if (option === (chosen ?? option)) return { placement: option, placementOption: option };
   throw new TrubaError(
     "BADCONFIG",
-    `the placement is ${chosen}, and an option cannot change it to ${option}; ` +
-      `leave --placement out, or change it while the node runs: truba set placement ${option}`,
+    `the placement is ${chosen}, and a startup option cannot change it to ${option}; ` +
+      `omit --placement, or change it while the node is running: truba set placement ${option}`,
   );
 }

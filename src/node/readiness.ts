@@ -1,11 +1,11 @@
-/** Whether a node is ready: from memory, without a majority. */
+/** Readiness and health checks. They use only local state and need no majority. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { growths } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import type { Node } from "./node.ts";
 
-/** Why the node is not ready, if so: it refuses requests, is still starting, or is leaving. */
+/** Returns why the node is not ready, if it is rejecting requests, starting or leaving. */
 export function unready(node: Node): TrubaError | undefined {
   switch (node.condition) {
     case "diskfull": {
@@ -21,7 +21,7 @@ export function unready(node: Node): TrubaError | undefined {
     default:
       node.condition satisfies never;
   }
-  // Full memory is no reason: another node would refuse the same writes.
+  // Full memory does not make a node unready, because other nodes would reject the same writes.
   const refusals = node.routes.flatMap((route) => route.admit(growths.none) ?? []);
   // One lost partition of a spread cluster must not take every node out of a load balancer.
   const toleratedCount = node.peers.directory.forwards ? node.routes.length - 1 : 0;
@@ -30,8 +30,8 @@ export function unready(node: Node): TrubaError | undefined {
 }
 
 /**
- * The stricter check, for a rollout that is about to stop the next node. The node is ready, and
- * every partition has a leader and all its voters running.
+ * A stricter check, for a rolling restart that is about to stop the next node. It passes if the
+ * node is ready and every partition has a leader and all of its voters running.
  */
 export function unhealthy(node: Node): TrubaError | undefined {
   const error = unready(node);
@@ -47,7 +47,9 @@ export function unhealthy(node: Node): TrubaError | undefined {
 }
 
 function degraded(text: string): TrubaError {
-  return new TrubaError("LOADING", `${text}; stop no other node yet`, { retryAfterMs: 1_000 });
+  return new TrubaError("LOADING", `${text}; do not stop another node yet`, {
+    retryAfterMs: 1_000,
+  });
 }
 
 export function stopping(): TrubaError {

@@ -1,14 +1,14 @@
 /**
- * Scans record keys, one partition after the other. A cursor is a safe integer:
+ * Scans record keys, one partition after another. A cursor is a safe integer:
  *
  *     10 bits  the partition
- *     11 bits  of the seed of the state that was scanned
- *     32 bits  the hash to go on from (state/row-index.ts)
+ *     11 bits  the low bits of the scanned state's seed
+ *     32 bits  the hash to continue from (state/row-index.ts)
  *
- * While one replica answers, a record present from the first call to the last is returned exactly
- * once, despite other changes. Each state orders its keys by its own seed, which a restart changes
- * too. So a scan that meets another seed begins that partition again: keys may repeat, but none is
- * missed. One change of replica in 2,048 goes unnoticed by a cursor.
+ * As long as the same replica responds, a record that exists throughout the scan is returned
+ * exactly once, despite other changes. Each state orders its keys by its own seed, which also
+ * changes on restart. A scan that encounters a different seed therefore restarts that partition:
+ * keys may repeat, but none is missed. A cursor fails to detect one in 2,048 replica changes.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -19,18 +19,20 @@ import type { Route } from "./routing/route.ts";
 
 const hashes = 2 ** 32;
 const seeds = 2 ** 11;
-const cursorsOfPartition = seeds * hashes;
+const cursorsPerPartition = seeds * hashes;
 
-/** Whether there can be such a cursor. */
+/** Whether the number is in the valid range for a cursor. */
 export function isCursor(cursor: number, { routes }: Node): boolean {
-  return Number.isSafeInteger(cursor) && cursor >= 0 && cursor < routes.length * cursorsOfPartition;
+  return (
+    Number.isSafeInteger(cursor) && cursor >= 0 && cursor < routes.length * cursorsPerPartition
+  );
 }
 
 /** One call of a scan, which returns about `count` keys. */
 export class RecordScan {
-  /** A character for each byte. */
+  /** The keys as latin1 strings, one character per byte. */
   readonly keys: string[] = [];
-  /** Where the next call goes on; 0 = done. */
+  /** The cursor for the next call, or 0 if the scan is complete. */
   cursor: number;
   readonly #routes: readonly Route[];
   readonly #count: number;
@@ -41,7 +43,7 @@ export class RecordScan {
     this.#count = from.count;
   }
 
-  /** Reads this node's replicas. The caller takes the barrier. */
+  /** Reads this node's replicas. The caller must first wait for the read barrier. */
   readLocally(): this {
     let page: KeysPage;
     do page = recordQueries["records.keys"](this.#route.mustBeLocal(), this.#wanted);
@@ -49,7 +51,7 @@ export class RecordScan {
     return this;
   }
 
-  /** Reads the replicas wherever they are. Rejects with TrubaError. */
+  /** Reads local or remote replicas. Rejects with TrubaError. */
   async query(isLocal: boolean): Promise<this> {
     let page: KeysPage;
     do page = await this.#route.query("records.keys", this.#wanted, { isLocal });
@@ -58,7 +60,7 @@ export class RecordScan {
   }
 
   get #partition(): number {
-    return Math.floor(this.cursor / cursorsOfPartition);
+    return Math.floor(this.cursor / cursorsPerPartition);
   }
 
   get #route(): Route {
@@ -71,7 +73,7 @@ export class RecordScan {
 
   /** Moves the cursor, and reports whether another page is needed. */
   #accept({ keys, next, seed }: KeysPage): boolean {
-    const start = this.#partition * cursorsOfPartition;
+    const start = this.#partition * cursorsPerPartition;
     const startOfState = start + (seed % seeds) * hashes;
     const from = this.cursor % hashes;
     if (from !== 0 && this.cursor !== startOfState + from) {
@@ -80,29 +82,29 @@ export class RecordScan {
     }
     for (const key of keys) this.keys.push(key);
     if (next !== 0) this.cursor = startOfState + next;
-    else this.cursor = this.#partition + 1 < this.#routes.length ? start + cursorsOfPartition : 0;
+    else this.cursor = this.#partition + 1 < this.#routes.length ? start + cursorsPerPartition : 0;
     return next === 0 && this.cursor !== 0 && this.keys.length < this.#count;
   }
 }
 
 interface KeysSlice {
   readonly route: Route;
-  /** A character for each byte. */
+  /** The keys as latin1 strings, one character per byte. */
   readonly keys: readonly string[];
-  /** The partition begins with this slice. It may begin again, and then its keys repeat. */
+  /** Whether this slice starts the partition. A partition may restart, which repeats its keys. */
   readonly isFirst: boolean;
 }
 
 /**
- * The keys of all records of these partitions, one slice in each turn. Throws TrubaError, before
- * the first slice if a partition cannot be read at the start.
+ * Yields the keys of all records in these partitions, one slice per turn. Throws TrubaError. If a
+ * partition is unreadable from the start, it throws before the first slice.
  */
 export async function* keySlices(
   routes: readonly Route[],
   clock: Clock,
   { isLocal, ...filter }: { readonly isLocal: boolean; readonly slot?: number },
 ): AsyncIterable<KeysSlice> {
-  // One barrier for each state is enough, so the slices need none while the seed stays.
+  // One read barrier per state is enough, so slices need none while the seed is unchanged.
   const seedOf = async (route: Route): Promise<number> =>
     (await route.query("records.count", {}, { isLocal })).seed;
   const seedsAtStart = await Promise.all(routes.map(seedOf));

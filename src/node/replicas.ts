@@ -1,8 +1,8 @@
 /**
- * A running node's replicas. `partitions` has an object for every partition, so loops need no
- * special case; without a local replica it is empty and takes nothing.
+ * The replicas of a running node. `partitions` has an object for every partition, so loops need no
+ * special case. Without a local replica, the object is empty and accepts no operations.
  *
- * Installing a peer's checkpoint replaces a replica's whole state, and its {@link Partition}
+ * Installing a peer's checkpoint replaces a replica's entire state and its {@link Partition}
  * object.
  */
 import { must } from "../base/assert.ts";
@@ -24,7 +24,7 @@ import { type DiskReplicas, isDamage, stageBeginning, stageMark } from "./disk-r
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
 import type { ReplicaPlan } from "./replication.ts";
 
-/** The replica of a partition cannot be used as its disk has it. */
+/** A partition's replica cannot be used because its data on disk is damaged. */
 export class ReplicaDamage extends Error {
   override readonly name = "ReplicaDamage";
   readonly partition: number;
@@ -44,30 +44,34 @@ export type SharedParts = Omit<
 >;
 
 interface ReplicasParts {
-  /** By partition; changed as replicas come and go. */
+  /** Indexed by partition. Updated when replicas are added or removed. */
   readonly plans: (ReplicaPlan | undefined)[];
   readonly logs: RaftLogs;
-  /** By partition, where a store has the logs. Then there are no plans and no groups. */
+  /** The logs by partition, if they are in a store. In that case there are no plans or groups. */
   readonly storeLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskReplicas;
   readonly shared: SharedParts;
   readonly logClock: LogClock;
   readonly hasEnded: () => boolean;
-  /** This run of the node has set its kinds in the partition, by whatever way. */
+  /**
+   * Whether this run of the node has set its session kinds in the partition, locally or via a host.
+   */
   readonly hasSetKinds: (partition: number) => boolean;
 }
 
 export class Replicas {
-  /** Of all partitions that this node orders. */
+  /** The log clock shared by all partitions whose entries this node timestamps. */
   readonly logClock: LogClock;
   readonly partitions: Partition[] = [];
   readonly groups: (RaftGroup | undefined)[] = [];
   readonly #logs: (RaftLog | undefined)[] = [];
   readonly #parts: ReplicasParts;
-  /** Partitions whose replica is coming, going, or getting another state, and when that is over. */
+  /** The pending change of each partition whose replica is being added, removed or replaced. */
   readonly #changing = new Map<number, Promise<unknown>>();
-  /** Setting the kinds again, when a replica arrives, would reopen those that were closed since. */
+  /**
+   * Partitions whose kinds must not be set again, since that would reopen kinds closed meanwhile.
+   */
   readonly #withoutKinds = new Set<number>();
   #loading = Promise.resolve();
 
@@ -83,12 +87,12 @@ export class Replicas {
   /** Loads the states of all replicas from their checkpoints. Throws {@link ReplicaDamage}. */
   async load(): Promise<void> {
     await Promise.all(this.partitions.map((partition) => this.#load(partition)));
-    for (const partition of this.partitions) this.#mustMeet(partition);
+    for (const partition of this.partitions) this.#checkLogMeetsCheckpoint(partition);
   }
 
   /**
-   * Applies committed entries during the start; returns whether it has finished. Throws
-   * {@link ReplicaDamage} when the log cannot be read.
+   * Applies committed entries during startup, and returns whether it has finished. Throws
+   * {@link ReplicaDamage} if the log cannot be read.
    */
   replay(partition: Partition, deadlineMs: number): boolean {
     try {
@@ -103,11 +107,11 @@ export class Replicas {
     const { checkpointer } = must(this.partitions[id]);
     const log = this.#logs[id];
     if (log === undefined)
-      throw new TrubaError("NOTLEADER", `this node has no copy of partition ${id}`);
+      throw new TrubaError("NOTLEADER", `this node has no replica of partition ${id}`);
     const store = this.#parts.disk.store(id);
     await checkpointer.makeFirst();
     const { token } = readManifestState(must(store.state), id);
-    // A replica that joined after the checkpoint could not start from it: it would not be a member.
+    // A replica that joined after the checkpoint is not a member in it, so it needs a newer one.
     if (isOlder(Buffer.from(token, "hex"), log.status().token)) await checkpointer.run();
     await checkpointer.check();
     return store.exportFiles();
@@ -123,26 +127,26 @@ export class Replicas {
   }
 
   /**
-   * Adds a replica, which starts from `checkpoint` or gets everything from its peers. Throws
-   * TrubaError BADCHANGE if the partition has a replica here. Any other rejection is fatal for the
-   * node.
+   * Adds a replica, which starts from `checkpoint` or receives everything from its peers. Throws
+   * TrubaError BADCHANGE if the partition already has a local replica. Any other rejection is fatal
+   * for the node.
    */
   async add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] !== undefined)
-      throw new TrubaError("BADCHANGE", `this node has a copy of partition ${id} already`);
+      throw new TrubaError("BADCHANGE", `this node already has a replica of partition ${id}`);
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
 
-  /** Removes the partition's replica for good. Throws TrubaError BADCHANGE when there is none. */
+  /** Permanently removes the partition's replica. Throws TrubaError BADCHANGE if there is none. */
   async remove(id: number): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] === undefined)
-      throw new TrubaError("BADCHANGE", `this node has no copy of partition ${id} to remove`);
+      throw new TrubaError("BADCHANGE", `this node has no replica of partition ${id} to remove`);
     await this.#change(id, () => this.#remove(id));
   }
 
   /**
-   * Replaces a state by a store's checkpoint, which may be older, or by an empty one. Rejects when
-   * the node can go on no longer.
+   * Replaces a partition's state with the store's checkpoint, which may be older, or with an empty
+   * state. A rejection is fatal for the node.
    */
   restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
     return this.#change(id, async () => {
@@ -157,7 +161,7 @@ export class Replicas {
     });
   }
 
-  /** Waits for changes under way. */
+  /** Waits for replica changes in progress. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#changing.values());
   }
@@ -170,7 +174,9 @@ export class Replicas {
     return change;
   }
 
-  /** A state stays in memory while its successor loads; the memory limit allows for one such. */
+  /**
+   * Serializes loads: the old state stays in memory meanwhile, and the budget allows for only one.
+   */
   #oneAtATime(load: () => Promise<void>): Promise<void> {
     this.#loading = this.#loading.then(load, load);
     return this.#loading;
@@ -180,7 +186,7 @@ export class Replicas {
     const { disk } = this.#parts;
     const log = must(this.#logs[id]);
     const before = must(this.partitions[id]);
-    // It may be a later one than the message says.
+    // The received checkpoint may be newer than the one that the message announced.
     const { position, token } = readManifestState(received.state, id);
     const point = { position, token: Buffer.from(token, "hex") };
     // A checkpoint of the old state must not be written over the new one.
@@ -224,23 +230,23 @@ export class Replicas {
     plans[id] = undefined;
     this.groups[id] = undefined;
     this.#logs[id] = undefined;
-    this.#retire(before, "the copy left this node");
+    this.#retire(before, "the replica was removed from this node");
     logs.remove(id);
     stageMark(wal, id, replica);
     await this.#durable(() => wal.group(id).reset !== reset);
     await before.checkpointer.settled();
     await disk.drop(id);
-    // Over the store that begins anew.
+    // Recreate the placeholder, so that it uses the new, empty checkpoint store.
     this.#put(this.#make(id));
   }
 
-  /** Nothing of it is seen any more; an empty one stands in its place. */
+  /** Retires the partition and replaces it with an empty placeholder. */
   #retire(partition: Partition, why: string): void {
     partition.retire(why);
     this.#put(new Partition({ ...this.#partsOf(partition.id), log: new AbsentLog() }));
   }
 
-  /** Waits until `isDone` sees the staged records as durable. */
+  /** Waits until `isDone` reports that the staged records are durable. */
   async #durable(isDone: () => boolean): Promise<void> {
     const { clock, wake } = this.#parts.shared;
     while (!isDone()) {
@@ -295,15 +301,15 @@ export class Replicas {
     }
   }
 
-  /** The log must go on where the checkpoint ends, and not end before it. */
-  #mustMeet({ id, log, position }: Partition): void {
+  /** Checks that the log continues from the checkpoint without a gap and does not end before it. */
+  #checkLogMeetsCheckpoint({ id, log, position }: Partition): void {
     const { first, last } = log.status();
     if (first > position + 1) {
-      const text = `the log of partition ${id} begins at entry ${first}, its checkpoint ends at ${position}: what is between is lost`;
+      const text = `the log of partition ${id} begins at entry ${first}, but its checkpoint ends at ${position}: the entries in between are lost`;
       throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
     }
     if (last < position) {
-      const text = `the log of partition ${id} ends at entry ${last}, its checkpoint at ${position}: what is between is lost`;
+      const text = `the log of partition ${id} ends at entry ${last}, but its checkpoint ends at ${position}: the entries in between are lost`;
       throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
     }
   }
@@ -313,7 +319,7 @@ function damageOf({ id }: Partition, error: unknown): unknown {
   return isDamage(error) ? new ReplicaDamage(id, error) : error;
 }
 
-/** Whether the members have changed from one token to the other. */
+/** Whether `token` has an older membership configuration than `than`. */
 function isOlder(token: Uint8Array, than: Uint8Array): boolean {
   return decodeToken(token).configurationIndex < decodeToken(than).configurationIndex;
 }

@@ -1,25 +1,26 @@
 /**
- * How many replicas the cluster keeps of each partition. Unless a number was named, it grows with
- * the nodes that join, up to three. So a lone node does not count as under-replicated.
+ * The number of replicas that the cluster keeps of each partition. Unless it is set explicitly, it
+ * grows with the number of nodes, up to three. A standalone node therefore does not count as
+ * under-replicated.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 
-const unnamedMax = limits.replicationFactorUnnamedMax;
+const defaultMax = limits.replicationFactorUnnamedMax;
 
-/** As stored in `node.json`. The first version stored only the number, 3 if none was named. */
+/** The form stored in `node.json`. The first version stored only the number, with 3 for unset. */
 export interface StoredReplicationFactor {
   readonly replicationFactor: number;
-  /** Whether somebody has named it. */
+  /** Whether the factor was set explicitly. */
   readonly replicationFactorNamed?: boolean;
-  /** The last accepted option. It stays accepted after the number was changed at run time. */
+  /** The last accepted option. It remains accepted after the factor is changed at run time. */
   readonly replicationFactorOption?: number;
 }
 
-/** The stored form of a folder's first option. */
+/** Returns the stored form for a data directory's first start. */
 export function firstReplicationFactor(option: number | undefined): StoredReplicationFactor {
-  if (option === undefined) return { replicationFactor: unnamedMax, replicationFactorNamed: false };
+  if (option === undefined) return { replicationFactor: defaultMax, replicationFactorNamed: false };
   return {
     replicationFactor: option,
     replicationFactorNamed: true,
@@ -28,27 +29,30 @@ export function firstReplicationFactor(option: number | undefined): StoredReplic
 }
 
 /**
- * The stored form after a later start: the option names the number if none was named. Throws
- * TrubaError BADCONFIG when it contradicts the named one.
+ * Returns the stored form after a later start. The option sets the factor if it was unset. Throws
+ * TrubaError BADCONFIG if the option conflicts with an explicitly set factor.
  */
 export function laterReplicationFactor(
   stored: StoredReplicationFactor,
   option: number | undefined,
 ): StoredReplicationFactor {
   if (option === undefined) return stored;
-  if (!isNamed(stored)) return firstReplicationFactor(option);
+  if (!isExplicit(stored)) return firstReplicationFactor(option);
   const { replicationFactor, replicationFactorOption } = stored;
   if (option === replicationFactorOption) return stored;
   if (option === replicationFactor) return { ...stored, replicationFactorOption: option };
   throw new TrubaError(
     "BADCONFIG",
-    `replicationFactor is ${replicationFactor} in this data directory, and by an option it cannot become ${option}; ` +
-      `while the node runs it can: truba set replication-factor ${option}`,
+    `replicationFactor is ${replicationFactor} in this data directory, and a startup option cannot change it to ${option}; ` +
+      `change it while the node is running: truba set replication-factor ${option}`,
   );
 }
 
-function isNamed({ replicationFactor, replicationFactorNamed }: StoredReplicationFactor): boolean {
-  return replicationFactorNamed ?? replicationFactor !== unnamedMax;
+function isExplicit({
+  replicationFactor,
+  replicationFactorNamed,
+}: StoredReplicationFactor): boolean {
+  return replicationFactorNamed ?? replicationFactor !== defaultMax;
 }
 
 /** Throws TrubaError BADVALUE. */
@@ -63,51 +67,53 @@ export function readReplicationFactor(text: string): number {
 }
 
 /**
- * As {@link laterReplicationFactor}, for a member of a cluster: there the roster has the number,
- * `named` (0 = none), and no option changes it.
+ * Like {@link laterReplicationFactor}, for a cluster member. The factor, `named`, comes from the
+ * roster (0 if unset), and no option can change it.
  */
 export function memberReplicationFactor(
   stored: StoredReplicationFactor,
   { named, option }: { readonly named: number; readonly option: number | undefined },
 ): StoredReplicationFactor {
   if (option === undefined || option === stored.replicationFactorOption) return stored;
-  if (option === (named || unnamedMax)) return firstReplicationFactor(option);
+  if (option === (named || defaultMax)) return firstReplicationFactor(option);
   throw new TrubaError(
     "BADCONFIG",
-    `the replication factor of the cluster is ${named || `up to ${unnamedMax}`}, and this node names ${option}; ` +
-      `leave --replication-factor out, or change the cluster's: truba set replication-factor ${option}`,
+    `the replication factor of the cluster is ${named || `up to ${defaultMax}`}, but this node is configured with ${option}; ` +
+      `omit --replication-factor, or change the cluster's factor: truba set replication-factor ${option}`,
   );
 }
 
-/** The replication factor of a node that runs alone. */
+/** The replication factor of a standalone node. */
 export class ReplicationFactor {
   #stored: StoredReplicationFactor;
   readonly #write: (stored: StoredReplicationFactor) => void;
 
-  /** `write` makes it durable, or throws. */
+  /** `write` must store the value durably or throw. */
   constructor(stored: StoredReplicationFactor, write: (stored: StoredReplicationFactor) => void) {
     this.#stored = stored;
     this.#write = write;
   }
 
-  /** The number that holds when so many nodes have joined. */
+  /** Returns the effective factor for a cluster with this many nodes. */
   among(nodes: number): number {
-    return isNamed(this.#stored) ? this.#stored.replicationFactor : Math.min(nodes, unnamedMax);
+    return isExplicit(this.#stored) ? this.#stored.replicationFactor : Math.min(nodes, defaultMax);
   }
 
-  /** `undefined`: nobody has named one. */
+  /** The explicitly set factor, or `undefined`. */
   get named(): number | undefined {
-    return isNamed(this.#stored) ? this.#stored.replicationFactor : undefined;
+    return isExplicit(this.#stored) ? this.#stored.replicationFactor : undefined;
   }
 
-  /** Names another number; it is durable on return. Throws TrubaError DISKFULL. */
+  /** Sets the factor. Durable on return. Throws TrubaError DISKFULL. */
   set(count: number): void {
     const stored = { ...this.#stored, replicationFactor: count, replicationFactorNamed: true };
     try {
       this.#write(stored);
     } catch (error) {
       if (systemErrorCode(error) !== "ENOSPC") throw error;
-      throw new TrubaError("DISKFULL", "no room to write node.json", { cause: error });
+      throw new TrubaError("DISKFULL", "not enough disk space to write node.json", {
+        cause: error,
+      });
     }
     this.#stored = stored;
   }

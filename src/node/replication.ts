@@ -1,23 +1,23 @@
-/** The replicas that a node is to have, and those that it has retired. */
+/** Describes the replicas that a node should have, and those that it has retired. */
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
-/** One replica that a node is to have. */
+/** A replica that a node should have. */
 export interface ReplicaPlan {
-  /** Its id, and the partition's first members: the starting point of a replica without a log. */
+  /** The replica's id and the partition's initial members. Used if the replica has no log yet. */
   readonly bootstrap: ReplicaIdentity;
-  /** 0 = campaigns first. */
+  /** The election priority. The replica with 0 campaigns first. */
   readonly priority: number;
 }
 
-/** A replica that is gone from here for good (P7): a new one, under another id, must replace it. */
+/** A replica that this node has permanently lost (P7). One with a new id must replace it. */
 export interface RetiredReplica {
   readonly partition: number;
   readonly replica: ReplicaId;
   readonly reason: string;
 }
 
-/** A member's replica. Every group began as the first node's alone; its log tells the rest. */
+/** A member's replica. Every group starts with only the founder; the log holds later changes. */
 export function memberReplica({
   replica,
   order,
@@ -28,7 +28,7 @@ export function memberReplica({
   return { ...soleReplica, bootstrap: { ...soleReplica.bootstrap, replica }, priority: order };
 }
 
-/** One node by itself: of every partition the only replica. */
+/** The plan for a standalone node, which has the only replica of every partition. */
 export const soleReplica: ReplicaPlan = {
   bootstrap: {
     replica: 1,

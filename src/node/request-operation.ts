@@ -1,4 +1,4 @@
-/** Requests as operations of the log, and outcomes as responses: to the machine of each verb. */
+/** Converts requests to log operations and outcomes to responses, using each verb's machine. */
 import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOf } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
@@ -12,7 +12,7 @@ import { workflowOperation, workflowResponse } from "../machines/workflows/workf
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 
-/** A verb's kind: see `VerbFacts`. Reads of records may stand in a group. */
+/** Returns a verb's kind: see `VerbFacts`. Record reads are allowed inside an atomic group. */
 export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
   return verbs[verb].kind;
 }
@@ -24,8 +24,8 @@ export function isRead(
 }
 
 /**
- * `tag`: for a session or run without one. Throws TrubaError for a bad request, and for any read
- * but that of one record.
+ * `tag` is the default for a session or run that has none. Throws TrubaError for an invalid
+ * request, and for any read other than a single-record read.
  */
 export function operationOf(
   asked: AnyRequest,
@@ -38,7 +38,7 @@ export function operationOf(
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
-/** `copies`: the nodes that hold a committed write, which answers about records tell. */
+/** `copies` is the number of nodes that hold a committed write; record responses report it. */
 export function responseOf(verb: Verb, outcome: Outcome, copies?: number): object {
   if (outcome.kind === "error") throw errorOf(outcome);
   if (isVerbOf("record.", verb)) return recordResponse(verb, outcome, copies);

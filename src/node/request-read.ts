@@ -1,6 +1,7 @@
 /**
- * Answers read requests, and finds a request's slot. A read is planned once, as a generator of
- * queries; the plan runs on local replicas without a wait, or over the routes.
+ * Executes read requests and finds a request's slot. Each read is planned as a generator of
+ * queries. The same plan runs either synchronously on local replicas or asynchronously over the
+ * routes.
  */
 import { must } from "../base/assert.ts";
 import { TrubaError, errorTable } from "../base/errors.ts";
@@ -19,7 +20,7 @@ import type { QueryOptions, Route } from "./routing/route.ts";
 
 type Name = "request" | "sessions";
 
-/** One query, and the partitions that are to answer it. */
+/** One query, and the partitions to run it on. */
 interface Step {
   readonly routes: readonly Route[];
   readonly name: Name;
@@ -55,7 +56,9 @@ export function readRequest(asked: AnyRequest, routes: readonly Route[]): object
   return next.value;
 }
 
-/** As {@link readRequest}, wherever the partitions are. One that does not answer fails the read. */
+/**
+ * Like {@link readRequest}, for local or remote partitions. Fails if any of them is unreachable.
+ */
 export async function queryRequest(
   asked: AnyRequest,
   routes: readonly Route[],
@@ -102,20 +105,21 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const pages = (yield step) as ResponseOf<"workflow.definitions">[];
     return { workflows: mergeWorkflows(pages.flatMap((page) => page.workflows)) };
   }
-  // Without a key it reads rows that every partition has.
-  const [response] = yield { ...step, routes: [at(routes, slot === "all" ? 0 : slot)] };
+  // A request without a key reads rows that every partition has, so partition 0 can serve it.
+  const [response] = yield { ...step, routes: [routeOfSlot(routes, slot === "all" ? 0 : slot)] };
   return response as object;
 }
 
-/** One partition after the other: `after` says where it stopped. */
+/** Lists sessions one partition at a time. `after` is the last session of the previous page. */
 function* listSessions(
   request: RequestOf<"session.list">,
   routes: readonly Route[],
 ): Plan<ResponseOf<"session.list">> {
   const { after, ...filter } = request;
   const count = Math.min(request.count ?? 100, limits.listMaxCount);
-  const first = after === undefined ? 0 : at(routes, sessionSlot(after)).id;
-  const only = filter.tag === undefined ? undefined : at(routes, slotOf(checkedTag(filter.tag)));
+  const first = after === undefined ? 0 : routeOfSlot(routes, sessionSlot(after)).id;
+  const only =
+    filter.tag === undefined ? undefined : routeOfSlot(routes, slotOf(checkedTag(filter.tag)));
   const sessions: SessionInfo[] = [];
   let usedBytes = 0;
   for (const route of routes.slice(first)) {
@@ -131,12 +135,12 @@ function* listSessions(
   return { sessions };
 }
 
-/** One partition after the other, too. */
+/** Lists runs one partition at a time, like {@link listSessions}. */
 function* listRuns(
   { after, count = 100, ...filter }: RequestOf<"workflow.list">,
   routes: readonly Route[],
 ): Plan<ResponseOf<"workflow.list">> {
-  const first = after === undefined ? 0 : at(routes, sessionSlot(after)).id;
+  const first = after === undefined ? 0 : routeOfSlot(routes, sessionSlot(after)).id;
   const runs: RunInfo[] = [];
   for (const route of routes.slice(first)) {
     if (runs.length >= count) break;
@@ -149,6 +153,6 @@ function* listRuns(
   return { runs };
 }
 
-function at(routes: readonly Route[], slot: number): Route {
+function routeOfSlot(routes: readonly Route[], slot: number): Route {
   return must(routes[partitionOfSlot(slot, routes.length)]);
 }

@@ -1,4 +1,4 @@
-/** The request id of a write, and the tags that decide where a new session goes. */
+/** Request ids of writes, and the tags that determine the partition of a new session. */
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
 import { badRequestId } from "../machines/once/request-id.ts";
@@ -23,13 +23,13 @@ export function requestIdOf({
   return bytes;
 }
 
-/** Whether it opens a session or a run, and leaves the choice of its tag to the node. */
+/** Whether the request creates a session or run and leaves the choice of its tag to the node. */
 export function lacksTag({ verb, request }: AnyRequest): boolean {
   if (verb === "session.new") return request.tag === undefined;
   return verb === "workflow.start" && request.id === undefined;
 }
 
-/** The tag that a request's key has, or a tag of the same slot. */
+/** Returns the tag of the request's key, or another tag with the same slot. */
 export function tagOfRequest({ request }: AnyRequest): string | undefined {
   if ("workflow" in request && "id" in request) return tagOfRun(request.id);
   if ("queue" in request) return tagOfKey(request.queue);

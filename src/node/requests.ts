@@ -1,7 +1,7 @@
 /**
- * Runs requests on a node, for every surface: writes through the log, reads behind a barrier, takes
- * that wait without polling, groups. HTTP and the embedded library use `call`; RESP, which answers
- * in order, uses `submit`.
+ * Executes requests on a node, for every surface. Writes and atomic groups go through the log,
+ * reads wait for a read barrier, and takes block without polling. HTTP and the embedded library use
+ * `call`. RESP, which must reply in order, uses `submit`.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
@@ -35,19 +35,19 @@ import { Watches } from "./watches.ts";
 
 export interface RequestContext {
   readonly owner: Owner;
-  /** Of a write: exactly once (P3). */
+  /** Makes a write take effect exactly once (P3). */
   readonly requestId?: string | undefined;
-  /** Of a session or run that names none: the tag of its group. */
+  /** The default tag for a new session or run, taken from its atomic group. */
   readonly tag?: string | undefined;
-  /** Gives up waiting. An operation already in the log is still done. */
+  /** Cancels the wait. An operation that is already in the log is still applied. */
   readonly signal?: AbortSignal | undefined;
-  /** Of a read: `local` takes no barrier unless it finds nothing. Default `linearizable`. */
+  /** For reads: `local` skips the read barrier unless nothing is found. Default `linearizable`. */
   readonly consistency?: "linearizable" | "local" | undefined;
 }
 
-/** The node, as requests see it. */
+/** The parts of the node that requests use. */
 export interface RequestedNode {
-  /** Partitions by number; objects may be replaced, so they are asked for each time. */
+  /** The partitions by number. The objects may be replaced, so look them up on each use. */
   readonly replicas: { readonly partitions: readonly Partition[]; readonly logClock: LogClock };
   readonly routes: readonly Route[];
   readonly clock: Clock;
@@ -58,9 +58,9 @@ export interface RequestedNode {
   /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
   readonly pipelineMaxBytes: number;
-  /** No other node takes writes, so the local state has every acknowledged write. */
+  /** Whether no other node accepts writes, so that the local state has every acknowledged write. */
   isAlone(): boolean;
-  /** Nodes that surely hold a committed write. */
+  /** The number of nodes that are guaranteed to hold a committed write. */
   replicaCount(): number;
 }
 
@@ -68,7 +68,7 @@ export class Requests {
   readonly takes: Takes;
   readonly owners: Owners;
   readonly watches: Watches;
-  /** A caller that submits operations directly must ask it first. */
+  /** Backpressure. A caller that submits operations directly must check it first. */
   readonly room: Room;
   readonly #node: RequestedNode;
 
@@ -95,37 +95,37 @@ export class Requests {
     return Math.min(...this.#node.routes.map(({ level }) => level));
   }
 
-  /** Log time: by it leases and expiries are measured, and clients are told it. */
+  /** The log time, which measures leases and expiries and is reported to clients. */
   get logTimeMs(): number {
     return must(this.#node.replicas.partitions[0]).time.now();
   }
 
-  /** Has `listener` told when log time has jumped. */
+  /** Calls `listener` whenever log time jumps. */
   onTimeJump(listener: () => void): void {
     this.#node.replicas.logClock.watch(listener);
   }
 
-  /** When it is full, requests with an id should wait before they are submitted. */
+  /** The capacity for request ids. While it is full, requests with an id should wait. */
   get idRoom(): RequestIdRoom {
     return this.#node.idRoom;
   }
 
-  /** An owner for a connection that begins. */
+  /** Creates the owner for a new connection. */
   openOwner(listener?: OwnerListener): Owner {
     return this.owners.open(listener);
   }
 
-  /** Releases an ended connection's holdings. Its waiting takes must have been given up. */
+  /** Releases a closed connection's work. Its waiting takes must already be cancelled. */
   closeOwner(owner: Owner, isOrderly = false): void {
     this.owners.close(owner, isOrderly);
   }
 
-  /** The owner may hold something on this slot from now on. */
+  /** Records that the owner may hold work in this slot's partition. */
   mayHold(owner: Owner, slot: number): void {
     this.owners.mayHold(owner, this.routeOf(slot).id);
   }
 
-  /** Does one request. Rejects with TrubaError, or with the signal's reason. */
+  /** Executes one request. Rejects with TrubaError, or with the signal's reason. */
   call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
@@ -213,7 +213,7 @@ export class Requests {
     });
     if (outcome.kind === "aborted") {
       const { index, code, text } = outcome;
-      const message = `operation ${index} was refused, nothing was applied: ${code} ${text}`;
+      const message = `operation ${index} was rejected, so nothing was applied: ${code} ${text}`;
       throw new TrubaError("EXECABORT", message, { cause: { index, code, text } });
     }
     if (outcome.kind === "group")
@@ -224,7 +224,7 @@ export class Requests {
   }
 
   /**
-   * As {@link atomic}, without a promise: the outcome is `group`, `aborted` or `error`. Throws
+   * Like {@link atomic}, but passes the outcome (`group`, `aborted` or `error`) to `sink`. Throws
    * TrubaError for a bad request.
    */
   submitGroup(
@@ -250,8 +250,8 @@ export class Requests {
   }
 
   /**
-   * Runs a write or a take; the outcome goes to the sink, a refusal at once. Returns a cancel
-   * function for a take that waits. Throws TrubaError for a bad request.
+   * Submits a write or a take. The outcome goes to `sink`, immediately if it is a rejection.
+   * Returns a cancel function for a take that waits. Throws TrubaError for a bad request.
    */
   submit(
     verb: Verb,
@@ -284,15 +284,15 @@ export class Requests {
     return undefined;
   }
 
-  /** A write, or a read of one record, as an operation. Throws TrubaError. */
+  /** Converts a write or a single-record read to an operation. Throws TrubaError. */
   operation(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Operation {
     const asked = { verb, request } as AnyRequest;
-    // Made only where needed: nearly every operation goes without.
+    // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context.tag ?? this.newTag(context)) : "";
     return operationOf(asked, { owner: context.owner, tag });
   }
 
-  /** `outcome` is that of the verb's operation. Throws TrubaError if it is an error. */
+  /** Converts the outcome of the verb's operation to a response. Throws TrubaError for an error. */
   response(verb: Verb, outcome: Outcome): object {
     return responseOf(verb, outcome);
   }
@@ -304,8 +304,8 @@ export class Requests {
   }
 
   /**
-   * Resolves when the local state has every write acknowledged before the call; `undefined`: it has
-   * already. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
+   * Resolves once the local state has every write acknowledged before the call. Returns `undefined`
+   * if it already does. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
    */
   barrier(slot: number | "all"): Promise<void> | undefined {
     if (this.isAlone) return undefined;
@@ -313,12 +313,12 @@ export class Requests {
     return Promise.all(this.#node.routes.map((route) => route.barrier())).then(() => {});
   }
 
-  /** Reads the state as it is here now. Throws TrubaError. */
+  /** Reads the current local state, without a barrier. Throws TrubaError. */
   read(verb: Verb, request: RequestOf<Verb>): object {
     return readRequest({ verb, request } as AnyRequest, this.#node.routes);
   }
 
-  /** As {@link read}, but `undefined` if this replica lacks the record, queue, task or session. */
+  /** Like {@link read}, but returns `undefined` for a missing record, queue, task or session. */
   find(verb: Verb, request: RequestOf<Verb>): object | undefined {
     try {
       const response = this.read(verb, request);
@@ -358,7 +358,7 @@ export class Requests {
     if (kind !== "write" && asked.verb !== "record.get")
       throw new TrubaError(
         "NOTSUPPORTED",
-        `request ${index} is ${asked.verb}, which cannot stand in a group`,
+        `request ${index} is ${asked.verb}, which is not allowed in an atomic group`,
       );
     if (!lacksTag(asked)) return this.operation(asked.verb, asked.request, context);
     const tag = requests.map(tagOfRequest).find((each) => each !== undefined);
@@ -371,7 +371,7 @@ export class Requests {
     if (other < 0) return partition;
     throw new TrubaError(
       "CROSSSLOT",
-      `requests 0 and ${other} of the group are on different partitions; give their keys one {tag}, or create the database with --partitions 1`,
+      `requests 0 and ${other} of the group are on different partitions; give their keys the same {tag}, or create the database with --partitions 1`,
     );
   }
 
@@ -380,11 +380,11 @@ export class Requests {
     return must(routes[partitionOfSlot(slot, routes.length)]);
   }
 
-  /** Of a session without one: from the request id, so that a repeat goes to the same partition. */
+  /** Picks a tag for a new session. Using the request id sends a retry to the same partition. */
   newTag({ requestId }: Pick<RequestContext, "requestId">): string {
     if (requestId === undefined) return randomHex(this.#node.random, 4);
     const plain = plainRequestId(requestId);
-    // Version 0.3.0 took it as it was spelled.
+    // Version 0.3.0 derived the tag from the request id without normalizing it.
     const released = plain === requestId ? undefined : tagOfId(requestId);
     if (released === undefined) return tagOfId(plain);
     const { local } = this.routeOf(slotOf(Buffer.from(released, "latin1")));

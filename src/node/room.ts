@@ -1,7 +1,7 @@
 /**
- * Backpressure on gathered and uncommitted operations. Without room, callers wait first come first
- * served, and their connections are not read: a burst is slowed, not refused. Room never depends on
- * a client, since pending operations are either committed or given up.
+ * Applies backpressure to buffered and uncommitted operations. At capacity, callers wait in arrival
+ * order and their connections are not read, so a burst is slowed instead of rejected. No client can
+ * hold on to capacity, because pending operations are always either committed or failed.
  */
 import { limits } from "../base/limits.ts";
 import type { PipelineLoad } from "../partition/gather.ts";
@@ -13,7 +13,9 @@ export class Room {
   readonly #waiting = new Set<() => void>();
   #serving = false;
 
-  /** `refuses`: whether operations are refused anyway; then no caller waits. */
+  /**
+   * `refuses` returns whether operations are being rejected anyway, in which case no caller waits.
+   */
   constructor(
     load: PipelineLoad,
     refuses: () => boolean,
@@ -24,45 +26,45 @@ export class Room {
     this.#refuses = refuses;
   }
 
-  /** Callers that wait. */
+  /** The number of waiting callers. */
   get waiting(): number {
     return this.#waiting.size;
   }
 
-  /** Whether {@link admits} has to be asked. */
+  /** Whether callers must check {@link admits}. */
   get isTight(): boolean {
-    return this.#waiting.size > 0 || this.#isOver();
+    return this.#waiting.size > 0 || this.#isOverLimit();
   }
 
-  /** Whether an operation may come now. If not, `goOn` is queued and called once, to retry. */
-  admits(goOn: () => void): boolean {
-    if ((this.#serving || this.#waiting.size === 0) && this.#isFree()) return true;
-    this.#waiting.add(goOn);
+  /** Whether an operation may be submitted. If not, `resume` is queued and later called once. */
+  admits(resume: () => void): boolean {
+    if ((this.#serving || this.#waiting.size === 0) && this.#mayProceed()) return true;
+    this.#waiting.add(resume);
     return false;
   }
 
-  /** The caller waits no more. */
-  leave(goOn: () => void): void {
-    this.#waiting.delete(goOn);
+  /** Removes a waiting caller. */
+  leave(resume: () => void): void {
+    this.#waiting.delete(resume);
   }
 
-  /** Resumes callers while there is room. Called after each turn, and when refusals begin. */
+  /** Resumes callers while there is capacity. Called after each turn, and when rejections begin. */
   serve(): void {
     if (this.#serving || this.#waiting.size === 0) return;
     this.#serving = true;
-    for (const goOn of this.#waiting) {
-      if (!this.#isFree()) break;
-      this.#waiting.delete(goOn);
-      goOn();
+    for (const resume of this.#waiting) {
+      if (!this.#mayProceed()) break;
+      this.#waiting.delete(resume);
+      resume();
     }
     this.#serving = false;
   }
 
-  #isFree(): boolean {
-    return !this.#isOver() || this.#refuses();
+  #mayProceed(): boolean {
+    return !this.#isOverLimit() || this.#refuses();
   }
 
-  #isOver(): boolean {
+  #isOverLimit(): boolean {
     const { bytes, operations } = this.#load;
     return bytes > this.#maxBytes || operations > limits.pipelineMaxOperations;
   }

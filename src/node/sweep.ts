@@ -1,9 +1,11 @@
 /**
- * Purging and reviving. Each operation handles a bounded number of rows, so that it holds up no
- * others. A sweep repeats it until no row is left, and answers with the sum.
+ * Purges or revives tasks. Each operation handles a bounded number of rows, so that it does not
+ * delay other operations. A sweep repeats the operation until no row is left, and responds with the
+ * total.
  *
  * Each operation gets an id derived from the request id, if any, and covers only rows that existed
- * at the first. So a retry finishes the work, answers the same sum, and touches no later row (P3).
+ * at the first operation. A retry therefore finishes the work, returns the same total, and touches
+ * no later row (P3).
  */
 import { createHash } from "node:crypto";
 import { plainRequestId } from "../machines/once/request-id.ts";
@@ -25,7 +27,9 @@ interface SweepParts {
 export class Sweep implements OutcomeSink {
   readonly #parts: SweepParts;
   #count = 0;
-  /** The operation number at our first operation; later rows are left alone. 0 = not yet known. */
+  /**
+   * The number of the sweep's first operation, or 0 if not yet known. Later rows are not touched.
+   */
   #upTo = 0;
   #requestId: string | undefined;
   #operations = 0;
@@ -50,7 +54,7 @@ export class Sweep implements OutcomeSink {
       sink.settle(tag, { kind: "count", count: this.#count });
       return;
     }
-    // A host adds the number to its answer.
+    // For a forwarded sweep, the host includes the operation number in the outcome.
     if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
     const next =
       asked.verb === "queue.purge"
@@ -59,10 +63,10 @@ export class Sweep implements OutcomeSink {
     this.#submit(next, this.#nextId());
   }
 
-  /** A refusal says that nothing was done, which is not so here. */
+  /** Reports UNKNOWNOUTCOME, because an ordinary error would imply that nothing was applied. */
   #interrupted(outcome: Outcome): Outcome {
     if (outcome.kind !== "error") return outcome;
-    const text = `${this.#count} were handled, then ${outcome.code} ${outcome.text}`;
+    const text = `interrupted after ${this.#count} tasks: ${outcome.code} ${outcome.text}`;
     return errorOutcome("UNKNOWNOUTCOME", text, outcome.retryAfterMs);
   }
 
@@ -72,9 +76,7 @@ export class Sweep implements OutcomeSink {
     return Buffer.from(createHash("sha256").update(text).digest("base64url"), "latin1");
   }
 
-  /**
-   * Seals the entry after the operation, so that many sweeps do not form one long piece of work.
-   */
+  /** Seals the entry after the operation, so that many sweeps are not applied in one long step. */
   #submit(operation: Operation, requestId: Buffer | undefined): void {
     this.#parts.route.submit(operation, this, 0, requestId);
     this.#parts.route.seal();

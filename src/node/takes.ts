@@ -1,4 +1,4 @@
-/** Pops and takes, once or as subscriptions, on the partitions of a node. */
+/** Pops tasks and takes sessions from a node's partitions, as single requests or subscriptions. */
 import type { Clock } from "../base/time/clock.ts";
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -20,12 +20,14 @@ import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 /** Receives a subscription's items. */
 export interface ItemsSink<Item> {
   items(items: readonly Item[]): void;
-  /** It brings nothing more. Told once, unless it was closed. */
+  /** Called once when the subscription fails. Not called after it has been closed. */
   ended(error: TrubaError): void;
 }
 
 export interface TakeSubscription {
-  /** It may bring so many more. `ahead`: as in {@link Takes.tasks}; default: as before. */
+  /**
+   * Allows `count` more items. See {@link Takes.tasks} for `ahead`, which is unchanged if omitted.
+   */
   credit(count: number, ahead?: number): void;
   close(): void;
 }
@@ -34,11 +36,11 @@ interface TakesParts {
   readonly clock: Clock;
   readonly routes: readonly Route[];
   submit(operation: Operation, sink: OutcomeSink, tag: number): void;
-  /** The owner may hold something of the partition from now on. */
+  /** Records that the owner may hold work in the partition. */
   holds(owner: Owner, partition: number): void;
 }
 
-const nobody: OutcomeSink = { settle: () => {} };
+const ignoreOutcome: OutcomeSink = { settle: () => {} };
 
 export class Takes {
   readonly #parts: TakesParts;
@@ -48,27 +50,31 @@ export class Takes {
     this.#parts = parts;
   }
 
-  /** Pops and takes that wait, on all partitions; one of sessions counts on each. */
+  /** The number of waiters on all partitions. A session take counts once per partition. */
   get waiting(): number {
     let count = 0;
     for (const { waiters } of this.#parts.routes) count += waiters.count;
     return count;
   }
 
-  /** The node is about to stop. Subscriptions stay open, since their end would end their leases. */
+  /**
+   * Stops deliveries before shutdown. Subscriptions stay open: closing them would end their leases.
+   */
   pause(): void {
     this.#isPaused = true;
     for (const { waiters } of this.#parts.routes) waiters.isPaused = true;
   }
 
-  /** See `Requests.checkSubscription`. A lost partition must not stop the others' sessions. */
+  /**
+   * See `Requests.checkSubscription`. A leaderless partition must not block sessions on the others.
+   */
   async check(source: WorkSource): Promise<void> {
     const all = "queue" in source ? [this.#queue(source, detached).route] : this.#parts.routes;
     const led = all.filter(({ lacksLeader }) => !lacksLeader);
     await Promise.all((led.length > 0 ? led : all).map((route) => route.query("source", source)));
   }
 
-  /** Returns how to give up waiting. Throws TrubaError for a bad request. */
+  /** Returns a function that cancels the wait. Throws TrubaError for a bad request. */
   pop(
     request: RequestOf<"queue.pop">,
     owner: Owner,
@@ -79,7 +85,7 @@ export class Takes {
     this.#mustNotBePaused();
     const waitMs = checkedWait(request.waitMs);
     this.#parts.holds(owner, route.id);
-    // A missing queue is an error, which the log decides; `default` is made by its first push.
+    // The log decides whether a missing queue is an error. `default` is created by its first push.
     const { queue } = request;
     if (waitMs === 0 || isMissing(route, queue)) {
       this.#parts.submit(asked, sink, tag);
@@ -92,7 +98,7 @@ export class Takes {
     );
   }
 
-  /** Takes due sessions, on whichever partition they are. */
+  /** Takes due sessions from any partition. */
   take(
     request: RequestOf<"session.take">,
     owner: Owner,
@@ -111,8 +117,9 @@ export class Takes {
   }
 
   /**
-   * `ahead`: so much of the credit is for tasks that the consumer cannot start at once. Throws
-   * TrubaError for a bad request, NOTLEADER, OVERLOADED.
+   * Subscribes to a queue. `ahead` is the part of the credit for prefetched tasks, which the
+   * consumer cannot start immediately. Throws TrubaError for a bad request, or with NOTLEADER or
+   * OVERLOADED.
    */
   tasks(
     request: {
@@ -145,13 +152,16 @@ export class Takes {
     });
   }
 
-  /** Throws TrubaError for a bad request, NOTLEADER, OVERLOADED. */
+  /**
+   * Subscribes to sessions. Throws TrubaError for a bad request, or with NOTLEADER or OVERLOADED.
+   */
   sessions(
     request: { readonly kinds: readonly string[]; readonly credit: number },
     owner: Owner,
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
-    // A subscription would leave out for good a replica that is still coming or loading.
+    // Otherwise the subscription would permanently skip a replica that is still arriving or
+    // loading.
     for (const route of this.#parts.routes) route.mustTake();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
@@ -161,7 +171,7 @@ export class Takes {
     });
   }
 
-  /** Where a queue is, and how it is popped. The request is checked here, completely. */
+  /** Validates a pop request, and returns the queue's route and the pop operation. */
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
@@ -178,10 +188,10 @@ export class Takes {
       operationOf({ verb: "session.take", request: { ...request, count } }, { owner, tag: "" });
     operation(request.count ?? 1);
     const all = this.#parts.routes;
-    // A fully replicated node goes on with its other partitions while it rebuilds a replica.
+    // A fully replicated node keeps serving its other partitions while it rebuilds a replica.
     const routes = all.filter(({ local, mayForward }) => mayForward || local?.serves === true);
     (routes[0] ?? must(all[0])).mustTake();
-    // An unknown kind is an error, not something to wait for.
+    // An unknown kind fails immediately instead of waiting.
     const stack = routes.find(({ local }) => local?.serves === true)?.local?.stack;
     for (const kind of request.kinds) stack?.sessions.mustHaveKind(kind);
     for (const { id } of routes) this.#parts.holds(owner, id);
@@ -193,7 +203,7 @@ export class Takes {
     wait: { count: number; waitMs: number },
     answer: { sink: OutcomeSink; tag: number },
   ): () => void {
-    this.#mustHaveRoom();
+    this.#mustHaveCapacity();
     const take = new WaitingTake(parts, {
       ...wait,
       clock: this.#parts.clock,
@@ -209,7 +219,7 @@ export class Takes {
   ): TakeSubscription {
     checkCredit(credit, 0);
     checkCredit(ahead, 0, "ahead");
-    this.#mustHaveRoom();
+    this.#mustHaveCapacity();
     const waiter = new CreditWaiter(parts, {
       credit,
       ahead,
@@ -231,17 +241,17 @@ export class Takes {
     throw new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
   }
 
-  #mustHaveRoom(): void {
+  #mustHaveCapacity(): void {
     this.#mustNotBePaused();
     if (this.waiting < limits.waitersMaxCount) return;
     throw new TrubaError(
       "OVERLOADED",
-      `${this.waiting} pops and subscriptions wait; the limit is ${limits.waitersMaxCount}`,
+      `${this.waiting} pops and subscriptions are waiting; the limit is ${limits.waitersMaxCount}`,
       { retryAfterMs: limits.overloadedRetryAfterMs },
     );
   }
 
-  /** Returns unwanted tasks as if they had never been handed out. */
+  /** Builds a function that releases unwanted tasks as if they had never been delivered. */
   #nack(queue: string): (outcome: Outcome) => void {
     return (outcome) => {
       if (outcome.kind !== "tasks" || outcome.tasks.length === 0) return;
@@ -249,21 +259,21 @@ export class Takes {
       const request = { queue, leases, uncounted: true };
       this.#parts.submit(
         operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }),
-        nobody,
+        ignoreOutcome,
         0,
       );
     };
   }
 
-  /** Returns unwanted sessions as if they had never been handed out. */
+  /** Releases unwanted sessions as if they had never been delivered. */
   readonly giveBack = (outcome: Outcome): void => {
     if (outcome.kind !== "sessions") return;
     for (const session of outcome.sessions)
-      this.#parts.submit(giveBackOperation(session), nobody, 0);
+      this.#parts.submit(giveBackOperation(session), ignoreOutcome, 0);
   };
 }
 
-/** Whether the local replica lacks the queue. For a forwarded partition, the first hint tells. */
+/** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: Route, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
 }

@@ -1,7 +1,8 @@
 /**
- * Decides when a turn runs. No timer is involved: a turn follows the event loop's round of reads.
- * While each round brings more operations, the turn waits for the next round, so that they share
- * one sync. It waits for at most `turnPatienceMs`, and never for a single operation.
+ * Decides when a turn runs. It uses no timer: a turn follows the event loop's round of socket
+ * reads. While each round brings more operations, the turn is deferred to the next round, so that
+ * they share one sync. It is deferred by at most `turnPatienceMs`, and never for a single
+ * operation.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -9,24 +10,24 @@ import { limits } from "../base/limits.ts";
 interface TurnScheduleParts {
   readonly clock: Clock;
   readonly turn: () => void;
-  /** Operations that a turn would write to the log now. */
+  /** The number of operations that a turn would write to the log if it ran immediately. */
   readonly gathered: () => number;
 }
 
 export class TurnSchedule {
-  /** A turn will come. While it is set, {@link wake} does nothing. */
+  /** Whether a turn is already scheduled. While it is set, {@link wake} does nothing. */
   asked = true;
   readonly #parts: TurnScheduleParts;
-  /** Of the waiting (monotonic). */
+  /** The monotonic time until which the turn may be deferred. */
   #endMs = 0;
-  /** The operations after the last round; 0 = no turn waits. */
+  /** The operation count after the last round, or 0 if no turn is being deferred. */
   #gathered = 0;
 
   constructor(parts: TurnScheduleParts) {
     this.#parts = parts;
   }
 
-  /** Asks for a turn. */
+  /** Requests a turn. */
   wake(): void {
     if (this.asked) return;
     this.asked = true;

@@ -1,9 +1,9 @@
 /**
- * The turn that serves all partitions of a node, and its triggers.
+ * Runs the turns that serve all partitions of a node, and the timers that trigger them.
  *
- *     turn   seal batches → one write and fdatasync for all → apply commits → tell the surfaces
+ *     turn   seal batches → one write and fdatasync for all → apply commits → send responses
  *
- * During a slow sync operations gather, while messages, reads and applying go on.
+ * During a slow sync, new operations are buffered, while messages, reads and applying continue.
  */
 import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
@@ -17,41 +17,39 @@ import type { Wal } from "../wal/wal.ts";
 import type { Replicas } from "./replicas.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 
-/** The node, as its turns see it. */
+/** The parts of the node that the turns use. */
 export interface TurningNode {
-  /** No turn does anything any more. */
+  /** Whether the node has stopped or failed, after which turns do nothing. */
   hasEnded(): boolean;
-  /** Writes wait for disk space. */
+  /** Whether writes are waiting for disk space. */
   isDiskFull(): boolean;
   fail(error: Error): void;
-  /** Outcomes have been settled. */
+  /** Called after a turn has settled its outcomes. */
   turnEnded(): void;
   secondPassed(): void;
   tickPassed(): void;
 }
 
-/**
- * Another user of the node's turns: it gathers for the same log, and hears when that is durable.
- */
+/** Another user of the node's turns. It writes to the same WAL and checks when that is durable. */
 export interface Guest {
-  /** There is something that {@link seal} would stage. */
+  /** Whether {@link seal} has anything to stage. */
   readonly gathered: boolean;
-  /** Nothing is in hand. */
+  /** Whether nothing is pending. */
   readonly idle: boolean;
-  /** Stages the gathered records; called while the log is not busy. */
+  /** Stages the buffered records. Called only while the log is not busy. */
   seal(): void;
   /** Checks which records have become durable; called in every turn. */
   confirm(): void;
 }
 
-/** The engine of a log in a store. The write-ahead log then holds documents only. */
+/** The engine for a log in a store. With it, the write-ahead log holds only documents. */
 interface TurningStore {
   readonly busy: boolean;
   flush(): void;
   look(): void;
 }
 
-const lookEveryMs = logClockLookMs;
+const checkEveryMs = logClockLookMs;
 
 export class Turns {
   readonly #clock: Clock;
@@ -62,17 +60,19 @@ export class Turns {
   readonly #load: PipelineLoad;
   readonly #node: TurningNode;
   readonly #guest: () => Guest | undefined;
-  /** No turn before {@link begin}. */
+  /** Schedules no turn until {@link begin} is called. */
   readonly schedule: TurnSchedule;
   readonly #timers = new Map<"second" | "tick", Timer>();
-  /** Looks in a row, one a second, that found writes waiting and none committed. */
-  #silentLooks = 0;
-  /** The count of commits at the last look. */
+  /**
+   * The number of consecutive once-a-second checks that found writes pending and none committed.
+   */
+  #stalledChecks = 0;
+  /** The commit count at the last check. */
   #committed = 0;
-  /** The partition that goes first. */
+  /** The partition that is applied first in the next turn. */
   #first = 0;
   #isTicking = false;
-  /** A round of batches has left since the last tick. */
+  /** Whether a round of batches has been sealed since the last tick. */
   #mayHold = false;
 
   constructor(parts: {
@@ -83,7 +83,7 @@ export class Turns {
     replicas: Replicas;
     load: PipelineLoad;
     node: TurningNode;
-    /** `undefined` until it has been opened. */
+    /** Returns `undefined` until the guest has been opened. */
     guest: () => Guest | undefined;
   }) {
     this.#clock = parts.clock;
@@ -101,7 +101,7 @@ export class Turns {
     });
   }
 
-  /** `ticking`: the groups have other replicas, for which time counts. */
+  /** `ticking` is true if the Raft groups have other replicas and therefore need ticks. */
   begin(ticking: boolean): void {
     this.schedule.asked = false;
     this.wake();
@@ -109,7 +109,7 @@ export class Turns {
     if (ticking) this.beginTicks();
   }
 
-  /** The groups have other replicas from now on. */
+  /** Starts the Raft ticks. Called once the groups have other replicas. */
   beginTicks(): void {
     if (!this.#isTicking) this.#everyTick();
     this.#isTicking = true;
@@ -119,7 +119,7 @@ export class Turns {
     for (const timer of this.#timers.values()) timer.cancel();
   }
 
-  /** Asks for a turn. */
+  /** Requests a turn. */
   wake(): void {
     this.schedule.wake();
   }
@@ -129,14 +129,15 @@ export class Turns {
   }
 
   /**
-   * A leader has one round of batches in flight, so that more operations share its three syncs.
-   * Each tick lets a round pass, so that a stuck partition does not stop the others.
+   * A leader keeps only one round of batches in flight, so that more operations share its three
+   * syncs. Each tick lets another round through, so that a stuck partition does not block the
+   * others.
    */
   get #holdsBatches(): boolean {
     return this.#mayHold && this.#replicas.partitions.some(({ isCommitting }) => isCommitting);
   }
 
-  /** Whether a turn would hand the gathered operations to the node's own log. */
+  /** Whether a turn would pass the buffered operations to the local log. */
   get #sealsNow(): boolean {
     return this.#store === undefined && !this.#logs.busy && !this.#holdsBatches;
   }
@@ -158,7 +159,7 @@ export class Turns {
         const { asked } = this.schedule;
         this.schedule.asked = true;
         this.#logs.flush();
-        // Sealing may have asked for the next turn: a second one beside it would ask for two more.
+        // Restore the flag: sealing may have scheduled a turn, and duplicate turns would multiply.
         this.schedule.asked = asked;
       }
       if (this.#node.hasEnded()) return;
@@ -183,7 +184,7 @@ export class Turns {
       const partition = must(partitions[index]);
       if (!partition.hasNews) continue;
       const nowMs = applied ? this.#clock.monotonicMs() : sinceMs;
-      // Another one like the last would end too late.
+      // Stop if another partition as slow as the last one would miss the deadline.
       if (applied && 2 * nowMs - sinceMs > deadline) {
         this.#first = index;
         this.wake();
@@ -196,18 +197,18 @@ export class Turns {
   }
 
   /**
-   * Seals an idle log, and stops the node when pending writes stay uncommitted for too long. That
-   * is counted in looks, so a stall of the process counts once: the disk may have finished
-   * meanwhile.
+   * Seals an idle log, and stops the node if pending writes stay uncommitted for too long. Counts
+   * checks instead of elapsed time, so a pause of this process counts only once: the disk may have
+   * finished meanwhile.
    */
   #everySecond(): void {
-    const timer = checkAfter(this.#clock, lookEveryMs, () => {
+    const timer = checkAfter(this.#clock, checkEveryMs, () => {
       if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
       for (const partition of this.#replicas.partitions) partition.look();
       this.#node.secondPassed();
       this.#store?.look();
-      // Among others only the own disk counts: their absence is no reason to stop.
+      // In a cluster, watch only the local disk. Unreachable peers are no reason to stop.
       const hasOthers = this.#hasOthers;
       const waiting = hasOthers
         ? this.#logs.busy
@@ -216,13 +217,13 @@ export class Turns {
       // A write that waits for disk space has not failed.
       const isSilent = committed === this.#committed && waiting && !this.#node.isDiskFull();
       this.#committed = committed;
-      this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
-      const silentMs = this.#silentLooks * lookEveryMs;
+      this.#stalledChecks = isSilent ? this.#stalledChecks + 1 : 0;
+      const silentMs = this.#stalledChecks * checkEveryMs;
       if (silentMs > limits.confirmSilenceMaxMs) {
         this.#node.fail(new TrubaError("STOPPED", `no write was confirmed for ${silentMs} ms`));
         return;
       }
-      // Wakes for work that came meanwhile, and for a checkpoint that failed before.
+      // The wake-up covers work that arrived meanwhile, and retries a failed checkpoint.
       if (!this.#logs.busy && !this.#logs.ready) this.#wal.seal(() => this.wake());
       this.#everySecond();
     });

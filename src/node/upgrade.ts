@@ -1,14 +1,12 @@
-/**
- * Finishes a rolling upgrade, and reports one that is waiting. See docs/operations/upgrading.md.
- */
+/** Finishes a rolling upgrade, or reports an unfinished one. See docs/operations/upgrading.md. */
 import type { Logger } from "../base/logger.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import type { Node } from "./node.ts";
 
 /**
- * Raises the cluster to the highest feature level of this node, and resolves with it. If this is
- * interrupted after its first write, the leaders of the partitions complete it. Rejects as
- * `ClusterView.agreeOnLevel` does.
+ * Raises the cluster to this node's highest feature level, and resolves with that level. If the
+ * call is interrupted after its first write, the partition leaders complete the upgrade. Rejects
+ * with the same errors as `ClusterView.agreeOnLevel`.
  */
 export async function finishUpgrade(node: Node, without: readonly string[] = []): Promise<number> {
   const level = node.build.maxLevel;
@@ -18,7 +16,7 @@ export async function finishUpgrade(node: Node, without: readonly string[] = [])
   return level;
 }
 
-/** The operator's next step, or `undefined` if no upgrade is waiting. */
+/** Describes the operator's next step, or returns `undefined` if no upgrade is pending. */
 export function upgradeNotice({ cluster, build }: Node): string | undefined {
   if (cluster.level >= build.maxLevel) return undefined;
   const outdated = cluster.nodes().filter(({ maxLevel }) => maxLevel < build.maxLevel);
@@ -28,7 +26,7 @@ export function upgradeNotice({ cluster, build }: Node): string | undefined {
   return `the upgrade to feature level ${build.maxLevel} is not finished: ${first}${finish}`;
 }
 
-/** For the log of a node that has started. */
+/** Logs a warning at startup if an upgrade is unfinished. */
 export function warnOfUpgrade(node: Node, logger: Logger): void {
   const notice = upgradeNotice(node);
   if (notice !== undefined) logger.warn({}, notice);

@@ -1,9 +1,9 @@
 /**
- * Waiters for tasks or sessions: a pop that waits for one answer, and a lasting subscription. A
- * waiter for sessions is in the wait queues of several partitions at once; a count requested in one
- * is not requested in another.
+ * Waiters for tasks or sessions: a blocking pop or take, and a long-lived subscription. A session
+ * waiter is in the wait queues of several partitions at the same time. Items that it has requested
+ * from one partition are not also requested from another.
  *
- * Items that arrive after their waiter has left are given back at once.
+ * Items that arrive after their waiter has left are released immediately.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -17,15 +17,21 @@ import type { Route } from "./routing/route.ts";
 export interface WaitingParts {
   readonly routes: readonly Route[];
   readonly source: WorkSource;
-  /** The pop or take of so many, of which the consumer can start `startable` at once. */
+  /**
+   * Builds a pop or take of `count` items, of which the consumer can start `startable` immediately.
+   */
   operation(count: number, startable: number): Operation;
-  /** Whether a pop for a consumer without a free handler would get anything. Default: yes. */
+  /**
+   * Whether a pop for a consumer without a free handler would return anything. Defaults to true.
+   */
   mayPrefetch?(): boolean;
-  /** Gives back an outcome's items when the waiter has left. */
+  /** Releases an outcome's items after the waiter has left. */
   giveBack(outcome: Outcome): void;
 }
 
-/** The partition with the oldest due session first: in a fixed order, a backlog starves others. */
+/**
+ * Sorts partitions by oldest due session. With a fixed order, one backlog would starve the rest.
+ */
 function oldestFirst({ routes, source }: WaitingParts): readonly Route[] {
   if (!("kinds" in source)) return routes;
   const dueMs = ({ waiters }: Route): number =>
@@ -33,22 +39,23 @@ function oldestFirst({ routes, source }: WaitingParts): readonly Route[] {
   return routes.toSorted((a, b) => dueMs(a) - dueMs(b));
 }
 
-function enterLines(parts: WaitingParts, waiter: Waiter): void {
+function enterWaitQueues(parts: WaitingParts, waiter: Waiter): void {
   for (const { waiters } of oldestFirst(parts)) waiters.enter(parts.source, waiter);
 }
 
-/** The waiter wants more than it did. A partition sets no alarm for a waiter that wants nothing. */
-function noteQueues(parts: WaitingParts): void {
+/** Signals increased demand. A partition sets no timer for a waiter that wants nothing. */
+function notifyWaitQueues(parts: WaitingParts): void {
   for (const { waiters } of parts.routes) waiters.note(parts.source);
 }
 
-function leaveLines(parts: WaitingParts, waiter: Waiter): void {
+function leaveWaitQueues(parts: WaitingParts, waiter: Waiter): void {
   for (const { waiters } of parts.routes) waiters.leave(parts.source, waiter);
 }
 
 /**
- * Waits for the first available items, up to `count`. After `waitMs` the answer is empty, but only
- * once every partition has been looked at: a forwarded one may not have sent its first hint yet.
+ * Waits for the first available items, up to `count`. After `waitMs` the result is empty, but only
+ * once every partition has been checked: a forwarded partition may not have sent its first hint
+ * yet.
  */
 export class WaitingTake implements Waiter {
   readonly #parts: WaitingParts;
@@ -56,13 +63,15 @@ export class WaitingTake implements Waiter {
   readonly #answer: (outcome: Outcome) => void;
   #timer: Timer | undefined;
   #asked = false;
-  /** The wait has timed out, and goes on for a partition whose work is unknown. */
+  /** Set once `waitMs` has elapsed. The wait continues while a partition has sent no hint. */
   #isOverdue = false;
-  /** The wait has timed out; a pending request still counts. */
-  #late = false;
-  #over = false;
+  /** Set once the wait has timed out. The outcome of a request in flight is still delivered. */
+  #hasTimedOut = false;
+  #isDone = false;
 
-  /** Throws TrubaError NOTLEADER or STOPPED. `answer` is told once, unless given up before. */
+  /**
+   * Throws TrubaError NOTLEADER or STOPPED. `answer` is called once, unless the wait is cancelled.
+   */
   constructor(
     parts: WaitingParts,
     wait: {
@@ -78,25 +87,25 @@ export class WaitingTake implements Waiter {
     this.#timer = wait.clock.after(wait.waitMs, () => {
       this.#isOverdue = true;
       this.informed();
-      if (this.#late) return;
+      if (this.#hasTimedOut) return;
       this.#timer = wait.clock.after(limits.hostlessMaxMs, () => this.#timeOut());
     });
     try {
-      enterLines(parts, this);
+      enterWaitQueues(parts, this);
     } catch (error) {
       this.giveUp();
       throw error;
     }
   }
 
-  /** Nobody waits for the answer any more. */
+  /** Cancels the wait. */
   giveUp(): void {
-    this.#over = true;
+    this.#isDone = true;
     this.#leave();
   }
 
   wanted(): number {
-    return this.#asked || this.#late || this.#over ? 0 : this.#count;
+    return this.#asked || this.#hasTimedOut || this.#isDone ? 0 : this.#count;
   }
 
   operation(count: number): Operation {
@@ -109,13 +118,13 @@ export class WaitingTake implements Waiter {
 
   settled(_count: number, outcome: Outcome): boolean {
     this.#asked = false;
-    if (this.#over) {
+    if (this.#isDone) {
       this.#parts.giveBack(outcome);
       return false;
     }
-    // Somebody else was faster.
-    if (outcome.kind !== "error" && itemsCount(outcome) === 0 && !this.#late) {
-      noteQueues(this.#parts);
+    // Another consumer took the items first, so keep waiting.
+    if (outcome.kind !== "error" && itemsCount(outcome) === 0 && !this.#hasTimedOut) {
+      notifyWaitQueues(this.#parts);
       return true;
     }
     this.#finish(outcome);
@@ -123,30 +132,30 @@ export class WaitingTake implements Waiter {
   }
 
   refused(outcome: ErrorOutcome): void {
-    // A pending request gets its own outcome.
-    if (!this.#over && !this.#asked) this.#finish(outcome);
+    // A request in flight will get its own outcome.
+    if (!this.#isDone && !this.#asked) this.#finish(outcome);
   }
 
   informed(): void {
-    if (this.#isOverdue && this.#unknown === undefined) this.#timeOut();
+    if (this.#isOverdue && this.#uninformedRoute === undefined) this.#timeOut();
   }
 
-  get #unknown(): Route | undefined {
+  get #uninformedRoute(): Route | undefined {
     const { routes, source } = this.#parts;
     return routes.find(({ waiters }) => waiters.isForwarded && !waiters.isInformed(source));
   }
 
   #timeOut(): void {
-    this.#late = true;
-    if (this.#asked || this.#over) return;
-    const unknown = this.#unknown;
+    this.#hasTimedOut = true;
+    if (this.#asked || this.#isDone) return;
+    const unknown = this.#uninformedRoute;
     if (unknown === undefined) return this.#finish(nothingOf(this.#parts.source));
-    const text = `partition ${unknown.id} may have work, but no majority of its replicas answers`;
+    const text = `partition ${unknown.id} may have work, but a majority of its replicas is unreachable`;
     this.#finish(errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs));
   }
 
   #finish(outcome: Outcome): void {
-    this.#over = true;
+    this.#isDone = true;
     this.#leave();
     this.#answer(outcome);
   }
@@ -154,22 +163,24 @@ export class WaitingTake implements Waiter {
   #leave(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    leaveLines(this.#parts, this);
+    leaveWaitQueues(this.#parts, this);
   }
 }
 
-/** Takes items as they come, as far as there is credit. */
+/** A subscription's waiter. Takes items as they become available, up to its credit. */
 export class CreditWaiter implements Waiter {
   readonly #parts: WaitingParts;
   readonly #items: (outcome: Outcome) => void;
   readonly #ended: (outcome: ErrorOutcome) => void;
   #credit: number;
-  /** The part of the credit that is for prefetching; the rest stands for free handlers. */
+  /** The part of the credit that is for prefetching. The rest represents free handlers. */
   #ahead: number;
   #pending = 0;
-  #over = false;
+  #isDone = false;
 
-  /** Throws TrubaError NOTLEADER or STOPPED. `ended` is told once, unless it is closed before. */
+  /**
+   * Throws TrubaError NOTLEADER or STOPPED. `ended` is called once, unless the waiter is closed.
+   */
   constructor(
     parts: WaitingParts,
     wait: {
@@ -185,7 +196,7 @@ export class CreditWaiter implements Waiter {
     this.#items = wait.items;
     this.#ended = wait.ended;
     try {
-      enterLines(parts, this);
+      enterWaitQueues(parts, this);
     } catch (error) {
       this.close();
       throw error;
@@ -193,21 +204,21 @@ export class CreditWaiter implements Waiter {
   }
 
   credit(count: number, ahead = this.#ahead): void {
-    if (this.#over) return;
+    if (this.#isDone) return;
     this.#credit += count;
     this.#ahead = ahead;
     const { source } = this.#parts;
     if ("kinds" in source) for (const { waiters } of oldestFirst(this.#parts)) waiters.ask(source);
-    else noteQueues(this.#parts);
+    else notifyWaitQueues(this.#parts);
   }
 
   close(): void {
-    this.#over = true;
-    leaveLines(this.#parts, this);
+    this.#isDone = true;
+    leaveWaitQueues(this.#parts, this);
   }
 
   wanted(): number {
-    const wanted = this.#over ? 0 : this.#credit - this.#pending;
+    const wanted = this.#isDone ? 0 : this.#credit - this.#pending;
     const isPrefetch = wanted > 0 && wanted <= this.#ahead;
     return isPrefetch && this.#parts.mayPrefetch?.() === false ? 0 : wanted;
   }
@@ -222,7 +233,7 @@ export class CreditWaiter implements Waiter {
 
   settled(count: number, outcome: Outcome): boolean {
     this.#pending -= count;
-    if (this.#over) {
+    if (this.#isDone) {
       this.#parts.giveBack(outcome);
       return false;
     }
@@ -231,9 +242,9 @@ export class CreditWaiter implements Waiter {
       return false;
     }
     this.#credit -= itemsCount(outcome);
-    if (itemsCount(outcome) < count) noteQueues(this.#parts);
+    if (itemsCount(outcome) < count) notifyWaitQueues(this.#parts);
     if (itemsCount(outcome) > 0) this.#items(outcome);
-    return !this.#over;
+    return !this.#isDone;
   }
 
   refused(outcome: ErrorOutcome): void {
@@ -241,7 +252,7 @@ export class CreditWaiter implements Waiter {
   }
 
   #end(outcome: ErrorOutcome): void {
-    if (this.#over) return;
+    if (this.#isDone) return;
     this.close();
     this.#ended(outcome);
   }

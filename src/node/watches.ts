@@ -1,4 +1,4 @@
-/** Reads that wait: for the end of a task or a run, or for events of a queue, on any partition. */
+/** Blocking reads that wait for a task or run to finish, or for queue events, on any partition. */
 import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
@@ -16,7 +16,7 @@ import type { ItemsSink, TakeSubscription } from "./takes.ts";
 type RunResult = ResponseOf<"workflow.result">;
 type Page = ResponseOf<"queue.events">;
 
-/** Reads take the barrier. They reject with TrubaError, or the signal's reason. */
+/** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
   readonly #routeOf: (queue: string) => Route;
@@ -38,7 +38,7 @@ export class Watches {
     return this.#routeOfRun(request).query("result", request, { waitMs, signal });
   }
 
-  /** Brings one answer of `workflow.result`, once the run is no longer open and there is credit. */
+  /** Delivers one `workflow.result` response, once the run has ended and there is credit. */
   subscribeToResult(run: RunName, credit: number, sink: ItemsSink<RunResult>): TakeSubscription {
     checkedRunName(run);
     const closed = new AbortController();
@@ -63,7 +63,7 @@ export class Watches {
 
   async events(request: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
     const waitMs = checkedWait(request.waitMs);
-    // The start is fixed first, so that a change of the route during the wait skips no event.
+    // Fix the starting point first, so that a route change during the wait skips no event.
     const first = await this.#routeOf(request.queue).query("events", { request }, { signal });
     if (waitMs === 0 || hasNews(first.page)) return first.page;
     const from = { after: first.page.last, number: first.number };
@@ -71,8 +71,8 @@ export class Watches {
   }
 
   /**
-   * Brings one answer of `queue.events` for each credit. For a local partition, the caller takes
-   * the barrier first, and a bad request throws TrubaError.
+   * Delivers one `queue.events` response per credit. For a local partition, the caller must first
+   * wait for the read barrier, and a bad request throws TrubaError.
    */
   subscribe(
     request: RequestOf<"queue.events">,
@@ -112,7 +112,7 @@ export class Watches {
     return { credit: give, close: () => closed.abort() };
   }
 
-  /** A replica that has given the earlier pages needs no barrier; another one may lag. */
+  /** The replica that returned the earlier pages needs no barrier, but a different one may lag. */
   #next(
     asked: RequestOf<"queue.events">,
     { after, number }: { after: number | undefined; number: number | undefined },

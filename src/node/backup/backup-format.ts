@@ -1,5 +1,5 @@
 /**
- * The bytes of a backup, and their writer. All numbers are little-endian.
+ * The backup file format and its encoder. All numbers are little-endian.
  *
  *     file      0  u8[8] "TrubaBak"    8  u32 format (1)    12  records
  *     record    0  u32 bytes of the body    4  u32 checksum of kind and body    8  u8 kind    9  body
@@ -7,7 +7,7 @@
  *     header       JSON: {@link BackupHeader}
  *     inbox        a page of rows that the partitions lack (inbox-pages.ts): any number, in order
  *     partition    its manifest, then its files: every partition, in order
- *     document     its name, then its files: in the order of the names
+ *     document     its name, then its files: sorted by name
  *       file       its name, then its pieces
  *       piece      the next bytes of the file
  *     trailer      JSON: {@link BackupTrailer}; nothing follows
@@ -37,31 +37,31 @@ export const recordKinds = {
 } as const;
 
 export interface BackupHeader {
-  /** The highest feature level of its partitions. */
+  /** The highest feature level among the backup's partitions. */
   readonly level: number;
   readonly clusterId: string;
   readonly clusterName: string;
   readonly partitions: number;
-  /** 0: none was set. */
+  /** 0 if no replication factor was set. */
   readonly replicationFactor: number;
-  /** Absent: full. */
+  /** Absent for full placement. */
   readonly placement?: "spread";
   /** The wall clock when the backup began, in ms since 1970. */
   readonly createdAtMs: number;
-  /** For progress only: documents may grow until their turn comes. */
+  /** Used only to report progress, because documents may grow before they are written. */
   readonly estimatedBytes: number;
 }
 
 export interface BackupTrailer {
   readonly documents: number;
-  /** Of all bytes before the trailer, in hexadecimal. */
+  /** The hash of all bytes before the trailer, in hexadecimal. */
   readonly sha256: string;
 }
 
 /** Files that do not change until they are released. */
 export interface PinnedFiles {
   readonly files: readonly ExportedFile[];
-  /** Up to `length` bytes of a file; fewer only at its end. */
+  /** Reads up to `length` bytes of a file. Returns fewer only at the end of the file. */
   read(name: string, offset: number, length: number): Promise<Buffer>;
   release(): void;
 }
@@ -69,7 +69,7 @@ export interface PinnedFiles {
 /** A partition's checkpoint, or a document. */
 export type BackupPart = PinnedFiles & ({ readonly manifest: Buffer } | { readonly name: string });
 
-/** Yields the bytes of a backup. Each part is released once it is written, or has failed. */
+/** Yields the bytes of a backup. Releases each part after it has been written or has failed. */
 export async function* encodeBackup(
   header: BackupHeader,
   parts: AsyncIterable<BackupPart>,

@@ -1,7 +1,7 @@
 /**
- * Decodes a backup (backup-format.ts): bytes in, checked items out. It trusts nothing in the file,
- * and passes on only names that are safe as parts of a path. Only {@link BackupReader.end} shows
- * that the backup is complete.
+ * Decodes and validates a backup (backup-format.ts). The input is untrusted, so only names that are
+ * safe as path components are returned. A backup is known to be complete only after
+ * {@link BackupReader.end} succeeds.
  */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
@@ -28,14 +28,14 @@ export type BackupItem =
   | { readonly kind: "inbox"; readonly rows: readonly InboxPush[] }
   | { readonly kind: "partition"; readonly partition: number; readonly manifest: Buffer }
   | { readonly kind: "document"; readonly name: string }
-  /** `at`: where its bytes begin in the backup. */
+  /** `at` is the offset of `bytes` in the backup file. */
   | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer; readonly at: number };
 
 export interface BackupSummary extends BackupHeader {
   readonly documents: number;
   readonly inboxRows: number;
   readonly bytes: number;
-  /** Of the trailer: it tells this backup from all others. */
+  /** The hash from the trailer, which uniquely identifies this backup. */
   readonly sha256: string;
 }
 
@@ -45,10 +45,10 @@ const documentFileName = /^(checkpoint-1|(history|order)-[1-9]\d{0,14})$/;
 export class BackupReader {
   readonly #hash = createHash("sha256");
   #chunks: Buffer[] = [];
-  #heldBytes = 0;
-  /** Nothing can be decoded before so many bytes are held. */
+  #bufferedBytes = 0;
+  /** The number of bytes that must be buffered before decoding can continue. */
   #neededBytes = startBytes;
-  /** Where the next record begins. */
+  /** The offset of the next record. */
   #offset = 0;
   #header: BackupHeader | undefined;
   #partitions = 0;
@@ -61,17 +61,19 @@ export class BackupReader {
   #hasEnded = false;
   #sha256 = "";
 
-  /** The share that has been read, from 0 to about 1. */
+  /** The fraction of the backup that has been read, from 0 to about 1. */
   get progress(): number {
     return this.#offset / Math.max(1, this.#header?.estimatedBytes ?? Infinity);
   }
 
-  /** The items may be views of the chunk. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  /**
+   * The returned items may share memory with `chunk`. Throws TrubaError DATADAMAGED or DATAVERSION.
+   */
   push(chunk: Buffer): BackupItem[] {
     const items: BackupItem[] = [];
     this.#chunks.push(chunk);
-    this.#heldBytes += chunk.length;
-    if (this.#heldBytes < this.#neededBytes) return items;
+    this.#bufferedBytes += chunk.length;
+    if (this.#bufferedBytes < this.#neededBytes) return items;
     let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
     if (this.#offset === 0) {
       checkStart(rest);
@@ -83,18 +85,18 @@ export class BackupReader {
       rest = this.#consume(rest, this.#neededBytes);
     }
     this.#chunks = rest.length === 0 ? [] : [rest];
-    this.#heldBytes = rest.length;
+    this.#bufferedBytes = rest.length;
     return items;
   }
 
-  /** The input has ended. Throws TrubaError DATADAMAGED unless the backup is complete. */
+  /** Signals the end of the input. Throws TrubaError DATADAMAGED if the backup is incomplete. */
   end(): BackupSummary {
-    const bytes = this.#offset + this.#heldBytes;
+    const bytes = this.#offset + this.#bufferedBytes;
     if (!this.#hasEnded) {
       const text = bytes === 0 ? "empty" : `truncated: it ends after ${bytes} bytes`;
       throw new TrubaError("DATADAMAGED", `the backup is ${text}`);
     }
-    if (this.#heldBytes > 0) throw this.#damaged("bytes follow its end");
+    if (this.#bufferedBytes > 0) throw this.#damaged("unexpected data after the trailer");
     const counts = { documents: this.#documents, inboxRows: this.#inboxRows };
     return { ...must(this.#header), ...counts, bytes, sha256: this.#sha256 };
   }
@@ -107,9 +109,9 @@ export class BackupReader {
 
   #recordBytes(rest: Buffer): number {
     if (rest.length < recordHeaderBytes) return recordHeaderBytes;
-    if (this.#hasEnded) throw this.#damaged("bytes follow its end");
+    if (this.#hasEnded) throw this.#damaged("unexpected data after the trailer");
     const bodyBytes = rest.readUInt32LE(0);
-    // Of the other bodies a manifest is the largest.
+    // Apart from inbox pages, the largest record body is a manifest.
     const bodyMaxBytes =
       rest[kindAt] === recordKinds.inbox ? limits.backupInboxPageMaxBytes : limits.manifestMaxBytes;
     if (bodyBytes <= bodyMaxBytes) return recordHeaderBytes + bodyBytes;
@@ -139,37 +141,37 @@ export class BackupReader {
     }
     if (kind === recordKinds.document) return this.#beginDocument(body.toString());
     if (kind === recordKinds.trailer) return this.#checkTrailer(body);
-    throw this.#damaged(`a record of kind ${kind} is not expected`);
+    throw this.#damaged(`unexpected record of kind ${kind}`);
   }
 
   #readHeader(body: Buffer): BackupHeader {
     const fields = this.#fieldsOf(body);
-    const wrong = (name: string): TrubaError =>
+    const invalidField = (name: string): TrubaError =>
       this.#damaged(`the header's ${name} is ${shown(fields.get(name))}`);
-    const whole = (name: string, min = 0, max = Number.MAX_SAFE_INTEGER): number => {
+    const integer = (name: string, min = 0, max = Number.MAX_SAFE_INTEGER): number => {
       const value = fields.get(name);
       if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max)
         return value;
-      throw wrong(name);
+      throw invalidField(name);
     };
     const text = (name: string): string => {
       const value = fields.get(name);
       if (typeof value === "string" && /^\P{Cc}{1,256}$/u.test(value)) return value;
-      throw wrong(name);
+      throw invalidField(name);
     };
-    const level = whole("level", 1);
-    if (level > maxLevel) throw newer(`feature level ${level}`, `level ${maxLevel}`);
+    const level = integer("level", 1);
+    if (level > maxLevel) throw tooNewError(`feature level ${level}`, `level ${maxLevel}`);
     const placement = fields.get("placement");
-    if (placement !== undefined && placement !== "spread") throw wrong("placement");
+    if (placement !== undefined && placement !== "spread") throw invalidField("placement");
     return {
       level,
       clusterId: text("clusterId"),
       clusterName: text("clusterName"),
-      partitions: whole("partitions", 1, limits.partitionsMaxCount),
-      replicationFactor: whole("replicationFactor", 0, limits.replicationFactorMax),
+      partitions: integer("partitions", 1, limits.partitionsMaxCount),
+      replicationFactor: integer("replicationFactor", 0, limits.replicationFactorMax),
       ...(placement && { placement }),
-      createdAtMs: whole("createdAtMs", 0, 8.64e15),
-      estimatedBytes: whole("estimatedBytes"),
+      createdAtMs: integer("createdAtMs", 0, 8.64e15),
+      estimatedBytes: integer("estimatedBytes"),
     };
   }
 
@@ -182,15 +184,15 @@ export class BackupReader {
 
   #beginFile(name: string): undefined {
     if (!(this.#documents === 0 ? runName : documentFileName).test(name) || this.#files.has(name))
-      throw this.#damaged(`a file named ${shown(name)} is not expected`);
+      throw this.#damaged(`unexpected file name ${shown(name)}`);
     this.#files.add(name);
     this.#file = name;
   }
 
-  /** The order of the names shows that none appears twice. */
+  /** Requires names in ascending order, which also rules out duplicates. */
   #beginDocument(name: string): BackupItem {
     if (!isDocumentName(name) || name <= this.#document)
-      throw this.#damaged(`a document named ${shown(name)} is not expected`);
+      throw this.#damaged(`unexpected document name ${shown(name)}`);
     this.#document = name;
     this.#documents++;
     return { kind: "document", name };
@@ -200,7 +202,7 @@ export class BackupReader {
     const fields = this.#fieldsOf(body);
     const sha256 = this.#hash.digest("hex");
     if (fields.get("sha256") !== sha256 || fields.get("documents") !== this.#documents)
-      throw this.#damaged("its contents do not match the SHA-256 and the count at its end");
+      throw this.#damaged("the contents do not match the trailer's SHA-256 or document count");
     this.#sha256 = sha256;
     this.#hasEnded = true;
   }
@@ -221,7 +223,9 @@ export class BackupReader {
   }
 }
 
-/** Passes the chunks on while `reader` checks them. Throws at their end if any is missing. */
+/**
+ * Yields the chunks while `reader` validates them. Throws at the end if the backup is truncated.
+ */
 export async function* checked(
   chunks: AsyncIterable<Buffer>,
   reader: BackupReader,
@@ -236,13 +240,13 @@ export async function* checked(
 function checkStart(bytes: Buffer): void {
   if (!bytes.subarray(0, backupMagic.length).equals(backupMagic)) {
     const text = 'this is not a Truba backup: it does not begin with "TrubaBak"';
-    throw new TrubaError("DATADAMAGED", `${text}; a compressed one must be unpacked first`);
+    throw new TrubaError("DATADAMAGED", `${text}; if it is compressed, decompress it first`);
   }
   const format = bytes.readUInt32LE(backupMagic.length);
-  if (format !== backupFormat) throw newer(`format ${format}`, `format ${backupFormat}`);
+  if (format !== backupFormat) throw tooNewError(`format ${format}`, `format ${backupFormat}`);
 }
 
-function newer(found: string, supported: string): TrubaError {
+function tooNewError(found: string, supported: string): TrubaError {
   const text = `the backup has ${found}, and this version reads up to ${supported}; install a newer version`;
   return new TrubaError("DATAVERSION", text);
 }

@@ -1,4 +1,4 @@
-/** The settings of a node's cluster, as the header of a backup has them. */
+/** The cluster settings that are recorded in a backup header. */
 import type { StoredIdentity } from "../identity.ts";
 import type { BackupHeader } from "./backup-format.ts";
 
@@ -8,7 +8,7 @@ type Known = Pick<StoredIdentity, "clusterId" | "clusterName" | "partitions" | "
   readonly membership?: StoredIdentity["membership"] | undefined;
 };
 
-/** `namedFactor`: the replication factor of a node that is alone. */
+/** `namedFactor` is the configured replication factor, used if the node has no roster. */
 export function clusterOf(identity: Known, namedFactor: number | undefined): ClusterSettings {
   const { clusterId, clusterName, partitions, membership } = identity;
   const replicationFactor = membership?.roster.factor ?? namedFactor ?? 0;

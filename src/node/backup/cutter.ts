@@ -1,7 +1,8 @@
 /**
- * Gets a cut of each partition for a backup: from this node's replica, or in a spread cluster from
- * any node that has one. Every cut begins after the backup did, so one may stand in for another
- * until its first byte is sent. After that the loss of the replica fails the backup.
+ * Obtains a cut (a pinned checkpoint) of each partition for a backup. It comes from the local
+ * replica or, in a spread cluster, from any node that has a replica. Every cut is taken after the
+ * backup started, so one cut can replace another until its first byte is sent. After that, losing
+ * the replica fails the backup.
  */
 import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
@@ -46,8 +47,8 @@ export class Cutter {
   }
 
   /**
-   * The cuts of all these partitions, in their order; the caller releases them. Throws TrubaError
-   * STOPPED, or as a linearizable read does.
+   * Returns a cut for each partition, in the order of `ids`. The caller must release them. Throws
+   * TrubaError STOPPED, or any error of a linearizable read.
    */
   async cut(ids: readonly number[]): Promise<Cut[]> {
     const cuts: Cuts = new Map();
@@ -66,7 +67,9 @@ export class Cutter {
     }
   }
 
-  /** For a cut whose turn has come: a new one replaces it if its replica has gone meanwhile. */
+  /**
+   * Call just before reading a cut. Takes a new cut if the original replica has become unavailable.
+   */
   async readable(id: number, given: Cut): Promise<Cut> {
     if (!this.#node.peers.directory.forwards) return given;
     const [first] = given.files;
@@ -75,7 +78,7 @@ export class Cutter {
     const cut = isGone ? must((await this.cut([id]))[0]) : given;
     const { manifest, level, files } = cut;
     const failed = (error: unknown): never => {
-      const text = `partition ${id} has moved or its node has gone while it was read; repeat the backup (${failureOf(error).message})`;
+      const text = `partition ${id} moved or its node disconnected while it was being read; retry the backup (${failureOf(error).message})`;
       throw new TrubaError("STOPPED", text, { cause: error });
     };
     const read: Cut["read"] = (...piece) => cut.read(...piece).catch(failed);
@@ -89,24 +92,24 @@ export class Cutter {
         throw new TrubaError("BADVALUE", `the cluster has ${partitions.length} partitions`);
       return cutReplicas(this.#node, ids, () => this.mustRun());
     };
-    const serving = serveCuts(this.#watched(link), cutHere)
+    const serving = serveCuts(this.#track(link), cutHere)
       .catch((error: unknown) => this.#node.fail(new Error(errorText(error), { cause: error })))
       .finally(() => this.#serving.delete(serving));
     this.#serving.add(serving);
   }
 
-  /** Resolves when other nodes use no file any more. */
+  /** Resolves once no other node is reading this node's files. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    for (const link of this.#links) link.close("this node stops");
+    for (const link of this.#links) link.close("this node is stopping");
     await Promise.all(this.#serving);
   }
 
   mustRun(): void {
-    if (this.#isStopped) throw new TrubaError("STOPPED", "the node has stopped during the backup");
+    if (this.#isStopped) throw new TrubaError("STOPPED", "the node stopped during the backup");
   }
 
-  /** Asks each replica in turn. A move or an election gets as much time as a request gives it. */
+  /** Tries each replica in turn. Waits for a move or an election as long as a request would. */
   async #cutAnywhere(ids: readonly number[], cuts: Cuts): Promise<void> {
     const { clock } = this.#environment;
     const asked = new Map<number, number[]>();
@@ -125,13 +128,14 @@ export class Cutter {
           byHost.set(host, [...(byHost.get(host) ?? []), id]);
           continue;
         }
-        const last = cuts.get(id) ?? new TrubaError("NOQUORUM", "no node that has one is linked");
+        const last =
+          cuts.get(id) ?? new TrubaError("NOQUORUM", "no node with a replica is connected");
         if (clock.monotonicMs() >= endMs) throw unreachable(id, last);
         cuts.set(id, last);
         asked.delete(id);
       }
       if (byHost.size === 0) await delay(clock, retryMs);
-      // All must have ended before the caller releases the cuts.
+      // Wait for every attempt to finish, so that the caller can release all cuts after a failure.
       const rounds = [...byHost].map(([host, own]) => this.#cutAt(host, own, cuts));
       await Promise.allSettled(rounds);
       await Promise.all(rounds);
@@ -142,7 +146,7 @@ export class Cutter {
     const { peers, partitions, identity } = this.#node;
     const others = peers.directory.hostsOf(id);
     if (!peers.directory.keeps(id)) return others;
-    // A replica that is arriving has yet to catch up.
+    // Try the local replica last if it is still catching up.
     return must(partitions[id]).serves
       ? [identity.nodeId, ...others]
       : [...others, identity.nodeId];
@@ -160,16 +164,16 @@ export class Cutter {
     const { peers, identity } = this.#node;
     const name = memberOf(must(identity.membership).roster, host)?.name ?? `node ${host}`;
     const link = await peers.dial(host, "backup").catch(errorText);
-    if (typeof link !== "string") return fetchCuts(this.#watched(link), name, ids);
+    if (typeof link !== "string") return fetchCuts(this.#track(link), name, ids);
     const error = new TrubaError("NOQUORUM", `${name} cannot be reached: ${link}`);
     return new Map(ids.map((id) => [id, error]));
   }
 
-  /** The link ends when this node stops. */
-  #watched(link: Link): Link {
+  /** Registers the link so that it is closed when this node is stopping. */
+  #track(link: Link): Link {
     for (const each of this.#links) if (each.isClosed) this.#links.delete(each);
     this.#links.add(link);
-    if (this.#isStopped) link.close("this node stops");
+    if (this.#isStopped) link.close("this node is stopping");
     return link;
   }
 }

@@ -1,7 +1,8 @@
 /**
- * One document from the replicas of several survivors. A node acknowledges a change before its
- * peers have it, so no replica need hold all. Transactions that the longest history lacks are
- * appended to it, and a load folds them in at their stamps, as if a peer had sent them.
+ * Merges the replicas of one document from several surviving nodes. A node acknowledges a change
+ * before its peers have it, so it is possible that no replica holds every transaction. Transactions
+ * missing from the longest history are appended to it. Loading the document then orders them by
+ * stamp, as if a peer had sent them.
  */
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -22,9 +23,9 @@ import type { Source } from "../../documents/vocabulary.ts";
 
 export interface MergedDocument {
   readonly document: ExportedDocument;
-  /** Whether it is made of several replicas. */
+  /** Whether the result combines several replicas. */
   readonly isMerged: boolean;
-  /** Transactions that a survivor holds, and that could not be merged. */
+  /** The number of transactions that a survivor holds but that could not be merged. */
   readonly leftOut: number;
 }
 
@@ -54,7 +55,7 @@ export async function mergeDocument(
   try {
     const rest = others.map((other) => other.replica);
     const { document, transactions } = await extended(environment, replica, rest);
-    // A transaction from before a trimmed history cannot be folded in. Only a load shows that.
+    // A transaction older than the trimmed history cannot be applied. Only loading detects this.
     await restoreDocument(document.name, await inMemory(environment, document));
     return { document, isMerged: true, leftOut: total(all) - transactions };
   } catch (error) {
@@ -76,7 +77,7 @@ async function extended(
     const { store: theirs } = openStore(await inMemory(environment, other));
     for await (const piece of theirs.scan(theirs.history.first)) {
       for (const transaction of piece) {
-        // The Ids of a source have no gaps.
+        // The Ids of each source must be consecutive.
         if (transaction.id !== (counts.get(transaction.source) ?? 0) + 1) continue;
         counts.set(transaction.source, transaction.id);
         history.push(encodeHistory(transaction));

@@ -1,6 +1,7 @@
 /**
- * A backup of a stopped node's folder. The log is replayed into checkpoints that exist only in an
- * overlay, so the folder is not changed. One partition is in memory at a time.
+ * Backs up the data directory of a stopped node. The log is replayed into checkpoints that exist
+ * only in an overlay file system, so the directory is not modified. Only one partition is loaded at
+ * a time.
  */
 import { must } from "../../base/assert.ts";
 import { nextTurn } from "../../base/time/clock.ts";
@@ -31,14 +32,14 @@ import { openOfflineWal } from "./offline-wal.ts";
 import type { BackupStream } from "./online-backup.ts";
 
 export interface StoppedFolder {
-  /** The caller keeps nodes away from the folder, which must have its own log. */
+  /** The directory must contain its own log. The caller must keep nodes from starting on it. */
   readonly path: string;
   readonly identity: StoredIdentity;
 }
 
 /**
- * Throws TrubaError BADCONFIG for a folder with only some of the partitions, DATADAMAGED,
- * DOCUMENTDAMAGED or DATAVERSION.
+ * Throws TrubaError BADCONFIG if the directory holds only some of the partitions. Also throws
+ * DATADAMAGED, DOCUMENTDAMAGED or DATAVERSION.
  */
 export async function* backUpFolder(environment: Environment, given: StoppedFolder): BackupStream {
   mustHoldAll(given);
@@ -70,7 +71,9 @@ export function settingsOf(identity: StoredIdentity): ClusterSettings {
   return clusterOf(identity, new ReplicationFactor(identity, () => {}).named);
 }
 
-/** False for a member of a spread cluster whose roster gives it no replica of the partition. */
+/**
+ * Whether the node should have a replica of the partition. Always true unless placement is spread.
+ */
 export function isAssigned({ membership, nodeId }: StoredIdentity, partition: number): boolean {
   if (membership?.roster.placement === undefined) return true;
   return (memberOf(membership.roster, nodeId)?.replicas[partition] ?? 0) !== 0;
@@ -80,11 +83,11 @@ function mustHoldAll({ path, identity }: StoppedFolder): void {
   const ids = Array.from({ length: identity.partitions }, (_, id) => id);
   const held = ids.filter((id) => isAssigned(identity, id)).length;
   if (held === ids.length) return;
-  const text = `${path} holds ${held} of the ${ids.length} partitions of its cluster; back up a running node with --address, or combine the folders of stopped nodes with "truba recover --data DIR --with DIR..."`;
+  const text = `${path} holds ${held} of the ${ids.length} partitions of its cluster; back up a running node with --address, or combine the data directories of stopped nodes with "truba recover --data DIR --with DIR..."`;
   throw new TrubaError("BADCONFIG", text);
 }
 
-/** A folder's contents, each part on its own: damage to one part leaves the others readable. */
+/** Reads each part of a data directory separately, so damage to one leaves the others readable. */
 export class FolderReplay {
   /** The highest feature level of the partitions that were replayed. */
   level = firstLevel;
@@ -100,7 +103,7 @@ export class FolderReplay {
     this.#wal = wal;
   }
 
-  /** `onDamage`: as for `Wal.open`. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  /** See `Wal.open` for `onDamage`. Throws TrubaError DATADAMAGED or DATAVERSION. */
   static async open(
     given: Environment,
     folder: StoppedFolder,
@@ -113,21 +116,25 @@ export class FolderReplay {
     return new FolderReplay(environment, folder, wal);
   }
 
-  /** The overlay. */
+  /** The overlay file system. */
   get files(): FileSystem {
     return this.#environment.files;
   }
 
-  /** Why the documents lack what was only in their journal, if they do. */
+  /**
+   * Describes damage to the document journal, if any. Changes held only in the journal are lost.
+   */
   get journalDamage(): string | undefined {
     return Journal.damageOf(this.#wal);
   }
 
-  /** A checkpoint at the end of its log. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  /**
+   * Replays the partition's log and checkpoints it. Throws TrubaError DATADAMAGED or DATAVERSION.
+   */
   async partition(id: number): Promise<ExportedCheckpoint> {
     const environment = this.#environment;
     const { path, identity } = this.#folder;
-    // The log reports a forgotten group's damage only once asked for the group.
+    // The WAL reports damage to a group that it has no record of only after the group is requested.
     this.#wal.group(id);
     const damage = this.#wal.damaged.get(id);
     if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
@@ -159,8 +166,8 @@ export class FolderReplay {
 }
 
 /**
- * Applies the whole log, not only up to the commit index: a follower learns that index late, so
- * acknowledged writes may lie above it.
+ * Applies the entire log, including entries above the commit index. A follower learns the commit
+ * index late, so those entries may contain acknowledged writes.
  */
 async function replay(
   partition: OfflinePartition,
@@ -173,9 +180,9 @@ async function replay(
   log.readFrom(moment.position, loaded?.token, loaded?.installed === true);
   const { first, last } = log;
   if (last === 0)
-    throw new TrubaError("DATADAMAGED", `the folder has no replica of partition ${id}`);
+    throw new TrubaError("DATADAMAGED", `the data directory has no replica of partition ${id}`);
   if (first > moment.position + 1 || last < moment.position) {
-    const text = `the log of partition ${id} holds entries ${first} to ${last}, and its checkpoint ends at ${moment.position}`;
+    const text = `the log of partition ${id} holds entries ${first} to ${last}, but its checkpoint ends at ${moment.position}`;
     throw new TrubaError("DATADAMAGED", text);
   }
   while (moment.position < last) {
@@ -191,7 +198,9 @@ async function replay(
   await partition.write({ term: must(log.termAt(last)), token: "", installed: 0 });
 }
 
-/** Recovers the documents, and gives them the turns that checkpoints need, until they refuse. */
+/**
+ * Recovers the documents and runs the turns that their checkpoints need, until they are stopped.
+ */
 async function openDocuments(
   environment: Environment,
   { path, identity, wal }: StoppedFolder & { readonly wal: Wal },

@@ -1,15 +1,15 @@
 /**
- * The rows of the inbox that a backup's cuts lack. Nodes go on claiming and deleting meanwhile.
+ * Finds the inbox rows missing from a backup's cuts, while nodes keep claiming and deleting rows.
  *
- *     1. note each partition's position and refusals, and watch what it accepts from then on
+ *     1. record each partition's position and rejected rows, and watch which rows it accepts later
  *     2. read the rows
  *     3. cut the partitions
  *
- * A row that step 2 misses was deleted, so its entry is before the barriers of step 3. A row that
- * it finds is left out if its partition accepted it before the cut. Up to the noted position, that
- * is a claimed row without a refusal. After that position, the watcher has seen it.
+ * A row that step 2 misses was deleted, so its entry precedes the barriers of step 3. A row that
+ * step 2 finds is omitted if its partition accepted it before the cut. Up to the recorded position,
+ * a row was accepted if it is claimed and not rejected. The watcher reports later acceptances.
  *
- * All this holds only for one history of the log, so a failover fails the backup.
+ * This reasoning assumes a single log history, so a database failover fails the backup.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ import type { InboxSpool, SpooledPage } from "./inbox-pages.ts";
 import type { Cut, CutSource } from "./local-cut.ts";
 
 export interface InboxSource extends CutSource {
-  /** `undefined` on the own log. */
+  /** `undefined` unless the log is in a database. */
   readonly inbox: StoreInbox | undefined;
 }
 
@@ -30,7 +30,7 @@ export class InboxCut {
   readonly #spool: InboxSpool;
   readonly #pages: { readonly page: SpooledPage; readonly numbers: Float64Array }[] = [];
   #watches: readonly Watch[] = [];
-  /** The rows that the watchers saw accepted before the cuts, in rising order. */
+  /** The numbers of the rows that the watchers saw accepted before the cuts, in ascending order. */
   #accepted = new Float64Array();
 
   constructor(node: InboxSource, spool: InboxSpool) {
@@ -42,10 +42,10 @@ export class InboxCut {
   async read(mustRun: () => void): Promise<void> {
     const node = this.#node;
     if (node.inbox === undefined) return;
-    // A connection that is being restored would otherwise look like a failover.
+    // Wait for any reconnection to finish, which would otherwise be mistaken for a failover.
     await Promise.all(node.partitions.map((partition) => partition.barrier()));
     this.#watches = node.partitions.map((partition) => new Watch(partition));
-    // Rows after the first page's `last` are newer than the backup, and might never end.
+    // Stop at the first page's `last`: later rows are newer than the backup and may keep arriving.
     for (let after = -Infinity, last = Infinity; after < last;) {
       mustRun();
       const found: InboxPage = await node.inbox.page(after).catch(unreadable);
@@ -58,12 +58,12 @@ export class InboxCut {
     }
   }
 
-  /** After step 3. Throws TrubaError STOPPED. */
+  /** Call after step 3. Throws TrubaError STOPPED. */
   cutAt(cuts: readonly Cut[]): void {
     for (const watch of this.#watches) watch.stop();
     if (!this.#watches.every((watch) => watch.isUnbroken(this.#node))) {
       const text =
-        "the node has reconnected to the database or reloaded a partition while it read the inbox; repeat the backup";
+        "the node reconnected to the database or reloaded a partition while reading the inbox; retry the backup";
       throw new TrubaError("STOPPED", text);
     }
     const accepted = this.#watches.flatMap((watch, id) => {
@@ -73,7 +73,7 @@ export class InboxCut {
     this.#accepted = Float64Array.from(accepted).sort();
   }
 
-  /** After {@link cutAt}: the rows to back up, in order. */
+  /** Yields the rows to back up, in order. Call after {@link cutAt}. */
   async *pages(): AsyncGenerator<readonly InboxPush[]> {
     let next = 0;
     const isAccepted = (number: number): boolean => {
@@ -92,13 +92,13 @@ export class InboxCut {
   }
 }
 
-/** What one partition has done with rows of the inbox. */
+/** Tracks which inbox rows one partition has accepted. */
 class Watch {
   readonly #partition: Partition;
-  /** It changes after a failed exchange, and when another server answers. */
+  /** The term changes after a failed database request, and when a different server responds. */
   readonly #term: number;
   readonly #position: number;
-  /** By position: the numbers of the refused rows, as of {@link #position}. */
+  /** The numbers of the rejected rows, by log position, as of {@link #position}. */
   readonly #refused = new Map<number, Set<number>>();
   readonly #numbers: number[] = [];
   readonly #positions: number[] = [];
@@ -137,6 +137,6 @@ class Watch {
 
 function unreadable(cause: unknown): never {
   if (cause instanceof TrubaError) throw cause;
-  const text = `the inbox cannot be read: ${errorText(cause)}; repeat the backup`;
+  const text = `the inbox cannot be read: ${errorText(cause)}; retry the backup`;
   throw new TrubaError("STOPPED", text, { cause });
 }

@@ -1,6 +1,6 @@
 /**
- * Rows of an inbox (log/inbox.ts) as a backup holds them, and a temporary file for them: an inbox
- * can be larger than memory.
+ * The backup encoding of inbox rows (log/inbox.ts). Rows are spooled to a temporary file, because
+ * an inbox can be larger than memory.
  *
  *     page   JSON: a list of { id, verb, target, options, payload }; the payload is base64 or null
  */
@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 
-/** In the data directory. Only a crash at the wrong moment leaves it there. */
+/** The spool file in the data directory. It remains only after a crash just after its creation. */
 export const spoolName = "inbox.tmp";
 
 const uuid = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
@@ -21,7 +21,7 @@ export function encodePage(rows: readonly InboxPush[]): Buffer {
   return Buffer.from(JSON.stringify(rows.map(pushAsJson)));
 }
 
-/** `undefined` if the bytes are not a page. */
+/** Returns `undefined` if the bytes are not a valid page. */
 export function decodePage(bytes: Buffer): InboxPush[] | undefined {
   try {
     return (JSON.parse(bytes.toString()) as Record<string, unknown>[]).map((row) => ({
@@ -36,10 +36,10 @@ export function decodePage(bytes: Buffer): InboxPush[] | undefined {
   }
 }
 
-/** Where a page is in its spool. */
+/** The location of a page in the spool file. */
 export type SpooledPage = Readonly<Record<"offset" | "bytes", number>>;
 
-/** One call at a time. System errors pass unchanged. */
+/** Calls must not overlap. System errors are propagated unchanged. */
 export class InboxSpool {
   bytes = 0;
   readonly #files: FileSystem;
@@ -55,7 +55,7 @@ export class InboxSpool {
     if (this.#handle === undefined) {
       if (this.#files.existsSync(this.#path)) this.#files.unlinkSync(this.#path);
       this.#handle = this.#files.openSync(this.#path, "create");
-      // Without a name its space is freed however the process ends.
+      // Unlink the open file, so that its space is freed however the process exits.
       this.#files.unlinkSync(this.#path);
     }
     const page = encodePage(rows);
@@ -68,7 +68,7 @@ export class InboxSpool {
   async read({ offset, bytes }: SpooledPage): Promise<InboxPush[]> {
     const page = Buffer.alloc(bytes);
     await must(this.#handle).read(page, offset);
-    return must(decodePage(page), "a spooled page is read as it was written");
+    return must(decodePage(page), "a spooled page must be decodable");
   }
 
   close(): void {

@@ -1,6 +1,6 @@
 /**
- * Cuts this node's replicas for a backup. A cut is a pinned checkpoint with every write that was
- * acknowledged before it was asked for.
+ * Takes cuts of this node's replicas for a backup. A cut is a pinned checkpoint that contains every
+ * write acknowledged before the cut was requested.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
@@ -14,15 +14,15 @@ export interface Cut extends PinnedFiles {
   readonly level: number;
 }
 
-/** By partition: its cut, or why there is none. */
+/** Maps each partition to its cut, or to the error that prevented it. */
 export type Cuts = Map<number, Cut | TrubaError>;
 
 export interface CutSource {
-  /** The objects may be replaced at any wait. */
+  /** The partition objects may be replaced during any `await`. */
   readonly partitions: readonly Partition[];
 }
 
-/** Checkpoints the partitions as of one turn. `mustRun` throws once the node has stopped. */
+/** Checkpoints the partitions as of the same turn. `mustRun` throws once the node has stopped. */
 export async function cutReplicas(
   node: CutSource,
   ids: readonly number[],
@@ -36,11 +36,11 @@ export async function cutReplicas(
   const pass = async (id: number): Promise<void> => {
     const asked = replica(id);
     await asked.barrier();
-    // Its successor may have passed the barrier, or may be empty.
+    // The partition may have been replaced by one that passed the barrier, or by an empty one.
     barriers.set(id, Math.max(asked.position, replica(id).position));
   };
   await Promise.all(ids.map((id) => pass(id).catch(failed(id))));
-  // A run that has rotted on disk is rewritten from memory.
+  // Verify the run files. A corrupted run is rewritten from memory.
   for (const id of remaining()) {
     mustRun();
     const { checkpointer } = replica(id);
@@ -51,13 +51,13 @@ export async function cutReplicas(
       cuts.set(id, new TrubaError("STOPPED", `the replica of partition ${id} is being replaced`));
   }
   const replicas = remaining().map(replica);
-  // A checkpoint under way began before the barriers, so it is awaited instead of joined.
+  // A checkpoint in progress started before the barriers, so wait for it instead of reusing it.
   const cut = Promise.all(replicas.map(({ checkpointer }) => checkpointer.settled()));
   let queued: Promise<ExportedCheckpoint | undefined> = Promise.resolve(undefined);
   const exports = replicas.map(async (partition) => {
     const { id, checkpointer } = partition;
     const exported = await (queued = checkpointer.exportAt({ cut, queued }));
-    const text = `partition ${id} could not write a checkpoint; the node's log has the reason`;
+    const text = `partition ${id} could not write a checkpoint; see the node's log for the cause`;
     if (exported === undefined) cuts.set(id, new TrubaError("STOPPED", text));
     else cuts.set(id, Object.assign(exported, { level: partition.level }));
   });
@@ -69,9 +69,11 @@ export function releaseCuts(cuts: Cuts): void {
   for (const cut of cuts.values()) if (!(cut instanceof TrubaError)) cut.release();
 }
 
-/** A file that cannot be read fails the backup, not the node. Throws a bug again. */
+/**
+ * Converts a system error so that it fails the backup but not the node. Rethrows unexpected errors.
+ */
 export function failureOf(cause: unknown): TrubaError {
   if (cause instanceof TrubaError) return cause;
   if (systemErrorCode(cause) === undefined) throw cause;
-  return new TrubaError("STOPPED", `the backup has failed: ${errorText(cause)}`, { cause });
+  return new TrubaError("STOPPED", `the backup failed: ${errorText(cause)}`, { cause });
 }

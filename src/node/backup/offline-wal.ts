@@ -1,10 +1,10 @@
-/** The write-ahead log of a folder on which no node runs. */
+/** Opens the write-ahead log of a data directory that no node is running on. */
 import type { Environment } from "../../base/environment.ts";
 import { limits } from "../../base/limits.ts";
 import type { WalOptions } from "../../wal/wal-options.ts";
 import { Wal } from "../../wal/wal.ts";
 
-/** Opens or begins it. Rejects as `Wal.open` does. */
+/** Creates the log if it does not exist. Rejects with the same errors as `Wal.open`. */
 export function openOfflineWal(
   environment: Environment,
   { path, ...options }: { readonly path: string } & Pick<WalOptions, "nodeId" | "onDamage">,

@@ -1,8 +1,9 @@
 /**
- * Backups of a running node, one at a time. Each partition is a prefix of its log, with every write
- * that was acknowledged before the backup began. The node goes on serving: the backup reads
- * checkpoint files, here or at other nodes (cutter.ts), which stay pinned until they are sent.
- * On PostgreSQL it also holds the committed pushes that are still in the inbox (inbox-cut.ts).
+ * Backs up a running node, one backup at a time. Each partition in the backup is a prefix of its
+ * log and contains every write acknowledged before the backup started. The node keeps serving,
+ * because the backup only reads checkpoint files, locally or from other nodes (cutter.ts). The
+ * files stay pinned until they are sent. On PostgreSQL, the backup also contains the committed
+ * pushes that are still in the inbox (inbox-cut.ts).
  */
 import { afterSilence, delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -20,14 +21,14 @@ import { type Cut, failureOf } from "./local-cut.ts";
 
 export type BackupStream = AsyncGenerator<Buffer, void, void>;
 
-/** The node, as its backups see it. */
+/** The parts of the node that a backup uses. */
 interface BackupSource extends CuttingNode, InboxSource {
   readonly documents: Documents;
   readonly routing: { readonly counters: { readonly writes: number } };
 }
 
 export class Backups {
-  /** The wall clock at the end of the last complete backup from this process; 0: none. */
+  /** The wall-clock time at which this process last completed a backup, or 0 if it never has. */
   completedAtMs = 0;
   readonly #environment: Environment;
   readonly #node: BackupSource;
@@ -43,8 +44,8 @@ export class Backups {
   }
 
   /**
-   * The backup begins with the first read. Throws TrubaError OVERLOADED while another one runs,
-   * STOPPED, DOCUMENTDAMAGED, or as a linearizable read does.
+   * The backup starts when the stream is first read. Throws TrubaError OVERLOADED if another backup
+   * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read.
    */
   async *stream(): BackupStream {
     this.#cutter.mustRun();
@@ -54,7 +55,7 @@ export class Backups {
     const chunks = this.#chunks();
     this.#running = chunks;
     let isDropped = false;
-    // Pinned files use disk space, and the next backup has to wait.
+    // Cancel a stalled backup, because it pins files on disk and blocks the next backup.
     const drop = (): void => {
       isDropped = true;
       void chunks.return();
@@ -68,19 +69,19 @@ export class Backups {
       }
       this.#cutter.mustRun();
       if (!isDropped) continue;
-      const text = `the backup was not read for ${limits.backupStallMaxMs / 1_000} s, and is cancelled`;
+      const text = `the backup was cancelled because it was not read for ${limits.backupStallMaxMs / 1_000} s`;
       throw new TrubaError("STOPPED", text);
     }
     this.completedAtMs = clock.wallMs();
-    logger.info({}, "a backup is complete");
+    logger.info({}, "backup completed");
   }
 
-  /** Cancels a running backup; resolves when it uses no file any more. */
+  /** Cancels any running backup. Resolves once all of its files are released. */
   async stop(): Promise<void> {
     await Promise.all([this.#cutter.stop(), this.#running?.return()]);
   }
 
-  /** Another node makes a backup, and has connected for the partitions that are here. */
+  /** Serves local partitions to another node that is taking a backup. */
   serve(link: Link): void {
     this.#cutter.serve(link);
   }
@@ -119,7 +120,7 @@ export class Backups {
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
-  /** While the node applies or forwards writes, the backup pauses between slices of its work. */
+  /** Pauses between slices of backup work while the node is applying or forwarding writes. */
   async *#paced(chunks: BackupStream): BackupStream {
     const { clock } = this.#environment;
     let sinceMs = clock.monotonicMs();

@@ -1,6 +1,7 @@
 /**
- * Makes a new cluster from the survivors of one that has lost its majority. The best parts of all
- * survivors form one backup, which is restored (restore.ts). The survivors are only read.
+ * Creates a new cluster from the surviving nodes of a cluster that has lost its majority. The most
+ * up-to-date parts of all survivors are combined into one backup, which is then restored
+ * (restore.ts). The survivors' data is not modified.
  */
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -28,41 +29,45 @@ export interface RecoverOptions extends Pick<
   "bump" | "partitions" | "members" | "onProgress"
 > {
   readonly folder: StoppedFolder;
-  /** The folders of other survivors. */
+  /** The data directories of other survivors. */
   readonly folders?: readonly StoppedFolder[] | undefined;
   /** Paths of backups of other survivors. */
   readonly backups?: readonly string[] | undefined;
-  /** The new data directory: empty, and locked by the caller. Absent: nothing is written. */
+  /** The new data directory, which must be empty and locked. If absent, nothing is written. */
   readonly directory?: string | undefined;
 }
 
 export interface RecoveredPartition {
   readonly partition: number;
-  /** The path of the folder or backup that it comes from. */
+  /** The path of the data directory or backup that the partition was taken from. */
   readonly source: string;
   /** Term and position of its last entry. */
   readonly term: number;
   readonly position: number;
-  /** Log time of its last write, in ms since 1970; 0: it has had none. */
+  /** The log time of the last write, in ms since 1970, or 0 if there was none. */
   readonly timeMs: number;
 }
 
 export interface Recovery {
   readonly partitions: readonly RecoveredPartition[];
   readonly documents: number;
-  /** Those of them that were made of several replicas. */
+  /** The number of documents that were merged from several replicas. */
   readonly mergedDocuments: number;
-  /** Sentences on what the survivors hold, and the new cluster does not get from them. */
+  /** Descriptions of the survivors' data that could not be carried over to the new cluster. */
   readonly warnings: readonly string[];
-  /** With `members` and a directory: what this member has got. */
+  /** This member's part of the restore. Set only if `members` and `directory` were given. */
   readonly share?: Restored;
 }
 
 /**
- * The caller makes sure that the old cluster serves no more. Throws TrubaError BADCONFIG for a
- * survivor of another cluster, BADVALUE for `partitions`, DATADAMAGED for a damaged backup or a
- * partition without a sound replica, or DATAVERSION; nothing is written then. Later it rejects as
- * `restoreBackup` does.
+ * The caller must ensure that the old cluster has stopped serving. Before anything is written,
+ * throws TrubaError:
+ * - BADCONFIG if a survivor belongs to another cluster;
+ * - BADVALUE if `partitions` is invalid;
+ * - DATADAMAGED if a backup is damaged or a partition has no intact replica;
+ * - DATAVERSION.
+ *
+ * After that, it rejects with the same errors as `restoreBackup`.
  */
 export async function recoverCluster(
   environment: Environment,
@@ -77,10 +82,11 @@ export async function recoverCluster(
   checkCounts({ from: count, to: options.partitions ?? count });
   const mustBelong = (subject: string, cluster: ClusterSettings): void => {
     if (cluster.clusterId === clusterId && cluster.partitions === count) return;
-    const text = `${subject} of the cluster "${cluster.clusterName}" (${cluster.clusterId}), and ${folder.path} belongs to "${clusterName}" (${clusterId})`;
+    const text = `${subject} of the cluster "${cluster.clusterName}" (${cluster.clusterId}), but ${folder.path} belongs to "${clusterName}" (${clusterId})`;
     throw new TrubaError("BADCONFIG", text);
   };
-  for (const { path, identity } of folders) mustBelong(`${path} is a folder`, settingsOf(identity));
+  for (const { path, identity } of folders)
+    mustBelong(`${path} is a data directory`, settingsOf(identity));
   const survivors: Survivor[] = [];
   try {
     for (const path of backups) {
@@ -88,7 +94,7 @@ export async function recoverCluster(
       survivors.push(backup);
       mustBelong(`${path} is a backup`, backup.cluster);
     }
-    // Of equal replicas the first one is used.
+    // The order matters: among equally up-to-date replicas, the first is used.
     for (const each of [...folders.toReversed(), folder])
       survivors.unshift(await survivingFolder(environment, each));
     const warnings = survivors.flatMap((survivor) => survivor.warnings);
@@ -103,14 +109,14 @@ export async function recoverCluster(
     if (directory !== undefined) {
       const parts = [...best.map(({ part }) => part), ...documents];
       const header = {
-        // The first partition holds the roster, so its source knows the latest replication factor.
+        // Partition 0 holds the roster, so its source has the latest replication factor.
         ...must(best[0]).survivor.cluster,
         level: Math.max(...best.map(({ survivor }) => survivor.cluster.level)),
         createdAtMs: environment.clock.wallMs(),
         estimatedBytes: parts.flatMap(({ files }) => files).reduce((sum, f) => sum + f.bytes, 0),
       };
-      const chunks = encodeBackup(header, inTurn(parts));
-      // Logs that end in the same entry are equal (thesis §3.5), whichever survivor has them.
+      const chunks = encodeBackup(header, toAsyncIterable(parts));
+      // Logs that end in the same entry are identical (thesis §3.5), on any survivor.
       const contentId = partitions.map(({ term, position }) => `${term}:${position}`).join();
       restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
     }
@@ -121,7 +127,7 @@ export async function recoverCluster(
   }
 }
 
-/** That of the folder with the latest roster. */
+/** Returns the identity of the data directory with the latest roster. */
 export function newestIdentity(folders: readonly StoppedFolder[]): StoredIdentity {
   return must(folders.toSorted((a, b) => versionOf(b) - versionOf(a))[0]).identity;
 }
@@ -136,7 +142,9 @@ interface Candidate {
   readonly found: RecoveredPartition;
 }
 
-/** By partition. Throws TrubaError DATADAMAGED, which names all partitions without one. */
+/**
+ * Picks a replica per partition. Throws TrubaError DATADAMAGED, listing partitions that have none.
+ */
 function bestReplicas(
   survivors: readonly Survivor[],
   { count, roster, warnings }: { count: number; roster: Roster | undefined; warnings: string[] },
@@ -151,14 +159,16 @@ function bestReplicas(
   const holders = (roster?.members ?? []).filter(({ replicas }) => replicas[first] !== 0);
   if (roster?.placement !== undefined)
     reasons.push(`its replicas were on ${holders.map(({ name }) => name).join(", ")}`);
-  if (others.length > 0) reasons.push(`these partitions have none either: ${others.join(", ")}`);
-  const text = `partition ${first} has no sound replica: ${reasons.join("; ")}; add another folder or a backup of this cluster with --with, even an old one`;
+  if (others.length > 0)
+    reasons.push(`other partitions without an intact replica: ${others.join(", ")}`);
+  const text = `partition ${first} has no intact replica: ${reasons.join("; ")}; use --with to add another data directory or a backup of this cluster, even an old one`;
   throw new TrubaError("DATADAMAGED", text);
 }
 
 /**
- * The most up-to-date log, by the rule of Raft's elections (thesis §3.6.1): the later last term,
- * then the greater length. A longer log of an earlier term ends in entries that were overwritten.
+ * Picks the most up-to-date log by Raft's election rule (thesis §3.6.1): the higher last term wins,
+ * then the longer log. A longer log with an earlier last term ends in entries that were
+ * overwritten.
  */
 function bestReplica(
   survivors: readonly Survivor[],
@@ -171,7 +181,7 @@ function bestReplica(
     const part = survivor.partitions[partition];
     if (part === undefined) continue;
     if (typeof part === "string") {
-      warnings.push(`partition ${partition} of ${source} is not used: ${part}`);
+      warnings.push(`partition ${partition} of ${source} was skipped: ${part}`);
       continue;
     }
     const { state } = decodeManifest(part.manifest, source, partition);
@@ -183,7 +193,7 @@ function bestReplica(
   )[0];
 }
 
-/** In the order of their names. */
+/** Returns the merged documents, sorted by name. */
 async function mergedDocumentsOf(
   environment: Environment,
   { survivors, warnings }: { readonly survivors: readonly Survivor[]; readonly warnings: string[] },
@@ -203,6 +213,6 @@ async function mergedDocumentsOf(
   return { documents, mergedDocuments };
 }
 
-async function* inTurn(parts: readonly BackupPart[]): AsyncGenerator<BackupPart> {
+async function* toAsyncIterable(parts: readonly BackupPart[]): AsyncGenerator<BackupPart> {
   yield* parts;
 }

@@ -1,14 +1,14 @@
 /**
- * Cuts of another node's replicas, over a connection of their own. The node that makes the backup
- * asks, and the host answers, so one piece is in flight at a time. The host keeps its files pinned
- * until the reader has passed them, or the connection ends.
+ * Fetches cuts of another node's replicas over a dedicated connection. The node taking the backup
+ * waits for each response from the host, so only one piece is in flight at a time. The host keeps
+ * its files pinned until the reader has passed them or the connection closes.
  *
- *     request                              answer
+ *     request                              response
  *     awaited    the partitions            taken, once they are cut
  *     manifest   a partition               manifest: {@link Description}
  *     piece      {@link PieceRequest}      piece: the bytes
  *
- * All but the bytes are JSON. Any answer may be `end` instead, with the text of a failure.
+ * All bodies except file bytes are JSON. Any response may instead be `end`, with an error message.
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -35,15 +35,15 @@ const readDescription = readerOf<Description>({
 const readPieceRequest = readerOf<PieceRequest>({ partition: 0, name: "", offset: 0, length: 0 });
 
 /**
- * Asks the node named `host` for cuts. The link is closed when all of them are released. A read
- * rejects with TrubaError STOPPED once the host or its replica is gone.
+ * Requests cuts from the node named `host`. The link is closed once all cuts are released. A read
+ * rejects with TrubaError STOPPED if the host has disconnected or lost its replica.
  */
 export async function fetchCuts(link: Link, host: string, ids: readonly number[]): Promise<Cuts> {
   const next = sectionsOf(link);
   const ask = async (kind: number, request: unknown): Promise<Buffer> => {
     link.send(kind, JSON.stringify(request));
     const answer = await next().catch((error: unknown) => {
-      throw new TrubaError("STOPPED", `the connection to ${host} has ended: ${errorText(error)}`);
+      throw new TrubaError("STOPPED", `the connection to ${host} was closed: ${errorText(error)}`);
     });
     if (answer.kind !== sectionKinds.end) return answer.body;
     throw new TrubaError("STOPPED", `${host} reports: ${answer.body.toString()}`);
@@ -51,7 +51,7 @@ export async function fetchCuts(link: Link, host: string, ids: readonly number[]
   const held = new Set(ids);
   const release = (partition: number): void => {
     held.delete(partition);
-    if (held.size === 0) link.close("the transfer is over");
+    if (held.size === 0) link.close("the transfer has finished");
   };
   const cuts: Cuts = new Map();
   const begun = await ask(sectionKinds.awaited, ids).catch(failureOf);
@@ -77,7 +77,7 @@ export async function fetchCuts(link: Link, host: string, ids: readonly number[]
   return cuts;
 }
 
-/** The host's side. Resolves when the link has ended and the files are released. */
+/** Serves cuts on the host. Resolves once the link is closed and the files are released. */
 export async function serveCuts(
   link: Link,
   cutReplicas: (ids: readonly number[]) => Promise<Cuts>,
@@ -86,7 +86,9 @@ export async function serveCuts(
   let cuts: Cuts = new Map();
   let reading = 0;
   const cutOf = (partition: number): Cut => {
-    const cut = cuts.get(partition) ?? new TrubaError("BADVALUE", `no cut of ${partition} is held`);
+    const cut =
+      cuts.get(partition) ??
+      new TrubaError("BADVALUE", `partition ${partition} has no pinned checkpoint`);
     if (cut instanceof TrubaError) throw cut;
     return cut;
   };
@@ -102,8 +104,8 @@ export async function serveCuts(
     } else {
       const { partition, name, offset, length } = readPieceRequest(body);
       if (offset < 0 || length < 0 || length > limits.backupPieceBytes)
-        throw new TrubaError("BADVALUE", `${length} bytes at ${offset} are not a piece`);
-      // A backup has the partitions in order.
+        throw new TrubaError("BADVALUE", `invalid read of ${length} bytes at offset ${offset}`);
+      // A backup reads partitions in order, so the earlier ones can be released.
       if (partition > reading) releaseCuts(new Map([...cuts].filter(([id]) => id < partition)));
       reading = partition;
       link.send(kind, await cutOf(partition).read(name, offset, length));
@@ -119,6 +121,6 @@ export async function serveCuts(
     }
   } finally {
     releaseCuts(cuts);
-    link.close("the transfer is over");
+    link.close("the transfer has finished");
   }
 }

@@ -1,11 +1,11 @@
 /**
- * Makes a new cluster of one node from a backup, on either engine. Other nodes then join it empty.
- * It may have more partitions (split.ts), or begin with several nodes (restored-members.ts).
+ * Creates a single-node cluster from a backup, on either engine. Empty nodes can then join it. The
+ * cluster may also get more partitions (split.ts) or start as several nodes (restored-members.ts).
  *
  *     1. mark the directory as incomplete        2. unpack, and detach each partition
  *     3. commit the checkpoints to the store     4. remove the mark
  *
- * A crash before step 4 leaves a directory that no node starts on. Step 3 is one transaction.
+ * A crash before step 4 leaves a directory that nodes refuse to use. Step 3 is one transaction.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -33,21 +33,26 @@ import {
 } from "./split.ts";
 import { type BackupInput, unpackBackup } from "./unpacking.ts";
 
-/** More operations than a partition does in a week at 100,000 a second. */
+/** Exceeds the number of operations that a partition applies in a week at 100,000 per second. */
 export const defaultBump = 2 ** 36;
 
 export interface RestoreOptions extends BackupInput {
-  /** Empty, and locked by the caller. */
+  /** Must be empty and locked by the caller. */
   readonly directory: string;
-  /** An empty store for the log; absent: the own log. */
+  /** An empty store for the log. If absent, the log is kept in the data directory. */
   readonly store?: StoreImport | undefined;
   /** See `OfflinePartition.detach`. Default {@link defaultBump}. */
   readonly bump?: number | undefined;
-  /** A whole multiple of the backup's count of partitions. Default: that count. */
+  /** Must be a multiple of the backup's partition count. Defaults to that count. */
   readonly partitions?: number | undefined;
-  /** The new cluster begins with these nodes, and the directory gets one's share. No `store`. */
+  /**
+   * The initial nodes of the new cluster. The directory receives one node's share. Excludes
+   * `store`.
+   */
   readonly members?: NewMembers | undefined;
-  /** Equal on all members if, and only if, their data is. Default: the backup's SHA-256. */
+  /**
+   * Must be equal on all members if and only if their data is. Defaults to the backup's SHA-256.
+   */
   readonly contentId?: string | undefined;
   readonly withoutDocuments?: boolean | undefined;
 }
@@ -56,14 +61,14 @@ export interface Restored extends BackupSummary {
   readonly identity: StoredIdentity;
   /** How many partitions the directory holds. */
   readonly kept: number;
-  /** How many inbox rows those partitions have refused, by error code (restored-inbox.ts). */
+  /** The number of inbox rows that those partitions rejected, by error code (restored-inbox.ts). */
   readonly refusals: ReadonlyMap<string, number>;
 }
 
 /**
- * Rejects with TrubaError BADVALUE for `bump`, `partitions` or `members`, and as `unpackBackup` and
- * `StoreImport` do. The caller then removes the directory's contents, except after UNKNOWNOUTCOME:
- * the store may hold the restore.
+ * Rejects with TrubaError BADVALUE if `bump`, `partitions` or `members` is invalid, or with an
+ * error of `unpackBackup` or `StoreImport`. The caller must then empty the directory, except after
+ * UNKNOWNOUTCOME, when the store may have committed the restore.
  */
 export async function restoreBackup(
   environment: Environment,
@@ -84,7 +89,7 @@ async function restore(
 ): Promise<Omit<Restored, "refusals">> {
   const { files, random } = environment;
   const { directory, store, members, bump = defaultBump } = options;
-  assert(store === undefined || members === undefined, "a store has no members to restore");
+  assert(store === undefined || members === undefined, "store and members are mutually exclusive");
   if (members !== undefined) checkMembers(members);
   const term = 1;
   const token =
@@ -100,14 +105,14 @@ async function restore(
   const write = async (partition: OfflinePartition): Promise<void> => {
     share?.addRoster(partition);
     if (store === undefined) await inbox.pushInto(partition, createdAtMs);
-    // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
+    // Mark it as installed: like a peer's checkpoint, it is ahead of the node's empty log.
     await partition.write({ term, token: token.toString("hex"), installed: 1 });
     kept++;
   };
-  const leavesDocuments = members !== undefined && members.name !== documentHolder(members);
+  const skipsDocuments = members !== undefined && members.name !== documentHolder(members);
   const summary = await unpackBackup(environment, {
     ...options,
-    withoutDocuments: options.withoutDocuments === true || leavesDocuments,
+    withoutDocuments: options.withoutDocuments === true || skipsDocuments,
     begin(header) {
       counts = { from: header.partitions, to: options.partitions ?? header.partitions };
       checkCounts(counts);
@@ -133,7 +138,7 @@ async function restore(
   });
   let identity = must(made);
   if (share !== undefined) {
-    // Only the end of a backup tells it from all others.
+    // The cluster id depends on the backup's hash, which is known only after it is fully read.
     const input = [options.contentId ?? summary.sha256, bump, options.withoutDocuments === true];
     identity = { ...identity, clusterId: share.clusterId(input) };
     beginRestore(files, directory, identity);
@@ -141,7 +146,8 @@ async function restore(
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
   await wal.close();
   await inbox.sync();
-  if (store !== undefined) await fill(store, environment, { directory, identity, inbox });
+  if (store !== undefined)
+    await importIntoStore(store, environment, { directory, identity, inbox });
   finishRestore(files, directory);
   return { ...summary, identity, kept };
 }
@@ -150,7 +156,7 @@ function newIdentity({ random }: Environment, header: BackupHeader): StoredIdent
   const { clusterName, partitions, replicationFactor } = header;
   return {
     format: 1,
-    // The new id keeps the nodes of the old cluster out.
+    // A new id prevents nodes of the old cluster from joining.
     clusterId: randomHex(random, 16),
     clusterName,
     nodeId: randomSafeInteger(random),
@@ -160,7 +166,7 @@ function newIdentity({ random }: Environment, header: BackupHeader): StoredIdent
   };
 }
 
-async function fill(
+async function importIntoStore(
   store: StoreImport,
   environment: Environment,
   {

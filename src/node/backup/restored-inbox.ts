@@ -1,6 +1,6 @@
 /**
- * A backup's inbox rows during a restore. A store gets them as rows again. The own log has no
- * inbox, so there they are pushed, and those that are refused go to a file.
+ * Restores a backup's inbox rows. A store receives them as inbox rows again. A local log has no
+ * inbox, so the rows are applied as pushes, and rejected rows are written to a file.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -17,7 +17,7 @@ import { partitionOfSlot } from "../../placement/slots.ts";
 import { operationOfPush } from "../store/inbox-row.ts";
 import { InboxSpool, type SpooledPage, pushAsJson } from "./inbox-pages.ts";
 
-/** In the data directory: a line of JSON for each refused row, with its `error`. */
+/** A file in the data directory with one JSON line per rejected row, including its `error`. */
 export const refusedPushesName = "refused-pushes.jsonl";
 
 interface Refusal {
@@ -26,7 +26,7 @@ interface Refusal {
 }
 
 export class RestoredInbox {
-  /** How many rows were refused, by error code. */
+  /** The number of rejected rows, by error code. */
   readonly refusals = new Map<string, number>();
   readonly #files: FileSystem;
   readonly #directory: string;
@@ -40,7 +40,7 @@ export class RestoredInbox {
     this.#spool = new InboxSpool(files, directory);
   }
 
-  /** Keeps the rows for their partitions, of which there are so many. Malformed ones go to 0. */
+  /** Spools the rows by partition, given the partition count. Malformed rows go to partition 0. */
   async add(rows: readonly InboxPush[], partitions: number): Promise<void> {
     const groups = new Map<number, InboxPush[]>();
     for (const row of rows) {
@@ -58,8 +58,8 @@ export class RestoredInbox {
   }
 
   /**
-   * Pushes the partition's rows at the time of the backup, so that every restore gives the same
-   * data. The partition's own time may be much earlier, and would shorten delays and expiries.
+   * Applies the partition's rows as of the backup's time, so that every restore produces the same
+   * data. The partition's own time may be much earlier, which would shorten delays and expiries.
    */
   async pushInto(partition: OfflinePartition, timeMs: number): Promise<void> {
     for await (const rows of this.pages(partition.id)) {
@@ -78,7 +78,7 @@ export class RestoredInbox {
     }
   }
 
-  /** Makes the file of refused rows durable. */
+  /** Makes the file of rejected rows durable. */
   async sync(): Promise<void> {
     if (this.#refused === undefined) return;
     await this.#refused.syncData();

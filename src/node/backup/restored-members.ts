@@ -1,7 +1,8 @@
 /**
- * A restore onto several nodes, for data that does not fit on one. The nodes do not talk to each
- * other: each derives the same roster from the same input, and is the sole voter of its share of
- * the partitions. Once they run, the planner adds the other replicas.
+ * Restores a backup onto several nodes, for data that does not fit on one. The nodes do not
+ * communicate during the restore. Each derives the same roster from the same input and becomes the
+ * sole voter of its share of the partitions. Once they are running, the planner adds the other
+ * replicas.
  */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
@@ -26,7 +27,7 @@ export interface NewMembers {
   readonly list: readonly Pick<Member, "name" | "address">[];
   /** This node's name in the list. */
   readonly name: string;
-  /** Any text: the same on all these nodes, and another one for each restore. */
+  /** Any string. It must be the same on all of these nodes and different for each restore. */
   readonly clusterId: string;
 }
 
@@ -35,19 +36,21 @@ export function checkMembers({ list, name }: NewMembers): void {
   const names = list.map((member) => member.name);
   const addresses = list.map(({ address }) => addressText(address));
   if (list.length < 2 || list.length > limits.membersMaxCount)
-    refuse(`members has a length of ${list.length}; it must be 2 to ${limits.membersMaxCount}`);
+    refuse(`members has ${list.length} entries; it must have 2 to ${limits.membersMaxCount}`);
   for (const texts of [names, addresses]) {
     const repeated = texts.find((text, at) => texts.indexOf(text) < at);
-    if (repeated !== undefined) refuse(`members has ${shown(repeated)} twice`);
+    if (repeated !== undefined) refuse(`members lists ${shown(repeated)} twice`);
   }
-  const hidden = list.find(({ address }) => isWildcard(address));
-  if (hidden !== undefined)
-    refuse(`members has ${addressText(hidden.address)}, which other nodes cannot reach`);
+  const wildcard = list.find(({ address }) => isWildcard(address));
+  if (wildcard !== undefined)
+    refuse(
+      `members lists the wildcard address ${addressText(wildcard.address)}, which other nodes cannot reach`,
+    );
   if (!names.includes(name))
     refuse(`name is ${shown(name)}; it must be one of the members: ${names.join(", ")}`);
 }
 
-/** The name of the member that restores the documents. The others get them as new nodes do. */
+/** Returns the member that restores the documents. The others receive them as any new node does. */
 export function documentHolder({ list }: NewMembers): string {
   return must(list.map(({ name }) => name).toSorted()[0]);
 }
@@ -57,7 +60,7 @@ export class MemberShare {
   readonly #roster: Roster;
   readonly #self: Member;
 
-  /** `settings`: the id of the old cluster, and the partitions of the new one. */
+  /** `settings` holds the old cluster's id and the new cluster's partition count. */
   constructor(given: NewMembers, settings: ClusterSettings) {
     const { replica } = soleReplica.bootstrap;
     const sorted = given.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -83,7 +86,7 @@ export class MemberShare {
       members,
       level: maxLevel,
       placement: "spread",
-      // No write is accepted before all have met, so a node with another input can be done again.
+      // Reject writes until all nodes have joined, so a mismatched node can be restored again.
       expected: members.length,
       wasRestored: true,
     };
@@ -98,7 +101,7 @@ export class MemberShare {
     return this.#self.replicas[partition] !== 0;
   }
 
-  /** Puts the roster into the first partition, where its next version will be committed. */
+  /** Writes the roster to partition 0, where its next version will be committed. */
   addRoster(partition: OfflinePartition): void {
     if (partition.id !== 0) return;
     const writer = new OperationWriter();
@@ -108,7 +111,7 @@ export class MemberShare {
     partition.stack.members.apply(operation);
   }
 
-  /** Nodes whose roster or `input` differs get different ids, and so refuse each other. */
+  /** Nodes with a different roster or `input` derive different ids, and so reject each other. */
   clusterId(input: readonly unknown[]): string {
     return hashOf([this.#roster, input]).toString("hex", 0, 16);
   }

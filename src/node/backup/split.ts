@@ -1,7 +1,8 @@
 /**
- * Divides a partition, for a restore into more partitions. Partitions own equal ranges of slots.
- * So when their count grows by a whole multiple, each child has exactly one parent, and can go on
- * from its operation number. Two partitions cannot merge: both have used the same numbers.
+ * Splits a partition when a backup is restored into more partitions. Partitions own equal ranges of
+ * slots. If the new count is a multiple of the old, each child has exactly one parent and can
+ * continue from the parent's operation number. Partitions cannot be merged, because they have used
+ * the same operation numbers.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -30,7 +31,9 @@ export function childrenOf(parent: number, { from, to }: PartitionCounts): numbe
   return Array.from({ length: count }, (_, place) => parent * count + place);
 }
 
-/** Where a parent is unpacked: its own number may be that of a child that is written already. */
+/**
+ * A parent is unpacked into its first child's directory: its own may already hold another child.
+ */
 export function parentDirectory(
   directory: string,
   parent: number,
@@ -43,9 +46,9 @@ interface Split {
   /** The data directory. */
   readonly directory: string;
   readonly counts: PartitionCounts;
-  /** Whether this directory gets the child. */
+  /** Whether the child is restored into this data directory. */
   isKept(child: number): boolean;
-  /** Gets one child after the other, and writes it. */
+  /** Writes a child. Called for one child at a time. */
   write(child: OfflinePartition): Promise<void>;
 }
 
@@ -95,6 +98,6 @@ function rowsByChild(parent: OfflinePartition, counts: PartitionCounts): Map<num
       tables.push({ table, addresses: shared }, { table, addresses: must(own[id - first]) });
     rows += table.count;
   }
-  assert(rows === parent.state.rows, "a table has no slots");
+  assert(rows === parent.state.rows, "every table must map its rows to slots");
   return children;
 }

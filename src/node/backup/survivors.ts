@@ -1,4 +1,4 @@
-/** What is left of a cluster: a stopped folder or a backup file, as parts to choose from. */
+/** Reads what remains of a cluster, a data directory or a backup file, as parts for recovery. */
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -16,17 +16,19 @@ export type PartitionPart = PinnedFiles & { readonly manifest: Buffer };
 export interface Survivor {
   readonly path: string;
   readonly cluster: Omit<BackupHeader, "createdAtMs" | "estimatedBytes">;
-  /** By partition: its replica, or why that is not sound; `undefined`: it was to have none. */
+  /**
+   * Per partition: the replica, a description of its damage, or `undefined` if none was assigned.
+   */
   readonly partitions: readonly (PartitionPart | string | undefined)[];
-  /** The sound ones. */
+  /** The intact documents. */
   readonly documents: readonly ExportedDocument[];
-  /** Sentences on damaged documents. */
+  /** Warnings about damaged documents. */
   readonly warnings: readonly string[];
-  /** The parts can be read until then. */
+  /** The parts remain readable until this is called. */
   close(): Promise<void>;
 }
 
-/** Replays the folder without changing it. Throws TrubaError DATAVERSION, or a system error. */
+/** Replays the directory without modifying it. Throws TrubaError DATAVERSION or a system error. */
 export async function survivingFolder(
   environment: Environment,
   given: StoppedFolder,
@@ -40,19 +42,19 @@ export async function survivingFolder(
       cluster: { ...settingsOf(identity), level: firstLevel },
       partitions: ids.map((id) => (isAssigned(identity, id) ? folder : undefined)),
       documents: [],
-      warnings: [`the documents of ${path} are not used: ${folder}`],
+      warnings: [`the documents of ${path} were skipped: ${folder}`],
       close: async () => {},
     };
   }
   try {
     const partitions: (PartitionPart | string | undefined)[] = [];
     for (const id of ids) {
-      // A replica that was about to be deleted may be the last one.
+      // Read unassigned partitions too: a replica awaiting deletion may be the only one left.
       const part = await folder.partition(id).catch(damageOf);
       partitions.push(typeof part === "string" && !isAssigned(identity, id) ? undefined : part);
     }
     const cluster = { ...settingsOf(identity), level: folder.level };
-    const documents = await soundDocuments(folder, path);
+    const documents = await intactDocuments(folder, path);
     return { path, cluster, partitions, ...documents, close: () => folder.close() };
   } catch (error) {
     await folder.close();
@@ -60,7 +62,7 @@ export async function survivingFolder(
   }
 }
 
-async function soundDocuments(
+async function intactDocuments(
   folder: FolderReplay,
   path: string,
 ): Promise<Pick<Survivor, "documents" | "warnings">> {
@@ -68,23 +70,23 @@ async function soundDocuments(
   const warnings: string[] = [];
   const { journalDamage } = folder;
   if (journalDamage !== undefined)
-    warnings.push(`the documents of ${path} lack their last changes: ${journalDamage}`);
+    warnings.push(`the documents of ${path} are missing their latest changes: ${journalDamage}`);
   const all = await folder.documents().catch(damageOf);
   if (typeof all === "string")
-    return { documents, warnings: [`the documents of ${path} are not used: ${all}`] };
+    return { documents, warnings: [`the documents of ${path} were skipped: ${all}`] };
   for (const document of all.stored) {
-    // One at a time, because an export ends at the first damaged document.
+    // Export one at a time, because an export stops at the first damaged document.
     const one: Pick<Documents, "stored"> = { stored: [document] };
     try {
       for await (const each of exportDocuments(one, folder.files)) documents.push(each);
     } catch (error) {
-      warnings.push(`document ${document.name} of ${path} is not used: ${damageOf(error)}`);
+      warnings.push(`document ${document.name} of ${path} was skipped: ${damageOf(error)}`);
     }
   }
   return { documents, warnings };
 }
 
-/** Throws any other error again. */
+/** Returns the message of a data damage error. Rethrows any other error. */
 function damageOf(error: unknown): string {
   const isDamage =
     error instanceof TrubaError && ["DATADAMAGED", "DOCUMENTDAMAGED"].includes(error.code);
@@ -93,8 +95,8 @@ function damageOf(error: unknown): string {
 }
 
 /**
- * Reads the whole file once, to check it and to note where its parts are. Throws TrubaError
- * DATADAMAGED or DATAVERSION, or a system error.
+ * Reads the whole file once, to validate it and index its parts. Throws TrubaError DATADAMAGED or
+ * DATAVERSION, or a system error.
  */
 export async function survivingBackup({ files }: Environment, path: string): Promise<Survivor> {
   const handle = files.openSync(path, "read");
@@ -123,10 +125,10 @@ export async function survivingBackup({ files }: Environment, path: string): Pro
   }
 }
 
-/** `offset` is the place in its own file, and `at` that in the backup. */
+/** `offset` is the piece's offset in its original file; `at` is its offset in the backup. */
 type Piece = Readonly<Record<"offset" | "at" | "bytes", number>>;
 
-/** The files of one partition or document, read from their places in a backup. */
+/** The files of one partition or document, read directly from a backup file. */
 class FilesInBackup implements PinnedFiles {
   readonly #handle: FileHandle;
   readonly #files = new Map<string, { name: string; bytes: number; pieces: Piece[] }>();

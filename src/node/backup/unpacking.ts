@@ -14,7 +14,7 @@ import { type BackupItem, BackupReader, type BackupSummary } from "./backup-read
 
 export interface BackupInput {
   readonly chunks: AsyncIterable<Buffer> | Iterable<Buffer>;
-  /** Gets the share that has been read, from 0 to about 1. */
+  /** Receives the fraction of the backup that has been read, from 0 to about 1. */
   readonly onProgress?: (share: number) => void;
 }
 
@@ -23,19 +23,21 @@ export interface Unpacking extends BackupInput {
   readonly withoutDocuments?: boolean | undefined;
   /** Called before anything is written. */
   begin(header: BackupHeader): void;
-  /** Gets the rows of the inbox, in order, before the first partition. */
+  /** Receives the inbox rows, in order, before the first partition. */
   inbox?(rows: readonly InboxPush[]): Promise<void>;
-  /** Where a partition is unpacked; `undefined` skips it. Default: its place in `directory`. */
+  /**
+   * Where to unpack a partition, or `undefined` to skip it. Defaults to its path in `directory`.
+   */
   directoryOf?(partition: number): string | undefined;
-  /** Gets each partition, loaded and with the right digest. It may write or remove its files. */
+  /** Receives each partition once it is loaded and verified. May write or remove its files. */
   partition(partition: OfflinePartition): Promise<void>;
 }
 
-/** A partition or document whose files are arriving. */
-interface Arrival {
+/** A partition or document that is being unpacked. */
+interface PartWriter {
   readonly title: string;
   write(file: string, bytes: Buffer): Promise<void>;
-  /** Checks it, and makes it durable. */
+  /** Verifies the unpacked files and makes them durable. */
   finish(): Promise<void>;
   close(): Promise<void>;
 }
@@ -50,23 +52,23 @@ export async function unpackBackup(
 ): Promise<BackupSummary> {
   const reader = new BackupReader();
   let partitions = 0;
-  let arrival: Arrival | undefined;
+  let writer: PartWriter | undefined;
   const take = async (item: BackupItem | undefined): Promise<void> => {
-    if (item?.kind === "piece") return arrival?.write(item.file, item.bytes);
-    await arrival?.finish();
-    await arrival?.close();
-    arrival = undefined;
+    if (item?.kind === "piece") return writer?.write(item.file, item.bytes);
+    await writer?.finish();
+    await writer?.close();
+    writer = undefined;
     if (item?.kind === "header") {
       partitions = item.header.partitions;
       unpacking.begin(item.header);
     } else if (item?.kind === "inbox") await unpacking.inbox?.(item.rows);
     else if (item?.kind === "partition")
-      arrival = await arrivingPartition(environment, unpacking, { ...item, partitions });
+      writer = await partitionWriter(environment, unpacking, { ...item, partitions });
     else if (item?.kind === "document" && unpacking.withoutDocuments !== true)
-      arrival = arrivingDocument(environment, unpacking, item.name);
+      writer = documentWriter(environment, unpacking, item.name);
   };
   const asDamage = (error: unknown): never => {
-    throw isAboutContent(error) ? damaged(arrival?.title ?? "a partition", error) : error;
+    throw indicatesDamage(error) ? damaged(writer?.title ?? "a partition", error) : error;
   };
   try {
     for await (const chunk of unpacking.chunks) {
@@ -77,11 +79,11 @@ export async function unpackBackup(
     await take(undefined).catch(asDamage);
     return summary;
   } finally {
-    await arrival?.close();
+    await writer?.close();
   }
 }
 
-async function arrivingPartition(
+async function partitionWriter(
   environment: Environment,
   unpacking: Unpacking,
   {
@@ -89,7 +91,7 @@ async function arrivingPartition(
     partitions,
     manifest,
   }: { partition: number; partitions: number; manifest: Buffer },
-): Promise<Arrival | undefined> {
+): Promise<PartWriter | undefined> {
   const directory = unpacking.directoryOf
     ? unpacking.directoryOf(id)
     : partitionDirectory(unpacking.directory, id);
@@ -104,14 +106,15 @@ async function arrivingPartition(
       await store.adopt(await receiver.finish());
       const partition = new OfflinePartition(environment, { id, partitions, store });
       await partition.checkpointer.load();
-      if (partition.moment.position < 1) throw new TrubaError("DATADAMAGED", "it has no position");
+      if (partition.moment.position < 1)
+        throw new TrubaError("DATADAMAGED", "its checkpoint has no log position");
       await unpacking.partition(partition);
     },
     close: () => store.close(),
   };
 }
 
-function arrivingDocument(environment: Environment, unpacking: Unpacking, name: string): Arrival {
+function documentWriter(environment: Environment, unpacking: Unpacking, name: string): PartWriter {
   const { files } = environment;
   const directory = `${unpacking.directory}/documents/${directoryOf(name)}`;
   makeDirectoryDurably(files, directory);
@@ -140,8 +143,8 @@ function arrivingDocument(environment: Environment, unpacking: Unpacking, name: 
   };
 }
 
-/** Contents that were altered along with their checksums can make a load fail in any way. */
-function isAboutContent(error: unknown): boolean {
+/** Whether to report the error as damage. Altered data with valid checksums can cause any error. */
+function indicatesDamage(error: unknown): boolean {
   if (error instanceof TrubaError) return !["DATAVERSION", "BADVALUE"].includes(error.code);
   return !/^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
 }

@@ -1,7 +1,7 @@
 /**
- * The link on which a gateway sends requests to a host. It is not the link of Raft, so a backlog
- * of requests never delays a heartbeat. The messages of one turn leave together, in pieces that
- * fit a frame, and are read together.
+ * The link on which a gateway sends requests to a host. It is separate from the Raft link, so a
+ * backlog of requests never delays a heartbeat. The messages of one turn are sent together, in
+ * pieces that fit a frame, and are read together.
  *
  *     message   u8 kind    u16 partition    u32 id    body
  *
@@ -16,7 +16,7 @@
  *
  *     to the gateway
  *       opened        opening
- *       closed        opening   u32 id of the last accepted write: later ones were not done
+ *       closed        opening   u32 id of the last accepted write: later ones were ignored
  *       outcome       write     u8 index in `recordStatuses` and f64 version, or 255 and a value
  *       answer        query     value
  *       failure       query     value: the error
@@ -48,10 +48,10 @@ export const messageKinds = {
 } as const;
 
 export interface ForwardEvents {
-  /** Must read the whole body. A TrubaError that it throws ends the link. */
+  /** Must consume the entire body. Throwing a TrubaError closes the link. */
   message(kind: number, partition: number, id: number, body: OperationReader): void;
   closed(): void;
-  /** Asks for a turn, at whose end {@link ForwardLink.flush} is called. */
+  /** Requests a turn. {@link ForwardLink.flush} is called at the end of that turn. */
   wake(): void;
 }
 
@@ -69,7 +69,7 @@ export class ForwardLink {
     this.#events = events;
   }
 
-  /** Messages are read from here on. */
+  /** Starts reading messages. */
   open(): void {
     this.#link.open({
       section: (kind, _partition, body) => this.#receive(kind, body),
@@ -81,7 +81,7 @@ export class ForwardLink {
     return this.#link.isClosed;
   }
 
-  /** Begins a message; the caller writes its body. It leaves with the next {@link flush}. */
+  /** Starts a message; the caller writes its body. It is sent by the next {@link flush}. */
   begin(kind: number, partition: number, id: number): OperationWriter {
     const writer = this.#writer;
     if (writer.bytes === 0) this.#events.wake();
@@ -107,7 +107,7 @@ export class ForwardLink {
 
   #receive(kind: number, body: Buffer): void {
     if (kind !== sectionKinds.forward && kind !== sectionKinds.forwardPiece)
-      throw malformed(`a section of kind ${kind}`);
+      throw malformed(`an unexpected section of kind ${kind}`);
     this.#pieces.push(body);
     if (kind === sectionKinds.forwardPiece) return;
     const reader = this.#reader;
@@ -124,7 +124,7 @@ export class ForwardLink {
   }
 }
 
-/** Ids are u32, and begin again after 2^32 - 1. Far fewer than 2^31 are ever in flight. */
+/** Ids are u32 and wrap around after 2^32 - 1. Far fewer than 2^31 are ever in flight. */
 export function nextId(id: number): number {
   return (id + 1) >>> 0;
 }
@@ -133,7 +133,7 @@ export function isLaterId(id: number, than: number): boolean {
   return ((id - than) | 0) > 0;
 }
 
-/** The outcome of a plain write of a record is by far the most frequent, and has a short form. */
+/** The outcome of a record write is by far the most frequent, so it has a compact encoding. */
 export function writeOutcome(writer: OperationWriter, outcome: Outcome): void {
   if (outcome.kind === "record") {
     writer.u8(recordStatuses.indexOf(outcome.status));

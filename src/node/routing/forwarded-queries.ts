@@ -1,11 +1,11 @@
-/** The queries of a forwarded partition: waiting for a host, or sent to it. */
+/** The queries of a forwarded partition that are waiting for a host or have been sent to it. */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { limits } from "../../base/limits.ts";
 import { type ForwardLink, messageKinds, nextId } from "./forward-link.ts";
 import type { QueryCall } from "./queries.ts";
 import { writeValue } from "./value-codec.ts";
 
-/** The replica that a query was meant for serves it no more. The route asks again. */
+/** The replica that a query was sent to has stopped serving the route. The query is retried. */
 export class RouteChanged extends Error {
   override readonly name = "RouteChanged";
 }
@@ -19,10 +19,12 @@ interface Query {
 
 export class ForwardedQueries {
   readonly #partition: number;
-  /** By id. */
+  /** Keyed by query id. */
   readonly #unsent = new Map<number, Query>();
   readonly #sent = new Map<number, Query>();
-  /** Sent queries that do not wait. Their number bounds the answers that a host has to buffer. */
+  /**
+   * The number of non-blocking queries in flight. It bounds the responses that a host must buffer.
+   */
   #inWindow = 0;
   #id = 0;
 

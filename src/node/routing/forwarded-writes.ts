@@ -1,6 +1,6 @@
 /**
- * The writes of a forwarded partition, in their order: gathered, then sent, then answered. All
- * count against the node's capacity (node/room.ts), as operations in a local batch do.
+ * The pending writes of a forwarded partition, which are buffered and then sent in order. They
+ * count against the node's capacity (node/room.ts), like operations in a local batch.
  */
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
@@ -20,7 +20,7 @@ export class ForwardedWrites {
   readonly #partition: number;
   readonly #load: PipelineLoad;
   #gathered = new Fifo<Write>();
-  /** By id, in the order of sending. */
+  /** Keyed by write id, in the order sent. */
   readonly #sent = new Map<number, Write>();
   #sentBytes = 0;
   #id = 0;
@@ -30,7 +30,7 @@ export class ForwardedWrites {
     this.#load = load;
   }
 
-  /** Of the write that was sent last. */
+  /** The id of the most recently sent write. */
   get lastId(): number {
     return this.#id;
   }
@@ -49,13 +49,13 @@ export class ForwardedWrites {
     this.#load.bytes += write.bytes.length;
   }
 
-  /** The host is to end its batch after the newest write. */
+  /** Asks the host to end its batch after the newest buffered write. */
   endBatch(): void {
     const { length } = this.#gathered;
     if (length > 0) this.#gathered.at(length - 1).endsBatch = true;
   }
 
-  /** Sends what the window allows. */
+  /** Sends as many writes as the window allows. */
   send(link: ForwardLink): void {
     while (this.#sentBytes < limits.forwardWindowBytes) {
       const write = this.#gathered.shift();
@@ -76,7 +76,7 @@ export class ForwardedWrites {
     if (write !== undefined) this.#release(write).sink.settle(write.tag, outcome);
   }
 
-  /** The host did nothing of the writes after `acceptedId`. They go first to the next host. */
+  /** Requeues the writes after `acceptedId`, which the host ignored, ahead of the buffered ones. */
   recall(acceptedId: number): void {
     const gathered = this.#gathered;
     this.#gathered = new Fifo();
@@ -85,12 +85,12 @@ export class ForwardedWrites {
     for (let write = gathered.shift(); write; write = gathered.shift()) this.#gathered.push(write);
   }
 
-  /** Sent writes are never sent again: the host may have done them. */
+  /** Fails the writes in flight. They are never resent, because the host may have applied them. */
   failSent(outcome: Outcome): void {
     for (const id of this.#sent.keys()) this.settle(id, outcome);
   }
 
-  /** Hands over the gathered writes, in order. `take` may add new ones, which stay. */
+  /** Passes the buffered writes to `take`, in order. Writes that `take` adds remain buffered. */
   drain(take: (write: Write) => void): void {
     const gathered = this.#gathered;
     this.#gathered = new Fifo();

@@ -1,11 +1,11 @@
 /**
- * A gateway's side of one forwarded partition: its host, and the requests on their way there.
+ * A gateway's side of one forwarded partition: its host and the pending requests.
  *
  *     no host ──► opening ──► open ──► leaving ──► no host
  *
- * Only an open host gets requests, and it is left only when it has answered every write. So the
- * writes of a gateway take effect in their order, whichever hosts they pass. The exception is a
- * broken link: its writes get UNKNOWNOUTCOME, and are never sent again.
+ * Requests are sent only to an open host, and the gateway leaves a host only after it has responded
+ * to every write. A gateway's writes therefore take effect in order, even across hosts. The
+ * exception is a broken link: its writes fail with UNKNOWNOUTCOME and are never resent.
  */
 import { limits } from "../../base/limits.ts";
 import type { OperationReader } from "../../machines/operation.ts";
@@ -23,7 +23,7 @@ import { malformed, readValue } from "./value-codec.ts";
 export interface ForwarderParts {
   readonly id: number;
   readonly load: PipelineLoad;
-  /** The link to a node, if it is up; otherwise the node is dialed. */
+  /** Returns the link to a node if it is up. Otherwise starts dialing the node. */
   linkTo(node: number): ForwardLink | undefined;
   hinted(source: WorkSource): void;
   notice(owner: Owner, notice: Notice): void;
@@ -32,7 +32,7 @@ export interface ForwarderParts {
 interface Host {
   readonly node: number;
   readonly link: ForwardLink;
-  /** Tells this opening's messages from those of an earlier one on the same link. */
+  /** Distinguishes this opening's messages from those of an earlier one on the same link. */
   readonly opening: number;
   state: "opening" | "open" | "leaving";
 }
@@ -44,7 +44,7 @@ export class Forwarder {
   readonly #parts: ForwarderParts;
   #host: Host | undefined;
   #opening = 0;
-  /** By node: the time until a host that has refused the partition is asked again. */
+  /** For each host that has refused the partition, the time remaining until it is tried again. */
   readonly #pausedMs = new Map<number, number>();
 
   constructor(parts: ForwarderParts) {
@@ -54,7 +54,7 @@ export class Forwarder {
     this.hints = new Hints(parts.id);
   }
 
-  /** The link to the host, while that accepts requests. */
+  /** The link to the host, if the host is accepting requests. */
   get link(): ForwardLink | undefined {
     return this.#host?.state === "open" ? this.#host.link : undefined;
   }
@@ -71,8 +71,8 @@ export class Forwarder {
   }
 
   /**
-   * Moves towards the best of `hosts`. A host that works is left only for the leader, which saves
-   * a hop, or when it is not among `hosts` any more.
+   * Takes a step towards using the best host. A working host is replaced only by the leader, which
+   * saves a hop, or if it has been removed from `hosts`.
    */
   choose(leader: number | undefined, hosts: () => readonly number[]): void {
     const host = this.#host;
@@ -94,7 +94,7 @@ export class Forwarder {
     link.begin(messageKinds.open, this.#parts.id, opening).u32(this.writes.lastId);
   }
 
-  /** Sends nothing more. The host is given up as soon as it has answered every write. */
+  /** Stops sending requests. The host is released as soon as it has responded to every write. */
   leave(): void {
     const host = this.#host;
     if (host === undefined) return;
@@ -114,7 +114,7 @@ export class Forwarder {
     this.queries.failSent(new RouteChanged());
   }
 
-  /** Reads one message of a host. Throws TrubaError DATADAMAGED. */
+  /** Handles one message from a host. Throws TrubaError DATADAMAGED. */
   receive(link: ForwardLink, kind: number, id: number, body: OperationReader): void {
     const host = this.#host?.link === link ? this.#host : undefined;
     if (kind === messageKinds.outcome) {
@@ -140,6 +140,6 @@ export class Forwarder {
     } else if (kind === messageKinds.notice) {
       const { owner, notice } = value as { owner: Owner; notice: Notice };
       this.#parts.notice(owner, notice);
-    } else throw malformed(`the kind ${kind}`);
+    } else throw malformed(`the unknown kind ${kind}`);
   }
 }

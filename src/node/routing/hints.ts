@@ -1,8 +1,9 @@
 /**
- * A gateway's knowledge of the work in a forwarded partition. Reading a source for the first time
- * asks the host to watch it, and the host then sends a hint whenever there may be more work.
+ * A gateway's view of the work available in a forwarded partition. The first read of a source (a
+ * queue or session kinds) asks the host to watch it. The host then sends a hint whenever there may
+ * be more work.
  *
- * A hint that promises too much costs an empty pop, after which the host sends the next one.
+ * An overly optimistic hint costs one empty pop, after which the host sends a new hint.
  */
 import type { ErrorOutcome } from "../../machines/outcome.ts";
 import { type WorkSource, type WorkView, keyOf, queueDeleted } from "../../partition/work-view.ts";
@@ -10,7 +11,7 @@ import { type ForwardLink, messageKinds, nextId } from "./forward-link.ts";
 import { writeValue } from "./value-codec.ts";
 
 export interface Hint {
-  /** The queue, or one of the kinds, does not exist. */
+  /** Set if the queue, or one of the kinds, does not exist. */
   readonly missing?: ErrorOutcome | undefined;
   readonly ready: number;
   readonly mayPrefetch: boolean;
@@ -22,7 +23,7 @@ interface Interest {
   readonly id: number;
   readonly source: WorkSource;
   hint: Hint | undefined;
-  /** Somebody has waited for the source since the last {@link Hints.sweep}. */
+  /** Whether the hint has been read since the last {@link Hints.sweep}. */
   isUsed: boolean;
 }
 
@@ -37,14 +38,14 @@ export class Hints implements WorkView {
     this.#partition = partition;
   }
 
-  /** Forgets all hints. The host at the end of `link`, if any, is asked from now on. */
+  /** Discards all hints. Later watch requests are sent over `link`, if given. */
   reset(link: ForwardLink | undefined): void {
     this.#link = link;
     this.#byKey.clear();
     this.#byId.clear();
   }
 
-  /** Returns the source of the hint, unless nobody is interested any more. */
+  /** Records a hint and returns its source, or `undefined` if the source is not being watched. */
   note(id: number, hint: Hint): WorkSource | undefined {
     const interest = this.#byId.get(id);
     if (interest === undefined) return undefined;
@@ -54,7 +55,9 @@ export class Hints implements WorkView {
     return source;
   }
 
-  /** An interest outlasts its waiters for a while, since the next one would pay for a barrier. */
+  /**
+   * Drops idle watches. A watch outlives its waiters briefly, since a new one costs a read barrier.
+   */
   sweep(isAwaited: (source: WorkSource) => boolean): void {
     for (const interest of this.#byId.values()) {
       if (interest.isUsed) interest.isUsed = false;
@@ -66,7 +69,9 @@ export class Hints implements WorkView {
     return this.#hintOf(source) !== undefined;
   }
 
-  /** Reported once: the source may be created at any moment, and only a new barrier shows that. */
+  /**
+   * Reports a missing source only once: it may be created later, which only a new barrier reveals.
+   */
   missing(source: WorkSource): ErrorOutcome | undefined {
     const interest = this.#byKey.get(keyOf(source));
     const missing = interest?.hint?.missing;

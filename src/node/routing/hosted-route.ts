@@ -1,9 +1,9 @@
 /**
- * A host's side of one gateway's route to one partition: it admits writes into the local batch,
- * answers queries, and sends hints about the work that the gateway waits for.
+ * A host's side of one gateway's route to one partition. It adds writes to the local batch, runs
+ * queries, and sends hints about the work that the gateway is waiting for.
  *
- * There is one hop at most. Once the local replica serves no more, this and every later request is
- * ignored, and the gateway is told which write was the last accepted one.
+ * Requests are forwarded at most once. When the local replica stops serving, the route ignores all
+ * further requests and reports the last accepted write to the gateway.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Growth } from "../../machines/growth.ts";
@@ -23,19 +23,19 @@ import { writeValue } from "./value-codec.ts";
 interface Interest {
   readonly id: number;
   readonly source: WorkSource;
-  /** Hints begin behind a barrier, so the first one shows all that was acknowledged before. */
+  /** Hints start after a read barrier, so the first one reflects all acknowledged writes. */
   state: "new" | "barrier" | "hinted";
-  /** The last hint, as text: an equal one is not sent again. */
+  /** The last hint sent, as text, used to suppress duplicates. */
   sent: string;
 }
 
 interface HostedParts {
   readonly opening: number;
-  /** Of the gateway's last write on an earlier route. */
+  /** The id of the gateway's last write on an earlier route. */
   readonly lastId: number;
-  /** Asks for a {@link HostedRoute.flush} at the end of a turn. */
+  /** Schedules a {@link HostedRoute.flush} at the end of the turn. */
   mark(hosted: HostedRoute): void;
-  /** The gateway has got tasks or sessions. */
+  /** Called when the gateway has received tasks or sessions. */
   won(): void;
 }
 
@@ -69,7 +69,7 @@ export class HostedRoute implements OutcomeSink {
     return this.#ofKinds.size > 0;
   }
 
-  /** The replica, while it serves this route. Otherwise the route is closed for good. */
+  /** Returns the replica if it is serving this route. Otherwise closes the route permanently. */
   replica(): Partition | undefined {
     if (!this.#isOpen) return undefined;
     const { local } = this.route;
@@ -79,7 +79,7 @@ export class HostedRoute implements OutcomeSink {
     return undefined;
   }
 
-  /** The gateway has left. */
+  /** Cancels all queries and watches, because the gateway has left or the route is closing. */
   end(): void {
     this.#isOpen = false;
     for (const query of this.#queries.values()) query.abort(new RouteChanged());
@@ -118,7 +118,7 @@ export class HostedRoute implements OutcomeSink {
     void this.route.answer(call, cancelled?.signal).then(
       (answer) => finish(messageKinds.answer, answer),
       (error: unknown) => {
-        // The gateway asks another host, once it has learned that this one has closed the route.
+        // The gateway retries at another host once it learns that this route is closed.
         if (cancelled?.signal.aborted === true) this.#queries.delete(id);
         else if (error instanceof RouteChanged) this.#close();
         else if (this.replica() !== undefined) finish(messageKinds.failure, outcomeOf(error));
@@ -154,7 +154,7 @@ export class HostedRoute implements OutcomeSink {
     if (interest !== undefined) this.#change(interest);
   }
 
-  /** Repeats the barriers that found no leader. */
+  /** Retries the read barriers that failed, for example because there was no leader. */
   tick(): void {
     if (this.replica() === undefined) return;
     if (this.#seen.partition !== this.route.local) this.#parts.mark(this);
@@ -162,7 +162,7 @@ export class HostedRoute implements OutcomeSink {
       if (interest.state === "new") this.#takeBarrier(interest);
   }
 
-  /** Sends the hints. They follow the outcomes of this turn, so they include its pops. */
+  /** Sends the hints. They follow this turn's outcomes, so they reflect its pops. */
   flush(): void {
     const partition = this.replica();
     if (partition === undefined) return;
@@ -187,7 +187,7 @@ export class HostedRoute implements OutcomeSink {
     this.#link.begin(messageKinds.closed, this.route.id, this.#parts.opening).u32(this.#acceptedId);
   }
 
-  /** After a pop the gateway needs the new count, and local waiters may owe it a turn. */
+  /** After a pop, the gateway needs the new ready count, and local waiters may owe it a turn. */
   #sinkOf(bytes: Buffer): OutcomeSink {
     if (bytes[4] !== operationCodes.queuePop) return this;
     const reader = new OperationReader();

@@ -1,4 +1,4 @@
-/** This node as a host: the links of its gateways, and their routes to the local replicas. */
+/** The host side of forwarding: links from gateways, and their routes to the local replicas. */
 import type { Link } from "../../cluster/link.ts";
 import { type Growth, growths } from "../../machines/growth.ts";
 import type { OperationReader } from "../../machines/operation.ts";
@@ -14,14 +14,14 @@ import { malformed, readValue } from "./value-codec.ts";
 interface Gateway {
   readonly run: number;
   readonly link: ForwardLink;
-  /** By partition, from `open` until the gateway's `close`. */
+  /** Keyed by partition. A route exists from the gateway's `open` until its `close`. */
   readonly routes: Map<number, HostedRoute>;
 }
 
 export class Hosting {
   readonly #routes: readonly Route[];
   readonly #wake: () => void;
-  /** In the order in which they get their messages. */
+  /** The gateways, in the order in which their messages are flushed. */
   readonly #gateways = new Set<Gateway>();
   readonly #marked = new Set<HostedRoute>();
   readonly #watchingKinds = new Set<HostedRoute>();
@@ -31,7 +31,7 @@ export class Hosting {
     this.#wake = wake;
   }
 
-  /** No gateway has a route here, so none has a write on its way. */
+  /** Whether no gateway has a route to this node, so that no forwarded write is in flight. */
   get isIdle(): boolean {
     return [...this.#gateways].every(({ routes }) => routes.size === 0);
   }
@@ -53,7 +53,7 @@ export class Hosting {
     gateway.link.open();
   }
 
-  /** Passes a notice to the gateway of its holder, if that gateway's route leads here. */
+  /** Passes a notice to the owner's gateway, if that gateway uses this node as its host. */
   notice(partition: number, owner: Owner, notice: Notice): void {
     for (const { run, routes } of this.#gateways)
       if (run === owner.run) routes.get(partition)?.send(messageKinds.notice, 0, { owner, notice });
@@ -72,7 +72,7 @@ export class Hosting {
   }
 
   stop(): void {
-    for (const { link } of this.#gateways) link.close("this node stops");
+    for (const { link } of this.#gateways) link.close("this node is stopping");
   }
 
   #receive(
@@ -98,18 +98,18 @@ export class Hosting {
       else hosted?.watch(id, source);
       if (hosted?.watchesKinds === true) this.#watchingKinds.add(hosted);
       else if (hosted !== undefined) this.#watchingKinds.delete(hosted);
-    } else throw malformed(`the kind ${kind}`);
+    } else throw malformed(`the unknown kind ${kind}`);
   }
 
   #open(gateway: Gateway, partition: number, opening: number, lastId: number): void {
     const route = this.#routes[partition];
-    if (route === undefined) throw malformed(`the partition ${partition}`);
+    if (route === undefined) throw malformed(`the unknown partition ${partition}`);
     this.#end(gateway, partition);
     const mark = (hosted: HostedRoute): void => {
       this.#marked.add(hosted);
       this.#wake();
     };
-    // The first gateway to hear of a task usually wins it, so a winner goes to the end.
+    // The first gateway to learn of a task usually gets it, so move the winner to the end.
     const won = (): void => {
       if (this.#gateways.delete(gateway)) this.#gateways.add(gateway);
     };
@@ -134,6 +134,6 @@ function readWrite(body: OperationReader): Parameters<HostedRoute["write"]>[1] {
   const level = body.u8();
   const endsBatch = body.u8() === 1;
   const start = body.skip(4 + body.buffer.readUInt32LE(body.at));
-  if (body.at > body.buffer.length) throw malformed("an operation that is cut short");
+  if (body.at > body.buffer.length) throw malformed("a truncated operation");
   return { bytes: body.buffer.subarray(start, body.at), growth, level, endsBatch };
 }

@@ -1,6 +1,6 @@
 /**
- * The table of queries: all that a node may read from a replica, its own or a host's. Inputs and
- * answers are plain data (value-codec.ts). An answer is bounded, and is a copy of the state.
+ * The table of queries that a node can run on a local or remote replica. Inputs and results are
+ * plain data (value-codec.ts). Results are bounded in size and share no memory with the state.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -24,7 +24,7 @@ import { recordQueries } from "./record-queries.ts";
 import { statusQueries } from "./status-queries.ts";
 import type { WaitingRead } from "./waiting-reads.ts";
 
-/** Reads until there is an answer, for as long as the caller of the query waits. */
+/** Repeats a read until it has a result, or until the caller's wait time has elapsed. */
 export type Until = <Answer>(wait: WaitingRead<Answer>) => Promise<Answer>;
 
 type Page = ResponseOf<"queue.events">;
@@ -35,10 +35,11 @@ export const queries = {
   ...recordQueries,
   ...statusQueries,
 
-  /** A read request, as far as this partition answers it. */
+  /** Runs a read request against this one partition. */
   request(partition: Partition, asked: AnyRequest): object {
     const { stack } = partition;
-    if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
+    if (!isRead(asked))
+      throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read-only verb`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
     if ("workflow" in asked.request) mustHaveWorkflows(partition);
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
@@ -47,7 +48,9 @@ export const queries = {
     return stack.queues.read(asked.verb, asked.request);
   },
 
-  /** A page of sessions. With their steps, it ends where an answer of `usedBytes` would be full. */
+  /**
+   * A page of sessions. With steps, it ends before the response, at `usedBytes`, grows too large.
+   */
   sessions(
     { stack }: Partition,
     input: { request: RequestOf<"session.list">; usedBytes: number },
@@ -65,7 +68,7 @@ export const queries = {
     return { sessions, usedBytes };
   },
 
-  /** Waits for the end of a task. */
+  /** Waits until a task has finished. */
   task(
     _: Partition,
     request: RequestOf<"queue.task">,
@@ -93,7 +96,7 @@ export const queries = {
     });
   },
 
-  /** Waits for events. Their numbers begin anew in a queue that is created again: see `number`. */
+  /** Waits for events. `number` detects a recreated queue, whose event numbers start over. */
   events(
     _: Partition,
     input: { request: RequestOf<"queue.events">; number?: number | undefined },
@@ -115,16 +118,16 @@ export const queries = {
     });
   },
 
-  /** Throws TrubaError NOQUEUE or NOKIND if nobody could take from this source. */
+  /** Throws TrubaError NOQUEUE or NOKIND if the queue or a session kind does not exist. */
   source({ stack }: Partition, source: WorkSource): void {
     const missing = missingIn(stack, source);
     if (missing !== undefined) throw errorOf(missing);
   },
 
-  /** Of the first partition: the cluster's roster as JSON. */
+  /** The cluster's roster as JSON. Only partition 0 holds it. */
   roster: ({ stack }: Partition): string => stack.members.text,
 
-  /** Of the last applied entry. */
+  /** The position of the last applied entry. */
   position: ({ position }: Partition): number => position,
 
   /** How many tasks and sessions the clients of a node hold. */
@@ -135,24 +138,24 @@ export type QueryName = keyof typeof queries;
 export type InputOf<Name extends QueryName> = Parameters<(typeof queries)[Name]>[1];
 export type AnswerOf<Name extends QueryName> = Awaited<ReturnType<(typeof queries)[Name]>>;
 
-/** A query as it travels. */
+/** A query in the form that is sent to a host. */
 export interface QueryCall {
   readonly name: QueryName;
   readonly input: unknown;
-  /** It takes no barrier. */
+  /** Whether to skip the read barrier. */
   readonly isLocal: boolean;
-  /** How long a query that waits may do so. */
+  /** The maximum time that a blocking query may wait. */
   readonly waitMs: number;
 }
 
-/** Runs a row of the table. `until` is absent where the caller cannot wait. */
+/** Runs a query from the table. `until` is omitted if the caller cannot wait. */
 export function runQuery(
   partition: Partition,
   { name, input }: Pick<QueryCall, "name" | "input">,
   until?: Until,
 ): unknown {
   if (!Object.hasOwn(queries, name))
-    throw new TrubaError("NOTSUPPORTED", `this node's version does not know the query ${name}`);
+    throw new TrubaError("NOTSUPPORTED", `this node's version does not support the query ${name}`);
   return Reflect.apply(queries[name], undefined, [partition, input, until]);
 }
 
@@ -160,7 +163,7 @@ export function hasNews({ events, missed }: Page): boolean {
   return events.length > 0 || missed > 0;
 }
 
-/** Below the level there are no runs, and "no such run" would hide the cause. */
+/** Workflows need feature level 2. Below it, "no such run" would hide the real cause. */
 function mustHaveWorkflows(partition: Partition): void {
   const refusal = partition.whyUnsupported(2);
   if (refusal !== undefined) throw errorOf(refusal);

@@ -1,38 +1,38 @@
-/** The rows of queries.ts about records. No answer shares memory with the state. */
+/** The record queries of the table in queries.ts. Results share no memory with the state. */
 import { recordKey } from "../../machines/records/record-request.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { rowHeaderBytes } from "../../state/row.ts";
 
-/** A tuple, because one query may ask for thousands. */
+/** A tuple for compactness, because one query may request thousands of records. */
 export type WantedRecord = readonly [key: Buffer, withValue: boolean];
 
 /**
- * Version 0 = there is no such record; expiry 0 = never. A value that is left out is replaced by
- * its length.
+ * Version 0 means that the record does not exist, and expiry 0 that it never expires. An omitted
+ * value is replaced by its length.
  */
 export type FoundRecord = readonly [version: number, expiresAtMs: number, value: Buffer | number];
 
 export interface KeysWanted {
-  /** The hash to begin at; 0 = the start. */
+  /** The hash to start from, or 0 for the beginning. */
   readonly from: number;
-  /** About so many records are visited. */
+  /** The approximate number of records to visit. */
   readonly count: number;
   /** Only the keys of this slot are returned. */
   readonly slot?: number;
 }
 
 export interface KeysPage {
-  /** A character for each byte. */
+  /** The keys as latin1 strings, one character per byte. */
   readonly keys: readonly string[];
-  /** The hash to go on from; 0 = the end. */
+  /** The hash to continue from, or 0 at the end. */
   readonly next: number;
-  /** Of the replica's state. A hash means nothing in a state with another seed. */
+  /** The seed of the replica's state. A hash is meaningless in a state with a different seed. */
   readonly seed: number;
 }
 
 export const recordQueries = {
-  /** Leaves out the wanted values from the first one on that would exceed `maxBytes` in all. */
+  /** Omits all further values once the total size of the requested values exceeds `maxBytes`. */
   "records.get"(
     { stack: { records } }: Partition,
     { wanted, maxBytes }: { readonly wanted: readonly WantedRecord[]; readonly maxBytes: number },
@@ -70,7 +70,7 @@ export const recordQueries = {
     const address = records.find(parsed.buffer, 0, parsed.bytes);
     if (address === 0) return 0;
     const bytes = rowHeaderBytes + records.valueEnd(address) - records.keyStart(address);
-    // Rows begin at multiples of 8.
+    // Rows are aligned to 8 bytes.
     return (bytes + 7) & ~7;
   },
 };

@@ -1,4 +1,4 @@
-/** What the routes of a node need of it. */
+/** The parts of a node that its routes use. */
 import type { Clock } from "../../base/time/clock.ts";
 import type { Directory } from "../../cluster/directory.ts";
 import type { Owner } from "../../machines/owner.ts";
@@ -12,28 +12,30 @@ export interface RoutedNode {
   readonly node: number;
   readonly run: number;
   readonly load: PipelineLoad;
-  /** By number. The items are replaced as replicas come and go. */
+  /** Indexed by partition number. Elements are replaced when replicas are added or removed. */
   readonly partitions: readonly Partition[];
   readonly directory: Directory;
-  /** The configured kinds of sessions. */
+  /** The configured session kinds. */
   readonly kinds: readonly KindSettings[] | undefined;
   readonly deadAfterMs: number;
-  /** No other node accepts writes, so reads need no barrier. */
+  /** Whether no other node accepts writes, so that reads need no barrier. */
   isAlone(): boolean;
   /** The feature level of the cluster. */
   level(): number;
-  /** Asks for a turn. */
+  /** Requests a turn. */
   wake(): void;
   notice(owner: Owner, notice: Notice): void;
-  /** The leader of the partition will soon declare this node dead, and release its leases. */
+  /**
+   * Called when the partition's leader is about to declare this node dead and release its leases.
+   */
   cutOff(partition: number): void;
 }
 
-/** Counts since the start of the node. */
+/** Counters since the node started. */
 export interface ForwardingCounters {
   /** Writes and queries that this node has passed to a host. */
   writes: number;
   queries: number;
-  /** Times that a route has changed between the local replica and a host. */
+  /** How often a route has switched between the local replica and a host. */
   switches: number;
 }

@@ -1,9 +1,9 @@
 /**
- * The way of this node's requests to one partition: to the local replica while that serves, and
- * otherwise to a host (forwarder.ts). It lasts as long as the node.
+ * Routes this node's requests for one partition: to the local replica while it is serving, and
+ * otherwise to a host (forwarder.ts). A route lives as long as the node.
  *
- * A route changes only when every write on the old way is answered; new ones gather meanwhile.
- * Waiters and owners stay with the node, so a change ends no wait and no lease.
+ * A route switches only after every write on the old path has completed; new writes are buffered
+ * meanwhile. Waiters and owners belong to the node, so a switch does not end any wait or lease.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -39,7 +39,7 @@ import type { ForwardingCounters, RoutedNode } from "./route-parts.ts";
 import type { WaitingReads } from "./waiting-reads.ts";
 
 export interface QueryOptions {
-  /** No barrier: the replica may lack recent writes. */
+  /** Skips the read barrier, so the result may miss recent writes. */
   readonly isLocal?: boolean | undefined;
   readonly waitMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -53,7 +53,7 @@ export interface RouteParts {
   /** Encodes forwarded operations. */
   readonly writer: OperationWriter;
   linkTo(node: number): ForwardLink | undefined;
-  /** Has {@link Route.flush} called at the end of the next turn. */
+  /** Schedules {@link Route.flush} at the end of the next turn. */
   mark(route: Route): void;
 }
 
@@ -63,12 +63,12 @@ export class Route implements Proposing {
   readonly #parts: RouteParts;
   readonly #own = new OwnOperations();
   #isLocal = true;
-  /** The local replica is left, and may still answer writes. */
+  /** Set while the route is leaving the local replica, which may still have pending writes. */
   #awaitsLocal = false;
-  /** The local replica, if any, came after the start. */
+  /** Whether the local replica has been absent at any time since startup. */
   #wasAbsent = false;
   #hasBegun = false;
-  /** The link on which queries and interests go, as {@link flush} saw it last. */
+  /** The link used for queries and watches, as of the last {@link flush}. */
   #link: ForwardLink | undefined;
   #hostlessMs = 0;
   #leaderlessMs = 0;
@@ -86,17 +86,17 @@ export class Route implements Proposing {
     });
   }
 
-  /** The local replica, while requests go to it. Ask again after every wait. */
+  /** The local replica, if requests are routed to it. Read it again after every `await`. */
   get local(): Partition | undefined {
     return this.#isLocal ? this.#partition : undefined;
   }
 
-  /** Whether the replica behind the route can ever change. */
+  /** Whether the route can ever switch to another replica. */
   get mayForward(): boolean {
     return this.#parts.node.directory.forwards;
   }
 
-  /** In a spread cluster: this node has no link to a leader of the partition. */
+  /** Whether the cluster is spread and this node has no link to the partition's leader. */
   get lacksLeader(): boolean {
     return this.mayForward && this.#parts.node.directory.leaderOf(this.id) === undefined;
   }
@@ -105,7 +105,7 @@ export class Route implements Proposing {
     return this.#partition.waiters;
   }
 
-  /** Of the last operation that the local replica has applied, also while that is being left. */
+  /** The number of the local replica's last applied operation, even while the route leaves it. */
   get number(): number {
     return this.#partition.number;
   }
@@ -115,23 +115,23 @@ export class Route implements Proposing {
     return this.local?.level ?? this.#parts.node.level();
   }
 
-  /** This run of the node has released the work of earlier runs, and has set its kinds. */
+  /** Whether this run has released the work of earlier runs and set its session kinds. */
   get hasBegun(): boolean {
     return this.#hasBegun && this.#own.begun;
   }
 
-  /** Whether every write was answered. */
+  /** Whether no write is pending. */
   get idle(): boolean {
     return this.#partition.idle && this.forwarder.writes.isIdle;
   }
 
-  /** As `Partition.admit`. A host may still refuse the write, for its disk or its memory. */
+  /** Like `Partition.admit`. A host may still reject the write if its disk or memory is full. */
   admit(growth?: Growth, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#isLocal) return this.#partition.admit(growth, requestId);
     return this.#stopping ?? (this.#isHostless ? this.#noHost() : undefined);
   }
 
-  /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
+  /** The entry point for every surface. The outcome goes to `sink`, immediately if rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     if (this.#isLocal) return this.#partition.submit(operation, sink, tag, requestId);
     const refusal = this.admit();
@@ -140,7 +140,7 @@ export class Route implements Proposing {
     this.#forward(growthOfOperation(operation), levelOfOperation(operation), sink, tag);
   }
 
-  /** As {@link submit}: the outcome is `group`, `aborted` or `error`. */
+  /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     if (this.#isLocal) return this.#partition.submitGroup(group, sink, tag, requestId);
     const refusal = this.admit();
@@ -150,7 +150,7 @@ export class Route implements Proposing {
     this.#forward(growth, level, onlyReads ? readingSink(sink) : sink, tag);
   }
 
-  /** As {@link submit}, for rare operations. Rejects with a TrubaError if it is refused. */
+  /** Like {@link submit}, but returns a promise; for rare operations. Rejects with a TrubaError. */
   async execute(operation: Operation): Promise<Outcome> {
     const outcome = await new Promise<Outcome>((resolve) => {
       this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
@@ -159,7 +159,7 @@ export class Route implements Proposing {
     return outcome;
   }
 
-  /** Queues one of the node's own operations, which is retried until it is done. */
+  /** Queues an internal operation of the node, which is retried until it is applied. */
   propose(operation: OwnOperation): void {
     this.#own.add(operation);
     this.wake();
@@ -171,12 +171,14 @@ export class Route implements Proposing {
     throw this.#notLocal();
   }
 
-  /** As `Partition.barrier`, for synchronous reads of the local replica. */
+  /** Like `Partition.barrier`. Precedes synchronous reads of the local replica. */
   barrier(): Promise<void> {
     return this.#isLocal ? this.#partition.barrier() : Promise.reject(this.#notLocal());
   }
 
-  /** Runs a row of queries.ts at a replica. Rejects with a TrubaError, or the signal's reason. */
+  /**
+   * Runs a query from queries.ts at a replica. Rejects with a TrubaError or the signal's reason.
+   */
   query<Name extends QueryName>(
     name: Name,
     input: InputOf<Name>,
@@ -197,7 +199,9 @@ export class Route implements Proposing {
     }
   }
 
-  /** As {@link query}, at the local replica only. Rejects with {@link RouteChanged} without one. */
+  /**
+   * Runs a query at the local replica only. Rejects with {@link RouteChanged} if it is not in use.
+   */
   async answer(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
     const { node, waitingReads } = this.#parts;
     const replica = (): Partition => {
@@ -213,7 +217,7 @@ export class Route implements Proposing {
     }
   }
 
-  // Proposing: for the node's own operations and those of its waiters, which are always admitted.
+  // The `Proposing` interface, for internal and waiter operations, which are always admitted.
 
   mustTake(): void {
     if (this.#isLocal) this.#partition.mustTake();
@@ -247,9 +251,9 @@ export class Route implements Proposing {
     this.#parts.mark(this);
   }
 
-  // For `Routing`.
+  // The methods below are called by `Routing`.
 
-  /** `stalledMs`: for how long the process has stood still since the last tick, if it has. */
+  /** `stalledMs` is how long the process was paused since the last tick, or 0 if it was not. */
   tick(passedMs: number, stalledMs: number): void {
     const { deadAfterMs } = this.#parts.node;
     this.steer();
@@ -262,12 +266,12 @@ export class Route implements Proposing {
     const beforeMs = this.#leaderlessMs;
     const isUnheard = stalledMs > 0 || this.lacksLeader;
     this.#leaderlessMs = isUnheard ? beforeMs + passedMs + stalledMs : 0;
-    // An ordinary election is over within two seconds.
+    // An ordinary election finishes within two seconds.
     const cutOffMs = Math.max(2_000, deadAfterMs / 2);
     if (beforeMs < cutOffMs && this.#leaderlessMs >= cutOffMs) this.#parts.node.cutOff(this.id);
   }
 
-  /** Takes the next step towards the way that requests should go. */
+  /** Takes the next step towards routing requests to the preferred replica. */
   steer(): void {
     const { directory, node } = this.#parts.node;
     const { forwarder } = this;
@@ -286,7 +290,7 @@ export class Route implements Proposing {
     forwarder.choose(leader === node ? undefined : leader, () => directory.hostsOf(this.id));
   }
 
-  /** Requests go to the local replica no more. */
+  /** Stops routing requests to the local replica. */
   useHost(): void {
     const { node, run, kinds } = this.#parts.node;
     if (!this.#isLocal) return;
@@ -297,15 +301,15 @@ export class Route implements Proposing {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     this.#own.begin([restarted(node, run), ...(kinds ? [kindsOperation(kinds, node)] : [])]);
-    // Ahead of the writes of clients, which may need the kinds.
+    // Propose these before any client write, which may depend on the kinds.
     this.#own.propose(this);
   }
 
-  /** Sends what has gathered. Returns whether there is more to do after the next turn. */
+  /** Sends the buffered requests. Returns whether another flush is needed after the next turn. */
   flush(): boolean {
     const { forwarder } = this;
     if (!this.#isLocal && forwarder.link === undefined) this.steer();
-    // A host refuses at once while it has no leader, so the next attempt waits for a tick.
+    // A host without a leader rejects immediately, so delay the next attempt until a tick.
     const mayRetry = this.#isLocal || !this.#own.hasFailed;
     if (this.mayPropose && mayRetry) this.#own.propose(this, this.local?.stack);
     if (this.#isLocal) return this.#own.isPending;
@@ -324,7 +328,7 @@ export class Route implements Proposing {
     return this.#awaitsLocal;
   }
 
-  /** Answers the forwarded requests that have not left this node. */
+  /** Fails the forwarded requests that have not been sent yet. */
   refuse(outcome: ErrorOutcome): void {
     this.forwarder.writes.drain(({ sink, tag }) => sink.settle(tag, outcome));
     this.forwarder.queries.failUnsent(errorOf(outcome));
@@ -334,7 +338,7 @@ export class Route implements Proposing {
     return must(this.#parts.node.partitions[this.id]);
   }
 
-  /** Without any host, a replica that was loaded from disk still serves local reads. */
+  /** If no host is available, a replica that was loaded from disk still serves local reads. */
   get #prefersLocal(): boolean {
     const { directory } = this.#parts.node;
     const { isAbsent, serves } = this.#partition;
@@ -369,7 +373,7 @@ export class Route implements Proposing {
     return this.forwarder.queries.ask(call, signal);
   }
 
-  /** The node's other refusals are about its disk and memory, which a forwarded write spares. */
+  /** The shutdown error, if any. Local disk and memory limits do not apply to forwarded writes. */
   get #stopping(): ErrorOutcome | undefined {
     const outcome = this.#partition.refusal?.outcome;
     return outcome?.code === "SHUTTINGDOWN" || outcome?.code === "STOPPED" ? outcome : undefined;
@@ -385,7 +389,7 @@ export class Route implements Proposing {
   }
 
   #noHost(): ErrorOutcome {
-    const text = `no replica of partition ${this.id} can serve this node; nothing was done`;
+    const text = `no replica of partition ${this.id} is available to this node; the request was not executed`;
     return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
   }
 }

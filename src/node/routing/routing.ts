@@ -1,6 +1,6 @@
 /**
- * All routes of a node, its links to hosts, and its work as a host (docs/inside/forwarding.md). In
- * a cluster that has never been spread, every route is local and nothing else happens here.
+ * Owns a node's routes, its links to hosts, and its role as a host (docs/inside/forwarding.md). In
+ * a cluster that has never been spread, every route is local and nothing is forwarded.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -24,7 +24,7 @@ export class Routing {
   readonly counters: ForwardingCounters = { writes: 0, queries: 0, switches: 0 };
   readonly #node: RoutedNode;
   readonly #dial: (node: number) => Promise<Link>;
-  /** By node; `undefined` while it is dialed, and for a while after that has failed. */
+  /** Keyed by node. The value is `undefined` while dialing, and briefly after a failed dial. */
   readonly #links = new Map<number, ForwardLink | undefined>();
   #marked = new Set<Route>();
   #ticks = 0;
@@ -32,7 +32,7 @@ export class Routing {
   #isFlushing = false;
   #isStopped = false;
 
-  /** `dial`: makes a connection for forwarding to a member. */
+  /** `dial` opens a forwarding connection to a member. */
   constructor(node: RoutedNode, dial: (node: number) => Promise<Link>) {
     this.#node = node;
     this.#dial = dial;
@@ -51,12 +51,12 @@ export class Routing {
     this.hosting = new Hosting(this.routes, () => this.#wake());
   }
 
-  /** Called with every tick of Raft. */
+  /** Called on every Raft tick. */
   tick(passedMs: number): void {
     const nowMs = this.#node.clock.monotonicMs();
     const sinceMs = nowMs - (this.#tickAtMs ?? nowMs);
     this.#tickAtMs = nowMs;
-    // After so long the other nodes have ended their links, and a leader has been counting.
+    // After a pause this long, peers have closed their links and a leader is timing this node out.
     const stalledMs = sinceMs > limits.peerSilenceMaxMs ? sinceMs : 0;
     for (const route of this.routes) route.tick(passedMs, stalledMs);
     if (!this.#node.directory.forwards) return;
@@ -79,22 +79,22 @@ export class Routing {
     this.#isFlushing = false;
   }
 
-  /** The local replica of a partition has news for a holder, on this node or on a gateway. */
+  /** Delivers a notice from a local replica to an owner on this node or on a gateway. */
   notice(partition: number, owner: Owner, notice: Notice): void {
     if (owner.run !== this.#node.run) this.hosting.notice(partition, owner, notice);
     else if (this.routes[partition]?.local !== undefined) this.#node.notice(owner, notice);
   }
 
-  /** Answers all forwarded requests, and ends the links. */
+  /** Fails all forwarded requests and closes the links. */
   stop(): void {
-    const stopped = errorOutcome("STOPPED", "the node has stopped; the operation was not done");
+    const stopped = errorOutcome("STOPPED", "the node has stopped; the operation was not applied");
     this.#isStopped = true;
     this.hosting.stop();
-    for (const link of this.#links.values()) link?.close("this node stops");
+    for (const link of this.#links.values()) link?.close("this node is stopping");
     for (const route of this.routes) route.refuse(stopped);
   }
 
-  /** Messages that are begun during a flush leave with it, and need no further turn. */
+  /** Messages started during a flush are sent by that flush and need no further turn. */
   #wake(): void {
     if (!this.#isFlushing) this.#node.wake();
   }
@@ -110,10 +110,10 @@ export class Routing {
   }
 
   #install(node: number, dialed: Link): void {
-    if (this.#isStopped) return dialed.close("this node stops");
+    if (this.#isStopped) return dialed.close("this node is stopping");
     const link: ForwardLink = new ForwardLink(dialed, {
       message: (kind, partition, id, body) => {
-        if (partition >= this.routes.length) throw malformed(`the partition ${partition}`);
+        if (partition >= this.routes.length) throw malformed(`the unknown partition ${partition}`);
         const route = must(this.routes[partition]);
         route.forwarder.receive(link, kind, id, body);
         this.#marked.add(route);

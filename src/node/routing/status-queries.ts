@@ -1,4 +1,4 @@
-/** The queries of status: the details of a partition that its leader's reports leave out. */
+/** Status queries, which return the partition details that a leader's reports omit. */
 import { limits } from "../../base/limits.ts";
 import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts";
 import type { Partition } from "../../partition/partition.ts";
@@ -9,7 +9,7 @@ import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
 
 export interface FailingSchedules {
   readonly count: number;
-  /** The first of them, sorted by their keys. */
+  /** The first few failing schedules, sorted by key. */
   readonly first: readonly (readonly [key: string, schedule: FailingSchedule])[];
 }
 
@@ -23,7 +23,7 @@ export interface PartitionDetails {
 /** The counters of one replica (machines/work-counters.ts), and its backlog. */
 export interface WorkReading extends Readonly<Record<"tasks" | "sessions" | "runs", WorkCounts>> {
   readonly partition: number;
-  /** Of the replica's state. Counters of states with different seeds cannot be compared. */
+  /** The seed of the replica's state. Counters are comparable only if their seeds are equal. */
   readonly seed: number;
 }
 
@@ -44,7 +44,9 @@ export const statusQueries = {
   "queues.describe": ({ stack }: Partition, input: { names: readonly string[]; nowMs: number }) =>
     stack.queues.describe(input.names, input.nowMs),
 
-  /** No answer while the replica replays its log or hears no leader: its counters lag then. */
+  /**
+   * Returns `undefined` while the replica is replaying or has no leader, because its counters lag.
+   */
   work(partition: Partition, { nowMs }: { nowMs: number }): WorkReading | undefined {
     if (!partition.serves || partition.log.reachedTerm === 0) return undefined;
     const { work, queues } = partition.stack;
@@ -60,7 +62,7 @@ export const statusQueries = {
 
 export function kindsIn({ stack: { sessions } }: Partition, nowMs: number): KindStatus[] {
   const { kinds } = sessions.read("session.kinds", {});
-  // A name that has moved to another number stands for both.
+  // A kind name that has moved to another number is reported once, covering both numbers.
   return [...new Set(kinds.map(({ kind }) => kind))].map((kind) => {
     const { active, stored, dead } = sessions.totalsOf(kind);
     const closed = kinds.every((each) => each.kind !== kind || each.closed);

@@ -1,5 +1,5 @@
 /**
- * Plain data as bytes, for queries, their answers and outcomes between nodes. Unlike JSON it keeps
+ * Encodes the queries, results and outcomes that are sent between nodes. Unlike JSON, it preserves
  * bytes, bigints and Infinity. Each value is a tag and a body; numbers are little-endian.
  *
  *     undefined, null, false, true    no body
@@ -37,7 +37,7 @@ export function writeValue(writer: OperationWriter, value: unknown): void {
     }
   } else {
     const tag = constants.findIndex((constant) => constant === value);
-    assert(tag >= 0, "only plain data is sent to another node");
+    assert(tag >= 0, "only plain data can be sent to another node");
     writer.u8(tag);
   }
 }
@@ -48,7 +48,7 @@ export function readValue(reader: OperationReader): unknown {
   if (tag < constants.length) return constants[tag];
   if (tag === tags.number) return reader.f64();
   const length = reader.u32();
-  if (length > reader.buffer.length - reader.at) throw malformed(`a length of ${length}`);
+  if (length > reader.buffer.length - reader.at) throw malformed(`the invalid length ${length}`);
   if (tag === tags.array) return Array.from({ length }, () => readValue(reader));
   if (tag === tags.object)
     return Object.fromEntries(
@@ -59,7 +59,7 @@ export function readValue(reader: OperationReader): unknown {
   const text = reader.buffer.toString("utf8", start, reader.at);
   if (tag === tags.text) return text;
   if (tag === tags.bigint && /^-?\d+$/.test(text)) return BigInt(text);
-  throw malformed(`a value of tag ${tag}`);
+  throw malformed(`an invalid value with tag ${tag}`);
 }
 
 export function malformed(what: string): TrubaError {

@@ -1,4 +1,6 @@
-/** Reads that wait at a local replica for a queue or a run. They cost the log nothing. */
+/**
+ * Blocking reads that wait at a local replica for a queue or run. They write nothing to the log.
+ */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { checkAfter, type Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -8,16 +10,16 @@ import type { Partition } from "../../partition/partition.ts";
 import type { Watcher } from "../../partition/watchers.ts";
 
 export interface WaitingRead<Answer> {
-  /** As in {@link Watcher}. */
+  /** See {@link Watcher}. */
   readonly subject: string;
-  /** Absent: any event of the queue. */
+  /** The task to wait for. If absent, any event of the queue wakes the read. */
   readonly task?: number;
   read(partition: Partition): Answer;
   isAnswer(answer: Answer): boolean;
 }
 
 export interface WaitLimits {
-  /** The replica as it is now. What it throws ends the wait. */
+  /** Returns the current replica. If it throws, the wait fails with that error. */
   readonly replica: () => Partition;
   readonly waitMs: number;
   readonly signal: AbortSignal | undefined;
@@ -31,7 +33,7 @@ export class WaitingReads {
     this.#clock = clock;
   }
 
-  /** Reads until there is an answer or the time is over. Rejects if the signal aborts. */
+  /** Repeats the read until it has a result or times out. Rejects if the signal aborts. */
   async until<Answer>(wait: WaitingRead<Answer>, within: WaitLimits): Promise<Answer> {
     const { replica, waitMs, signal } = within;
     const endMs = this.#clock.monotonicMs() + waitMs;
@@ -41,21 +43,25 @@ export class WaitingReads {
       const answer = wait.read(partition);
       const leftMs = endMs - this.#clock.monotonicMs();
       if (leftMs <= 0 || wait.isAnswer(answer)) return answer;
-      await this.#woken(partition, wait, { leftMs: Math.ceil(leftMs), signal });
+      await this.#waitForEvent(partition, wait, { leftMs: Math.ceil(leftMs), signal });
     }
   }
 
-  /** Resolves at an event, at the end of the time, and when the signal aborts. */
-  #woken(
+  /** Resolves when an event occurs, the wait times out, or the signal aborts. */
+  #waitForEvent(
     partition: Partition,
     { subject, task }: WaitingRead<unknown>,
     { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
   ): Promise<void> {
     partition.mustTake();
     if (this.#waiting >= limits.waitersMaxCount)
-      throw new TrubaError("OVERLOADED", `${this.#waiting} reads wait, which is the limit`, {
-        retryAfterMs: limits.overloadedRetryAfterMs,
-      });
+      throw new TrubaError(
+        "OVERLOADED",
+        `too many waiting reads; the limit is ${limits.waitersMaxCount}`,
+        {
+          retryAfterMs: limits.overloadedRetryAfterMs,
+        },
+      );
     const { watchers } = partition.waiters;
     return new Promise((resolve, reject) => {
       const watcher: Watcher = {
@@ -71,7 +77,7 @@ export class WaitingReads {
         },
       };
       const wake = (): void => watcher.wake();
-      // Readers of events and results only ask again after an empty answer, so it may be late.
+      // Readers of events and results just retry after a timeout, so their timer may fire late.
       const latestMs = task === undefined ? Infinity : leftMs;
       const timer = checkAfter(this.#clock, leftMs, wake, latestMs);
       this.#waiting++;

@@ -1,4 +1,6 @@
-/** The log entries of the inbox. They have no writer, so no replica ever skips them (batch.ts). */
+/**
+ * Builds the inbox's log entries. They have no writer, so no replica ever skips them (batch.ts).
+ */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
@@ -15,7 +17,7 @@ import type { Partition } from "../../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
 import { operationOfPush } from "./inbox-row.ts";
 
-/** One claim for each partition that has rows. A row that cannot be encoded delays no other. */
+/** Builds one claim per partition that has rows. An invalid row does not delay the others. */
 export function claimsOf(
   rows: readonly InboxRow[],
   { partitions, random }: { partitions: number; random: Random },
@@ -43,7 +45,7 @@ export function claimsOf(
   return { claims, invalid };
 }
 
-/** Lets the waiters of this node ask for the rows' tasks in the round trip that claims them. */
+/** Lets this node's waiters request the rows' tasks in the same round trip that claims the rows. */
 export function announce(rows: readonly InboxRow[], partitions: readonly Partition[]): void {
   const counts = new Map<string, number>();
   for (const { verb, target, wasRefused } of rows)
@@ -55,8 +57,9 @@ export function announce(rows: readonly InboxRow[], partitions: readonly Partiti
 }
 
 /**
- * `machine` must have applied the claim's entry. Its refusals are forgotten in the commit that
- * writes them to their rows: a claimed row without a refusal in the state counts as accepted.
+ * `machine` must have applied the claim's entry. The commit that writes the errors to their rows
+ * also removes them from the state. It must do both, because a claimed row with no error in the
+ * state counts as accepted.
  */
 export function settlementOf(claim: ClaimedRows, machine: InboxMachine): InboxSettlement {
   const { log, position } = claim;

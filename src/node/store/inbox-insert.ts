@@ -1,22 +1,25 @@
-/** A push with `tx`: one statement in the caller's transaction. No node needs to be running. */
+/** Implements a push with `tx` as one statement in the caller's transaction. It needs no node. */
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import { type Insertion, noInbox } from "../../client/queues/transaction.ts";
 import { inboxAddCall } from "../../postgres/inbox-schema.ts";
 import { inboxPushOf } from "./inbox-row.ts";
 
-/** What a client knows of its cluster. */
+/** The client's information about its cluster. */
 interface InboxAddress {
   readonly schema?: string | undefined;
   readonly clusterId?: string;
   readonly level?: number;
 }
 
-/** SQLSTATEs: the schema or the function is missing, or the function finds another cluster. */
+/**
+ * The SQLSTATEs for a missing schema, a missing function, or a different cluster in the database.
+ */
 const wrongDatabase = /^(3F000|42883|3D000)$/;
 
 /**
- * Rejects with TrubaError: NOTSUPPORTED or that of a bad request before `tx` is used, or BADCONFIG.
- * Other errors of the driver pass unchanged, so that the caller's retry loop recognizes them.
+ * Rejects with TrubaError NOTSUPPORTED or a validation error before `tx` is used, or with BADCONFIG
+ * afterwards. Other driver errors are propagated unchanged, so that the caller's retry loop
+ * recognizes them.
  */
 export async function insertIntoInbox(
   { schema, clusterId, level = 1 }: InboxAddress,
@@ -24,7 +27,7 @@ export async function insertIntoInbox(
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
   if (level < 2) {
-    const text = `tx needs feature level 2, and the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
+    const text = `tx needs feature level 2, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
     throw new TrubaError("NOTSUPPORTED", text);
   }
   const { verb, target, options, payload = null } = inboxPushOf(asked, id);
@@ -32,7 +35,7 @@ export async function insertIntoInbox(
     await tx.query(inboxAddCall(schema), [id, clusterId, verb, target, options, payload]);
   } catch (cause) {
     if (!wrongDatabase.test(systemErrorCode(cause) ?? "")) throw cause;
-    const text = `tx does not reach the inbox of this log: ${errorText(cause)}; begin the transaction in the log's database, or let an owner run "truba log init" there`;
+    const text = `tx cannot reach the inbox of this log: ${errorText(cause)}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
     throw new TrubaError("BADCONFIG", text, { cause });
   }
 }

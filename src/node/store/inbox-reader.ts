@@ -1,12 +1,12 @@
 /**
- * Moves the rows of the inbox into the logs (log/inbox.ts), as part of the node's exchanges.
+ * Moves inbox rows into the logs (log/inbox.ts), as part of the node's exchanges with the database.
  *
- * Claims make it safe for any number of nodes to do this. To avoid wasted work only the oldest node
- * does, and the others take over while the first waiting row does not move.
+ * Claims make it safe for any number of nodes to do this. To avoid wasted work, only the oldest
+ * node does. Another node takes over if the first waiting row stays unclaimed.
  *
- * An exchange reads only near the newest rows: while any transaction in the database stays open,
- * deleted rows remain in the index, and reading from the start would get slower and slower. A
- * summary of the whole table, once a second on the other connection, finds late commits, refused
+ * An exchange reads only near the newest rows. While any database transaction stays open, deleted
+ * rows remain in the index, so reading from the start would get slower and slower. Once a second, a
+ * summary query on the second connection scans the whole table. It finds late commits, rejected
  * rows, and the claims of dead nodes.
  */
 import { must } from "../../base/assert.ts";
@@ -34,38 +34,38 @@ interface InboxReaderParts {
   readonly random: Random;
   readonly logger: Logger;
   partitions(): readonly Partition[];
-  /** Of the nodes that are up and caught up. */
+  /** Whether this is the oldest of the nodes that are up and caught up. */
   isOldest(): boolean;
   notifies(): boolean;
-  /** Asks for an exchange. */
+  /** Requests an exchange with the database. */
   want(): void;
 }
 
-/** Settlements wait so long, in order not to delay the delivery of the new tasks. */
+/** Settlements are deferred by this long, so that they do not delay the delivery of new tasks. */
 const settleMs = 10;
-/** A node that has taken over reads for so long. */
+/** How long a node keeps reading the inbox after it has taken over. */
 const takeoverMs = 1_000;
-/** A slow summary takes at most this share of the time of its connection. */
+/** The maximum fraction of the connection's time that slow summary queries may use. */
 const summaryShare = 0.05;
-/** The oldest node may be unable to write. So the others act on one of so many summaries. */
-const standInEveryCount = 10;
+/** The oldest node may be unable to write, so other nodes act on one in this many summaries. */
+const fallbackEveryCount = 10;
 
 export class InboxReader {
-  /** The latest. `undefined`: there is no usable inbox. */
+  /** The latest summary, or `undefined` if there is no usable inbox. */
   summary: InboxSummary | undefined;
   readonly #parts: InboxReaderParts;
   readonly #retries: InboxRetries;
-  /** The next exchange gets a request. */
+  /** Whether the next exchange should include an inbox request. */
   #isDue = false;
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined;
   #askedAtMs = -Infinity;
-  /** Read, and not yet claimed. */
+  /** Rows that have been read but not yet claimed. */
   #rows: readonly InboxRow[] = [];
-  /** Not yet settled. */
+  /** Claims that have not been settled yet. */
   #claimed: ClaimedRows[] = [];
-  /** The `after` of the next read. */
+  /** The row number after which the next read starts. */
   #after = 0;
-  /** A waiting row that the summary has found. */
+  /** The lowest number of a waiting row that a summary has found. */
   #found = Infinity;
   #first = { number: 0, sinceMs: 0 };
   #isOldest = false;
@@ -79,10 +79,10 @@ export class InboxReader {
   constructor(parts: InboxReaderParts) {
     this.#parts = parts;
     this.#retries = new InboxRetries(parts);
-    parts.inbox.onNews(() => this.#askAfter(this.#reads ? 0 : limits.inboxStalledMs));
+    parts.inbox.onNews(() => this.#scheduleExchange(this.#reads ? 0 : limits.inboxStalledMs));
   }
 
-  /** Called every second. Never rejects: the exchanges report an outage. */
+  /** Called every second. Never rejects, because outages are reported by the exchanges. */
   async check(): Promise<void> {
     const { inbox, clock } = this.#parts;
     this.#isOldest = this.#parts.isOldest();
@@ -91,7 +91,7 @@ export class InboxReader {
     this.#nextSummaryMs = Infinity;
     const summary = await inbox.summary().catch(() => "failed" as const);
     const tookMs = summary === "failed" ? 0 : clock.monotonicMs() - startMs;
-    // One slow summary may only have waited for the connection, or for this process.
+    // Use the faster of two summaries: one may have just waited for the connection or this process.
     const pauseMs = Math.min(tookMs, this.#summaryTookMs) / summaryShare;
     this.#summaryTookMs = tookMs;
     this.#nextSummaryMs = startMs + Math.min(pauseMs, limits.inboxSummaryMaxMs);
@@ -100,7 +100,7 @@ export class InboxReader {
     if (summary !== undefined && !this.#stopped) this.#summarized(summary);
   }
 
-  /** The inbox's part of the exchange that begins now. */
+  /** Builds the inbox's part of the exchange that is starting. */
   request(): InboxRequest | undefined {
     const { clock, random } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -117,7 +117,7 @@ export class InboxReader {
       return undefined;
     }
     const settlements = this.#settlements(partitions);
-    // Rows stay in the database while memory is full, or while this node is behind in applying.
+    // Rows stay in the database while memory is full or this node lags in applying entries.
     const admits =
       this.#claimed.length <= partitions.length &&
       partitions.every((partition) => partition.admit() === undefined);
@@ -125,7 +125,9 @@ export class InboxReader {
     return { settlements, ...claims, read: this.#read(admits) };
   }
 
-  /** After a failed exchange nothing is repeated: the next summary finds what is left to do. */
+  /**
+   * Handles an exchange's response. A failed exchange is not retried: the next summary covers it.
+   */
   answered({ claims, read }: InboxRequest, answer: InboxAnswer): void {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [index, { log, rows }] of claims.entries()) {
@@ -138,13 +140,13 @@ export class InboxReader {
     this.#after = Math.max(read.after, answer.first - limits.inboxLookBackCount);
     const isBusy = answer.isQuiet && nowMs < this.#quietUntilMs;
     if (answer.isQuiet) this.#quietUntilMs = nowMs + limits.inboxQuietMs;
-    if (this.#claimed.length > 0) this.#askAfter(settleMs);
-    if (isBlocked(claims, answer)) return this.#askAfter(limits.inboxStalledMs);
-    if (answer.rows.length > 0) return this.#askAfter(isBusy ? gatherMs(answer.rows) : 0);
-    if (read.count === 0) this.#watch(answer.first, nowMs);
-    // A push that sent no notification may commit much later. The pauses double up to a second.
+    if (this.#claimed.length > 0) this.#scheduleExchange(settleMs);
+    if (isBlocked(claims, answer)) return this.#scheduleExchange(limits.inboxStalledMs);
+    if (answer.rows.length > 0) return this.#scheduleExchange(isBusy ? gatherMs(answer.rows) : 0);
+    if (read.count === 0) this.#maybeTakeOver(answer.first, nowMs);
+    // A push that sent no notification may commit much later. Poll, with backoff up to a second.
     const sinceQuietMs = nowMs - this.#quietUntilMs;
-    if (sinceQuietMs < 1_000) this.#askAfter(Math.max(1, sinceQuietMs));
+    if (sinceQuietMs < 1_000) this.#scheduleExchange(Math.max(1, sinceQuietMs));
   }
 
   stop(): void {
@@ -158,17 +160,17 @@ export class InboxReader {
 
   #summarized({ first, refused, claimed }: InboxSummary): void {
     if (first > 0) this.#found = Math.min(this.#found, first);
-    if (++this.#summariesCount % standInEveryCount === 0 || this.#isOldest) {
+    if (++this.#summariesCount % fallbackEveryCount === 0 || this.#isOldest) {
       this.#retries.probe(refused);
       for (const claim of claimed) this.#adopt(claim);
-      // Refusals whose rows an operator has deleted.
+      // Also settle rejections whose rows an operator has deleted.
       for (const { id: log, stack } of this.#parts.partitions())
         for (const position of stack.inbox.positions()) this.#adopt({ log, position, numbers: [] });
     }
-    if (first > 0 || this.#claimed.length > 0 || this.#retries.isDue) this.#askAfter(0);
+    if (first > 0 || this.#claimed.length > 0 || this.#retries.isDue) this.#scheduleExchange(0);
   }
 
-  /** Only applied claims: after a failover, the log may never reach the position of another. */
+  /** Adopts only applied claims. After a failover, the log may never reach a later position. */
   #adopt(claim: ClaimedRows): void {
     const { log, position } = claim;
     if (position > (this.#parts.partitions()[log]?.position ?? -Infinity)) return;
@@ -180,7 +182,7 @@ export class InboxReader {
     const settlements: InboxSettlement[] = [];
     this.#claimed = this.#claimed.filter((claim) => {
       const partition = must(partitions[claim.log]);
-      // A failover can take an entry that was never read back, and so shorten the log unnoticed.
+      // A failover can drop an entry that was never read back, silently shortening the log.
       if (partition.position < claim.position)
         return claim.position <= partition.log.status().committed;
       const settlement = settlementOf(claim, partition.stack.inbox);
@@ -198,18 +200,20 @@ export class InboxReader {
     return { after, count, retries: admits ? this.#retries.take() : [] };
   }
 
-  /** Takes over if the same row stays first. */
-  #watch(first: number, nowMs: number): void {
+  /** Takes over reading if the same row stays first for too long. */
+  #maybeTakeOver(first: number, nowMs: number): void {
     if (first !== this.#first.number) this.#first = { number: first, sinceMs: nowMs };
     if (first === 0) return;
     if (this.#reads || nowMs - this.#first.sinceMs < limits.inboxStalledMs)
-      return this.#askAfter(limits.inboxStalledMs);
+      return this.#scheduleExchange(limits.inboxStalledMs);
     this.#takenOverUntilMs = nowMs + takeoverMs;
-    this.#askAfter(0);
+    this.#scheduleExchange(0);
   }
 
-  /** One timer serves all reasons: the earliest wins, and each answer sets the next. */
-  #askAfter(delayMs: number): void {
+  /**
+   * Schedules an exchange. There is one timer: the earliest time wins, and each response resets it.
+   */
+  #scheduleExchange(delayMs: number): void {
     const { clock } = this.#parts;
     const atMs = clock.monotonicMs() + delayMs;
     if (this.#stopped || this.#isDue || (delayMs > 0 && atMs >= (this.#timer?.atMs ?? Infinity)))
@@ -217,7 +221,7 @@ export class InboxReader {
     this.#timer?.timer.cancel();
     this.#timer = undefined;
     if (delayMs > 0) {
-      this.#timer = { atMs, timer: clock.after(delayMs, () => this.#askAfter(0)) };
+      this.#timer = { atMs, timer: clock.after(delayMs, () => this.#scheduleExchange(0)) };
       return;
     }
     this.#isDue = true;
@@ -227,14 +231,15 @@ export class InboxReader {
 }
 
 /**
- * A round trip costs the database as much as several pushes. So under load the next one waits, a
- * millisecond for each row of the last. A backlog is read without a pause.
+ * A round trip costs the database as much as several pushes. Under load, the next exchange
+ * therefore waits one millisecond per row that the last one read. A backlog is read without a
+ * pause.
  */
 function gatherMs({ length }: readonly InboxRow[]): number {
   return length < limits.inboxReadMaxCount ? Math.min(length, limits.inboxGatherMaxMs) : 0;
 }
 
-/** The claims have failed, and the same rows are back: an open transaction has locked one. */
+/** Whether the claims failed and the same rows came back, because a transaction has locked one. */
 function isBlocked(claims: InboxRequest["claims"], { rows }: InboxAnswer): boolean {
   const tried = new Set(claims.flatMap((claim) => claim.rows.map(({ id }) => id)));
   return tried.size > 0 && tried.size === rows.length && rows.every(({ id }) => tried.has(id));

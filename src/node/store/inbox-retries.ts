@@ -1,25 +1,25 @@
 /**
- * Decides which refused rows of the inbox are tried again. Every attempt is written to the log, so
- * a target gets one probe a second, however many rows it has. Each accepted row releases two more.
+ * Decides which rejected inbox rows to retry. Every attempt is written to the log, so each target
+ * gets one probe per second, however many rows it has. Each accepted row allows two more retries.
  */
 import type { Clock } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { InboxRead, InboxRow, InboxSettlement, RefusedRows } from "../../log/inbox.ts";
 
-/** Targets that one summary probes; they take turns. */
+/** The maximum number of targets probed per summary. Targets take turns. */
 const probesMaxCount = 100;
-/** After a large probe its target waits longer: a minute for 1 MB. */
+/** A large probe delays its target's next probe, by about a minute per megabyte. */
 const probeBytesPerMs = 16;
 
 export class InboxRetries {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** For each target with refused rows, when its next probe is due. */
+  /** For each target with rejected rows, the time at which its next probe is due. */
   #probeAtMs = new Map<string, number>();
-  /** How many rows of each target the next read asks for. */
+  /** The number of rows that the next read requests for each target. */
   readonly #due = new Map<string, number>();
-  /** The targets of the rows that are being tried, by number. */
+  /** The target of each row that is being retried, by row number. */
   readonly #trying = new Map<number, string>();
 
   constructor({ clock, logger }: { clock: Clock; logger: Logger }) {
@@ -31,13 +31,13 @@ export class InboxRetries {
     return this.#due.size > 0;
   }
 
-  /** Called with each summary. Logs a warning for a target that had no refused rows before. */
+  /** Called with each summary. Logs a warning for each target that newly has rejected rows. */
   probe(refused: readonly RefusedRows[]): void {
     const nowMs = this.#clock.monotonicMs();
     const before = this.#probeAtMs;
-    const news = refused.filter(({ target }) => !before.has(target));
-    for (const { target, count, error } of news.slice(0, probesMaxCount)) {
-      const text = `a committed push to ${target} was refused; it stays in the inbox and is retried: ${error}`;
+    const newTargets = refused.filter(({ target }) => !before.has(target));
+    for (const { target, count, error } of newTargets.slice(0, probesMaxCount)) {
+      const text = `a committed push to ${target} was rejected; it stays in the inbox and will be retried: ${error}`;
       this.#logger.warn({ target, count }, text);
     }
     this.#probeAtMs = new Map(refused.map(({ target }) => [target, before.get(target) ?? 0]));

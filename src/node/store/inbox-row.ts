@@ -1,14 +1,14 @@
 /**
- * A push as a row of the inbox, and a row as an operation. The SQL function `push` writes the same
- * form (postgres/inbox-schema.ts).
+ * Converts a push to an inbox row, and a row to an operation. The SQL function `push` writes the
+ * same format (postgres/inbox-schema.ts).
  *
  *     verb             target          payload
- *     queue.push       QUEUE           the task's
+ *     queue.push       QUEUE           the task's payload
  *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
  *     session.new      session KIND    the first record, if any
  *     workflow.start   workflow NAME   the input as JSON, if any
  *
- * The options are the other fields of the request, as JSON. A priority is text: it has 64 bits.
+ * The options are the other fields of the request, as JSON. The 64-bit priority is a string.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ import type { AnyRequest } from "../../protocol/requests.ts";
 import { operationOf } from "../request-operation.ts";
 
 const lengthBytes = 4;
-/** Retries go by target, and a kind or a workflow may have the name of a queue. */
+/** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
 const kindPrefix = "session ";
 const workflowPrefix = "workflow ";
 
@@ -57,7 +57,9 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   return row(kindPrefix + kind, options, data);
 }
 
-/** Any role with the right to insert can write a row, so it is checked again. Throws TrubaError. */
+/**
+ * Validates the row again, because any role with INSERT rights can write one. Throws TrubaError.
+ */
 export function operationOfPush(push: InboxPush): Operation {
   try {
     return operationFor(requestOf(push), push.id);

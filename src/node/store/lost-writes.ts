@@ -1,6 +1,6 @@
 /**
- * Counts and reports the operations of this node that a failover has taken out of one log. It
- * remembers the node's recent entries; those that do not come again in the new log are lost.
+ * Counts and reports this node's operations that a database failover has dropped from one log. It
+ * remembers the node's recent entries. Those that do not reappear in the new log are lost.
  */
 import { Fifo } from "../../base/fifo.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -17,14 +17,16 @@ interface Written {
 }
 
 export class LostWrites {
-  /** Times that the log had lost entries of any node. */
+  /** The number of times that the log has lost entries from any node. */
   losses = 0;
-  /** A lower bound: entries below the stored checkpoint cannot be compared. */
+  /**
+   * The number of lost operations. A lower bound: entries below the checkpoint cannot be compared.
+   */
   operations = 0;
   readonly #log: StoreLog;
   readonly #logger: Logger;
   readonly #written = new Fifo<Written>();
-  /** By position, while the log is read again. */
+  /** The entries not yet found again, by position. Set only while the log is being reread. */
   #missing: Map<number, Written> | undefined;
 
   constructor(log: StoreLog, logger: Logger) {
@@ -40,7 +42,7 @@ export class LostWrites {
     if (this.#written.length > rememberedMaxCount) this.#written.shift();
   }
 
-  /** The log is adrift, and will be read again behind `position`. */
+  /** Called when the log has lost its place in the store and will be reread after `position`. */
   restartsAt(position: number): void {
     if (this.#log.adrift === "lost") this.#missing ??= new Map();
     for (let each = this.#written.shift(); each !== undefined; each = this.#written.shift())
@@ -57,7 +59,7 @@ export class LostWrites {
     this.operations += operations;
     this.#logger.error(
       { partition: this.#log.id, operations },
-      `the database has lost acknowledged writes in a failover or a restore, at least ${operations} of them made through this node; the node now has the database's state`,
+      `the database has lost acknowledged writes in a failover or restore, including at least ${operations} made through this node; the node has reloaded its state from the database`,
     );
   }
 }

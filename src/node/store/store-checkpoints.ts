@@ -1,12 +1,14 @@
 /**
- * The checkpoints of one partition whose log is in a store; one job at a time.
+ * Manages the checkpoints of one partition whose log is in a store. Runs one job at a time.
  *
- * Every node writes checkpoints to its disk as the log grows. The oldest node that is up also sends
- * them to the store: it stays the same, so it sends only new runs. Another node steps in when the
- * stored checkpoint has fallen far behind. A node whose log is adrift loads the stored one.
+ * Every node writes checkpoints to its own disk as the log grows. The oldest live node also uploads
+ * them to the store. That node rarely changes, so it uploads only new runs. Another node takes over
+ * if the stored checkpoint falls far behind. A node that cannot continue from the store's log (it
+ * is "adrift") downloads the stored checkpoint.
  *
- * A stop cuts an upload off, and the next upload deletes its pieces. But a node that has never seen
- * the stored checkpoint advance finishes the upload: all nodes may be as short-lived as it is.
+ * Stopping a node interrupts its upload, and the next upload deletes the pieces. However, a node
+ * that has never seen the stored checkpoint advance finishes its upload first, because all nodes
+ * may be equally short-lived.
  */
 import { AssertionError, must } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
@@ -36,12 +38,12 @@ interface StoreCheckpointsParts {
   onFatal(error: unknown): void;
 }
 
-/** A node steps in when the stored checkpoint is older than so many of its own. */
-const patienceCount = 4;
+/** A node takes over uploading if the stored checkpoint is older than this many of its own. */
+const takeoverLagCount = 4;
 
 /**
- * Called before a node stops: waits for the uploads that it must not cut off, or for the first
- * failure. The node goes on beating, or another node would begin the same uploads.
+ * Called before a node stops. Waits for the uploads that must not be interrupted, or for the first
+ * failure. The node keeps sending heartbeats, so that no other node starts the same uploads.
  */
 export async function finishUploads(
   partitions: readonly StoreCheckpoints[],
@@ -58,37 +60,39 @@ export async function finishUploads(
     timer = clock.after(1_000, beat, true);
   });
   const finished = Promise.all(partitions.map((checkpoints) => checkpoints.finish()));
-  // The job has logged its failure.
+  // A failed job has already logged its error.
   await Promise.race([finished, timeUp]).catch(() => {});
   timer?.cancel();
 }
 
 export class StoreCheckpoints {
   readonly #parts: StoreCheckpointsParts;
-  /** Positions of the last own checkpoints that were considered for the store, newest first. */
+  /** The positions of the latest local checkpoints considered for upload, newest first. */
   #offered: number[] = [];
-  /** The position of the own checkpoint before the newest. */
+  /** The position of the second newest local checkpoint. */
   #previous = 0;
   #job: Promise<void> | undefined;
   #notBeforeMs = 0;
-  /** Since when a checkpoint is held back for a node that is catching up. */
+  /** When this node started delaying an upload for a node that is catching up. */
   #heldSinceMs: number | undefined;
   /** The position of the stored checkpoint when this node last saw it. */
   #storedPosition: number | undefined;
   #hasSeenAdvance = false;
-  /** Its last checkpoint was left to the oldest node, and the store lacks the one before too. */
+  /**
+   * Set if the last upload was left to the oldest node, and the store also lacks the previous one.
+   */
   #isOverdue = false;
   #isUploading = false;
   #isFinishing = false;
   /** The error of the last job; `undefined` if it succeeded. */
-  #trouble: string | undefined;
+  #lastError: string | undefined;
   #stopped = false;
 
   constructor(parts: StoreCheckpointsParts) {
     this.#parts = parts;
   }
 
-  /** Begins the job that is due, if any. Called in every turn. */
+  /** Starts the job that is due, if any. Called in every turn. */
   maybeRun(): void {
     const { log, clock } = this.#parts;
     if (this.#job !== undefined || this.#stopped || this.#isFinishing) return;
@@ -101,15 +105,15 @@ export class StoreCheckpoints {
   /** See {@link finishUploads}. Rejects if a job fails. */
   async finish(): Promise<void> {
     this.#isFinishing = true;
-    if (!this.#isOwed) return;
+    if (!this.#mustUpload) return;
     await this.#job;
-    // That job may have been held back, or left to a node that has stopped since.
-    if (this.#isOwed && this.#trouble === undefined) this.#begin(this.#save());
+    // That job may have delayed the upload, or left it to a node that has since stopped.
+    if (this.#mustUpload && this.#lastError === undefined) this.#begin(this.#save());
     await this.#job;
-    if (this.#trouble !== undefined) throw new Error(this.#trouble);
+    if (this.#lastError !== undefined) throw new Error(this.#lastError);
   }
 
-  /** Begins no job any more; resolves when the present one has ended. */
+  /** Prevents new jobs. Resolves when the current job has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#job;
@@ -123,8 +127,8 @@ export class StoreCheckpoints {
     return this.#parts.log.grownBytes >= limits.storeCheckpointBytes;
   }
 
-  /** A checkpoint is due in the store, and nothing shows that a later node will store one. */
-  get #isOwed(): boolean {
+  /** Whether an upload is due and there is no evidence that a later node will perform it. */
+  get #mustUpload(): boolean {
     if (this.#stopped || this.#hasSeenAdvance || this.#parts.log.leadingTerm === 0) return false;
     const isAhead = this.#checkpointer.position > (this.#storedPosition ?? 0);
     return isAhead || this.#hasGrown;
@@ -133,7 +137,7 @@ export class StoreCheckpoints {
   #begin(job: Promise<void>): void {
     this.#job = job
       .then(
-        () => (this.#trouble = undefined),
+        () => (this.#lastError = undefined),
         (error: unknown) => this.#failed(error),
       )
       .finally(() => {
@@ -146,7 +150,7 @@ export class StoreCheckpoints {
     const { store, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
-    if (this.#hasGrown && !(await checkpointer.run())) return this.#rest();
+    if (this.#hasGrown && !(await checkpointer.run())) return this.#backOff();
     const { position } = checkpointer;
     if (position > previous) this.#previous = previous;
     const stored = await store.checkpoints.checkpoint(log.id);
@@ -154,17 +158,17 @@ export class StoreCheckpoints {
     this.#sawStored(storedPosition);
     const isOldest = view.nodes().find(({ isUp }) => isUp)?.isSelf === true;
     const isBehind = storedPosition < this.#previous;
-    // In a rolling deploy the oldest node may stop first. Its checkpoint was held back already.
+    // A rolling deploy may stop the oldest node first. Its upload was already delayed once.
     const inherits = this.#isOverdue && isOldest && isBehind;
-    if (!inherits && this.#holdsBack(storedPosition)) return this.#rest();
+    if (!inherits && this.#holdsBack(storedPosition)) return this.#backOff();
     const isNew = position > (this.#offered[0] ?? 0);
-    const wanted = isOldest ? position : (this.#offered[patienceCount - 1] ?? 0);
+    const wanted = isOldest ? position : (this.#offered[takeoverLagCount - 1] ?? 0);
     const sends = storedPosition < wanted && (isNew || inherits || this.#isFinishing);
     if (sends && (await this.#upload(checkpointer, stored))) this.#sawStored(position);
-    if (isNew) this.#offered = [position, ...this.#offered].slice(0, patienceCount);
+    if (isNew) this.#offered = [position, ...this.#offered].slice(0, takeoverLagCount);
     this.#heldSinceMs = undefined;
     this.#isOverdue = isBehind && !isOldest;
-    if (this.#isOverdue) this.#rest();
+    if (this.#isOverdue) this.#backOff();
   }
 
   async #upload(checkpointer: Checkpointer, stored?: StoredCheckpoint): Promise<boolean> {
@@ -174,7 +178,7 @@ export class StoreCheckpoints {
     this.#isUploading = true;
     const { present, dropped } = await sweep(shared, (other) => view.mayBeRunning(other));
     if (dropped > 0) {
-      const text = "deleted the pieces of a checkpoint whose upload to the database was cut off";
+      const text = "deleted the pieces of an interrupted checkpoint upload from the database";
       logger.warn({ partition: log.id, pieces: dropped }, text);
     }
     return upload({ ...shared, checkpointer, present });
@@ -185,7 +189,9 @@ export class StoreCheckpoints {
     this.#storedPosition = position;
   }
 
-  /** A node that loads a large state would find its files or its entries gone, again and again. */
+  /**
+   * Whether to delay an upload, which would delete files or entries that a lagging node is loading.
+   */
   #holdsBack(storedPosition: number): boolean {
     const { view, log, clock } = this.#parts;
     if (this.#isFinishing || !view.isAnyBelow(log.id, Math.max(storedPosition, 1))) return false;
@@ -203,7 +209,7 @@ export class StoreCheckpoints {
       this.#offered = [position];
       this.#previous = 0;
       this.#sawStored(position);
-      // Half of it may be done.
+      // A failure is fatal, because the state may be only partly replaced.
       await this.#parts
         .replicas()
         .restart(log.id, received)
@@ -215,20 +221,20 @@ export class StoreCheckpoints {
     const { log, logger } = this.#parts;
     if (this.#stopped) {
       const text =
-        "the stop has cut off the upload of a checkpoint; the log keeps its entries until the next one is stored";
+        "shutdown interrupted a checkpoint upload; the log keeps its entries until the next checkpoint is stored";
       if (this.#isUploading) logger.warn({ partition: log.id }, text);
       return;
     }
     const isUnreadable = error instanceof TrubaError && /^DATA(DAMAGED|VERSION)$/.test(error.code);
     if (isUnreadable || error instanceof AssertionError) return this.#parts.onFatal(error);
-    const text = "a checkpoint did not get to or from the database; it will be tried again";
-    const isNew = this.#trouble !== errorText(error);
-    this.#trouble = errorText(error);
-    if (isNew) logger.warn({ partition: log.id, error: this.#trouble }, text);
-    this.#rest();
+    const text = "checkpoint transfer to or from the database failed; retrying";
+    const isNew = this.#lastError !== errorText(error);
+    this.#lastError = errorText(error);
+    if (isNew) logger.warn({ partition: log.id, error: this.#lastError }, text);
+    this.#backOff();
   }
 
-  #rest(): void {
+  #backOff(): void {
     this.#notBeforeMs = this.#parts.clock.monotonicMs() + limits.storeRetryMaxMs;
   }
 }

@@ -1,4 +1,4 @@
-/** A clock whose wall time is the store's, so that a wrong clock of one machine changes nothing. */
+/** A clock that takes its wall time from the store, so that a wrong local clock has no effect. */
 import type { Clock, Timer } from "../../base/time/clock.ts";
 
 export class StoreClock implements Clock {
@@ -10,7 +10,9 @@ export class StoreClock implements Clock {
     this.set(wallMs);
   }
 
-  /** The store has said this time. The answer took a while, so this clock is never ahead of it. */
+  /**
+   * Sets the time reported by the store. Response latency means this clock is never ahead of it.
+   */
   set(wallMs: number): void {
     this.#offsetMs = wallMs - this.#clock.monotonicMs();
   }

@@ -1,4 +1,4 @@
-/** All that a node does differently when its log is in a store. */
+/** Everything that a node does differently when its log is in a store. */
 import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -19,7 +19,7 @@ import { StoreCheckpoints, finishUploads } from "./store-checkpoints.ts";
 import { type StoreNodeFacts, StoreNodes } from "./store-nodes.ts";
 import type { OpenedStore } from "./store-start.ts";
 
-/** The node, as its engine sees it. */
+/** The parts of the node that the engine uses. */
 export interface StoreHost {
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined };
@@ -33,11 +33,11 @@ export interface StoreHost {
 type Addresses = Pick<KnownNode, "address" | "http">;
 
 const noDocuments =
-  "documents stay on this node's disk and are not in the database; to accept that, put `documents: {keep: disk}` into truba.yaml or the options of open";
+  "documents are stored only on this node's disk, not in the database; to accept that, set `documents: {keep: disk}` in truba.yaml or in the options of open()";
 
 export class StoreEngine {
   readonly nodes: StoreNodes;
-  /** The answer to every write of a document; `undefined`: they are taken. */
+  /** The error returned for every document write, or `undefined` if writes are accepted. */
   readonly documentRefusal: TrubaError | undefined;
   readonly #opened: OpenedStore;
   readonly #host: StoreHost;
@@ -98,12 +98,12 @@ export class StoreEngine {
     });
   }
 
-  /** By partition. */
+  /** The logs, by partition number. */
   get logs(): readonly StoreLog[] {
     return this.#logs.logs;
   }
 
-  /** An exchange is under way: operations gather. */
+  /** Whether an exchange is in progress, during which new operations are buffered. */
   get busy(): boolean {
     return this.#logs.busy;
   }
@@ -126,11 +126,11 @@ export class StoreEngine {
   async serving(): Promise<void> {
     const { clock } = this.#opened;
     await this.nodes.beat();
-    let wellAtMs = clock.monotonicMs();
+    let healthyAtMs = clock.monotonicMs();
     while (!this.#host.replicas().partitions.every(({ serves }) => serves)) {
       if (this.#failure !== undefined) throw this.#failure;
-      if (this.#logs.trouble === undefined) wellAtMs = clock.monotonicMs();
-      else if (clock.monotonicMs() - wellAtMs > limits.storeAnswerMaxMs)
+      if (this.#logs.trouble === undefined) healthyAtMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - healthyAtMs > limits.storeAnswerMaxMs)
         throw new TrubaError("NOQUORUM", must(this.logs[0]).outage);
       await delay(clock, 2);
     }
@@ -138,13 +138,13 @@ export class StoreEngine {
     void this.#inbox.check();
   }
 
-  /** Tells the other nodes where this one listens. */
+  /** Publishes this node's addresses to the other nodes. */
   advertise(addresses: Addresses): Promise<void> {
     this.#addresses = addresses;
     return this.nodes.beat();
   }
 
-  /** Finishes an upload or gives it a few seconds, leaves the list of nodes, and disconnects. */
+  /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
   async stop(): Promise<void> {
     const { store, clock, identity, finishMaxMs = Infinity } = this.#opened;
     await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
@@ -164,7 +164,7 @@ export class StoreEngine {
     this.#opened.store.close();
   }
 
-  /** Short-lived processes never see a whole silence, so their writers would pile up. */
+  /** Ends the writers of unlisted nodes. Short-lived processes exit before those would time out. */
   async #endUnlisted(): Promise<void> {
     const found = this.#host
       .replicas()

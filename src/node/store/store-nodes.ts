@@ -1,4 +1,4 @@
-/** The nodes of a store. Each writes its row once a second, and reads the rows of the others. */
+/** The nodes that share a store. Once a second, each writes its own row and reads the others. */
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, buildOf } from "../../base/feature-level.ts";
@@ -21,9 +21,9 @@ export interface StoreNodeFacts
   extends
     Partial<Build>,
     Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory"> {
-  /** The start of this run, by the store's clock. */
+  /** When this run of the node started, by the store's clock. */
   readonly startedMs: number;
-  /** While it catches up: its position in each log, or 0 where it loads the checkpoint. */
+  /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
   readonly reached?: readonly number[] | undefined;
 }
 
@@ -44,11 +44,11 @@ interface Member extends StoreNodeFacts {
   readonly ageMs: number;
 }
 
-/** A beat of this age is overdue. */
+/** A heartbeat older than this is overdue. */
 const overdueMs = 1_500;
 
 export class StoreNodes implements ClusterView, NodeWatch {
-  /** The replicas that count are the database's. */
+  /** The database replicates the data, so Truba counts it as one replica. */
   readonly replicationFactor = 1;
   readonly replicas = 1;
   readonly placement = "full";
@@ -58,10 +58,10 @@ export class StoreNodes implements ClusterView, NodeWatch {
   readonly #parts: StoreNodesParts;
   #others: readonly Member[] = [];
   #readAtMs = -Infinity;
-  /** Since then no read of the rows was overdue. */
+  /** The time since which every read of the rows has been on time. */
   #steadySinceMs = Infinity;
   #beating: Promise<void> | undefined;
-  /** Beats that found a later run in this node's row. */
+  /** The number of heartbeats that found a later run in this node's row. */
   #overwritten = 0;
 
   constructor(parts: StoreNodesParts) {
@@ -69,7 +69,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     this.deadAfterLooks = Math.ceil(parts.deadAfterMs / 1_000);
   }
 
-  /** Joins a beat under way. Never rejects: the exchanges report an outage. */
+  /** Sends a heartbeat, or joins one in flight. Never rejects: the exchanges report outages. */
   beat(): Promise<void> {
     const { store, node, clock } = this.#parts;
     const askedMs = clock.monotonicMs();
@@ -81,25 +81,29 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#beating;
   }
 
-  /** A node that cannot read the rows accuses nobody; after an outage others get time to return. */
+  /**
+   * Whether a node counts as alive. All do while the rows cannot be read, and briefly afterwards.
+   */
   heard(node: number): boolean {
     if (this.#sinceReadMs > overdueMs || this.#readAtMs - this.#steadySinceMs < overdueMs)
       return true;
     return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
   }
 
-  /** Whether a node has left, or has been dead for so long that its row is gone. */
+  /** Whether a node has left, or has been dead for so long that its row was deleted. */
   isUnlisted(node: number): boolean {
     return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
   }
 
-  /** Whether another node was writing its row at the last read, even if over a slow connection. */
+  /** Whether another node was still updating its row at the last read, allowing for slow links. */
   mayBeRunning(node: number): boolean {
     const { storeAnswerMaxMs } = limits;
     return this.#others.some((other) => other.node === node && other.ageMs <= storeAnswerMaxMs);
   }
 
-  /** Whether a node that catches up is below this position. Older versions do not say where. */
+  /**
+   * Whether a node that is catching up is below this position. Older versions count as position 0.
+   */
   isAnyBelow(log: number, position: number): boolean {
     return this.#others.some(
       (other) =>
@@ -109,7 +113,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     );
   }
 
-  /** A store has no roster: the partition with the highest level stands for the cluster. */
+  /** A store has no roster, so the cluster's feature level is the highest of any partition. */
   get level(): number {
     return this.#parts.level();
   }
@@ -158,23 +162,26 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   setReplicationFactor(): Promise<void> {
-    const text = `the log is in ${this.#parts.store.name}: replication is set up there`;
+    const text = `the log is in ${this.#parts.store.name}: configure replication in the database`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
   removeMember(): Promise<number> {
-    const text = `the log is in ${this.#parts.store.name}: an instance leaves when it is stopped`;
+    const text = `the log is in ${this.#parts.store.name}: to remove an instance, stop it`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
   async agreeOnLevel(upgrade: Upgrade): Promise<void> {
     if (this.level >= upgrade.level) return;
-    // A beat under way may have read the rows before an outdated instance started.
+    // A heartbeat in flight may have read the rows before an outdated instance started.
     await this.#beating;
     const askedMs = this.#parts.clock.monotonicMs();
     await this.beat();
     if (this.#readAtMs < askedMs)
-      throw new TrubaError("NOQUORUM", `the instances of ${this.#parts.store.name} cannot be read`);
+      throw new TrubaError(
+        "NOQUORUM",
+        `cannot read the list of instances from ${this.#parts.store.name}`,
+      );
     checkUpgrade(this.nodes(), upgrade);
   }
 
@@ -190,10 +197,10 @@ export class StoreNodes implements ClusterView, NodeWatch {
     if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;
     this.#readAtMs = askedMs;
     const own = members.find(({ node }) => node === this.#parts.node);
-    // Two processes with one identity would end each other's writers for ever.
+    // Two processes with the same identity would keep ending each other's writers.
     if ((own?.startedMs ?? 0) <= this.#parts.facts().startedMs || ++this.#overwritten < 3) return;
     const text =
-      "another process runs on a copy of this data directory; every instance needs its own, which may be empty";
+      "another process is running on a copy of this data directory; every instance needs its own directory, which may be empty";
     this.#parts.onFatal(new TrubaError("BADCONFIG", text));
   }
 }

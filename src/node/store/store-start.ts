@@ -1,4 +1,4 @@
-/** Brings a data directory and a store together: the store says which cluster this is. */
+/** Connects a data directory to a store. The store determines which cluster the node belongs to. */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, firstLevel } from "../../base/feature-level.ts";
@@ -15,13 +15,15 @@ import {
 import { StoreClock } from "./store-clock.ts";
 
 export interface StoreOptions {
-  /** The node closes it. */
+  /** The node takes ownership of the store and closes it. */
   readonly store: LogStore;
   /** Default `limits.deadAfterMs`. */
   readonly deadAfterMs?: number | undefined;
-  /** Longest delay of a stop for an upload that no later node may finish. Default: no limit. */
+  /** How long a stop may wait for an upload that no later node might finish. Default: no limit. */
   readonly finishMaxMs?: number | undefined;
-  /** The operator accepts that documents are only on this disk. Otherwise they are refused. */
+  /**
+   * Allows documents, which are stored only on this disk. Otherwise document writes are rejected.
+   */
   readonly keepsDocuments?: boolean | undefined;
 }
 
@@ -32,7 +34,7 @@ export interface OpenedStore extends StoreOptions {
   readonly level: number;
 }
 
-/** Rejects as `LogStore.open` does, and with BADCONFIG if options, directory and store disagree. */
+/** Rejects like `LogStore.open`, or with BADCONFIG if the options, directory and store disagree. */
 export async function openStore(
   environment: Environment,
   options: BootstrapOptions & Build & { readonly dataDirectory: string },
@@ -41,13 +43,13 @@ export async function openStore(
   const { dataDirectory: path } = options;
   const { store } = log;
   if (options.placement === "spread") {
-    const text = `placement is spread, but the log is in ${store.name}, where every instance holds all partitions; leave the option out`;
+    const text = `placement is spread, but the log is in ${store.name}, where every instance holds all partitions; omit the option`;
     throw new TrubaError("BADCONFIG", text);
   }
   const isUsed = isConfirmed(environment.files, path);
   const known = isUsed ? readOrMakeIdentity(environment, path, options) : undefined;
   if (known !== undefined && known.log !== "store") {
-    const text = `the data directory ${path} has a log of its own, which does not move into a database; name an empty directory`;
+    const text = `the data directory ${path} has its own log, which cannot be moved into a database; use an empty directory`;
     throw new TrubaError("BADCONFIG", text);
   }
   const check = (found: StoreCluster | undefined): void => {
@@ -61,7 +63,7 @@ export async function openStore(
     level: options.maxLevel,
   };
   const { wallMs, level = firstLevel, ...cluster } = await store.open(founded, check);
-  // Another node may have founded it meanwhile.
+  // Check again, because another node may have created the cluster meanwhile.
   check(cluster);
   warnOfClock(environment, wallMs);
   const clock = new StoreClock(environment.clock, wallMs);
@@ -73,11 +75,13 @@ export async function openStore(
 interface Expected {
   readonly options: BootstrapOptions & { readonly dataDirectory: string };
   readonly known: StoredIdentity | undefined;
-  /** Of the store. */
+  /** The name of the store. */
   readonly name: string;
 }
 
-/** A used directory never founds a cluster: the database may be waiting for its dump. */
+/**
+ * Describes any conflict. A used directory never founds a cluster: a dump may be awaiting restore.
+ */
 function mismatch(
   found: StoreCluster | undefined,
   { options, known, name }: Expected,
@@ -86,14 +90,14 @@ function mismatch(
   if (found === undefined)
     return (
       known &&
-      `${belongs} another log, and ${name} holds none; restore that log first, or name its database. An empty directory begins a new log`
+      `${belongs} an existing log, but ${name} contains no log; restore the log first, specify the database that has it, or use an empty directory to start a new log`
     );
   for (const option of ["clusterName", "partitions"] as const) {
     if ((options[option] ?? found[option]) === found[option]) continue;
-    return `${name} holds the cluster ${JSON.stringify(found.clusterName)} with ${found.partitions} partitions; this node wants ${JSON.stringify(options[option])}`;
+    return `${name} holds the cluster ${JSON.stringify(found.clusterName)} with ${found.partitions} partitions; this node is configured with ${JSON.stringify(options[option])}`;
   }
   if (known === undefined || known.clusterId === found.clusterId) return undefined;
-  return `${belongs} another log than the one in ${name}; name that database, or an empty directory`;
+  return `${belongs} a different log than the one in ${name}; specify the matching database, or use an empty directory`;
 }
 
 function warnOfClock({ clock, logger }: Environment, storeMs: number): void {

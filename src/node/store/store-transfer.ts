@@ -1,8 +1,9 @@
 /**
- * A checkpoint on its way between a node's disk and the store, in pieces.
+ * Uploads and downloads checkpoints between a node's disk and the store, in pieces.
  *
- * A run is stored under a key that begins with its node's id. A node that loads the run gives it a
- * new run id, but records the key in its manifest. Its own checkpoints then name the stored file.
+ * A run is stored under a key that starts with the uploading node's id. A node that downloads the
+ * run gives it a new run id, but records the key in its manifest. Its own checkpoints can then
+ * refer to the stored file.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -26,11 +27,11 @@ interface Upload {
   readonly log: number;
   readonly node: number;
   readonly disk: CheckpointStore;
-  /** Absent: the runs were verified just now. */
+  /** Omit it if the runs have just been verified. */
   readonly checkpointer?: Checkpointer;
-  /** The store's present checkpoint: its runs are not sent again. */
+  /** The store's current checkpoint, whose runs are not uploaded again. */
   readonly stored?: StoredCheckpoint | undefined;
-  /** Pieces that an earlier attempt has sent. */
+  /** Pieces that an earlier attempt has uploaded. */
   readonly present?: readonly PiecePlace[];
 }
 
@@ -43,8 +44,8 @@ interface Download {
 type KeyedRun = Required<RunInfo>;
 
 /**
- * Drops the files of unfinished uploads, except those that this node or a running one may still
- * finish. Resolves with the unfinished pieces that stay, and the number of dropped ones.
+ * Deletes the files of unfinished uploads, except those that this node or another running node may
+ * still finish. Resolves with the remaining unfinished pieces and the number of deleted ones.
  */
 export async function sweep(
   { store, log, node, disk, stored }: Upload & { readonly store: StoredCheckpoints },
@@ -60,7 +61,7 @@ export async function sweep(
   return { present, dropped: unfinished.length - present.length };
 }
 
-/** Sends the newest checkpoint on the disk. Resolves with whether the store has taken it. */
+/** Uploads the newest local checkpoint. Resolves with whether the store accepted it. */
 export async function upload(given: Upload): Promise<boolean> {
   const { store, log, node, disk, checkpointer, stored, present = [] } = given;
   const known = new Map(stored && keyed(stored, log).runs.map((run) => [run.key, run]));
@@ -68,7 +69,7 @@ export async function upload(given: Upload): Promise<boolean> {
     known.get(run.key ?? "") ?? { ...run, key: ownKey(node, run) };
   const isNew = (run: RunInfo): boolean => !known.has(asStored(run).key);
   const sent = new Set(present.map(({ key, offset }) => `${key} ${offset}`));
-  // The entries go for good, so a run that has rotted here must not take their place.
+  // Verify the runs first: the log entries that they replace are deleted permanently.
   await checkpointer?.check(isNew);
   const exported = await disk.exportFiles();
   try {
@@ -94,8 +95,8 @@ export async function upload(given: Upload): Promise<boolean> {
 }
 
 /**
- * Loads the stored checkpoint and passes it to `adopt`; `undefined` if there is none, so that the
- * store has the whole log. Rejects with TrubaError DATADAMAGED.
+ * Downloads the stored checkpoint and passes it to `adopt`. Passes `undefined` if there is none, in
+ * which case the store has the complete log. Rejects with TrubaError DATADAMAGED.
  */
 export async function download(
   given: Download,
@@ -112,9 +113,9 @@ export async function download(
     if (!(await copyRuns(given, manifest.runs, receiver))) {
       const now = await store.checkpoints.checkpoint(log);
       if (now?.manifest.equals(stored.manifest) !== true)
-        throw new Error("another checkpoint has replaced it");
+        throw new Error("the checkpoint was replaced during the download");
     }
-    // The receiver names any missing bytes.
+    // If pieces are missing, `finish` throws an error that identifies them.
     await adopt(await receiver.finish());
   } finally {
     await receiver.abandon();
@@ -138,7 +139,7 @@ async function copyRuns(
   return true;
 }
 
-/** The manifest of a stored checkpoint, each run with its key. */
+/** Decodes the manifest of a stored checkpoint and adds each run's key. */
 function keyed(
   { manifest, files }: StoredCheckpoint,
   log: number,
