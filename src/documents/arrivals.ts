@@ -1,4 +1,4 @@
-/** Transactions from peers. They wait for the next turn, which merges them together. */
+/** Queues transactions from peers until the next turn, which merges them together. */
 import { limits } from "../base/limits.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { Received } from "./order/replica-answers.ts";
@@ -6,7 +6,7 @@ import { wireOf } from "./transaction.ts";
 
 /** An upper bound on the order metadata in a payload. */
 const metadataMaxBytes = 65_536;
-/** The longest payload that is taken from a peer. */
+/** The maximum payload size accepted from a peer. */
 export const payloadMaxBytes = limits.documentPatchMaxBytes + metadataMaxBytes;
 
 const loneSurrogate = /\p{Surrogate}/u;
@@ -15,20 +15,22 @@ const loneSurrogates = /\p{Surrogate}/gu;
 interface Arrival {
   readonly from: Sender;
   readonly transactions: readonly WireTransaction[];
-  /** Larger than any may be. */
+  /** The number of transactions dropped for an oversized payload or an invalid source name. */
   readonly malformed: number;
   readonly resolve: (summary: ReceivedSummary) => void;
   readonly reject: (error: Error) => void;
 }
 
-interface Answered {
+interface MergedArrival {
   readonly arrival: Arrival;
   readonly summary: ReceivedSummary;
-  /** The journal entry with its transactions; Infinity until the batch is sealed. */
+  /** The index of the journal entry with its transactions; Infinity until the batch is sealed. */
   index: number;
 }
 
-/** The transactions of consecutive arrivals of one kind: one merge. */
+/**
+ * The transactions of consecutive arrivals from the same kind of peer, which are merged together.
+ */
 export interface ArrivalRun {
   readonly kind: Sender["kind"];
   readonly arrivals: number;
@@ -37,9 +39,9 @@ export interface ArrivalRun {
 
 export class ArrivalQueue {
   #waiting: Arrival[] = [];
-  #answered: Answered[] = [];
+  #answered: MergedArrival[] = [];
 
-  /** Arrivals that have no answer. */
+  /** The number of arrivals whose promises are still pending. */
   get length(): number {
     return this.#waiting.length + this.#answered.length;
   }
@@ -49,7 +51,7 @@ export class ArrivalQueue {
     const arriving: WireTransaction[] = [];
     for (const { source, id, payload } of transactions) {
       if (payload.length > payloadMaxBytes || loneSurrogate.test(source)) malformed++;
-      // UTF-8 has no form for a lone surrogate, so it is stored and sent on as U+FFFD.
+      // UTF-8 cannot encode a lone surrogate, so it is stored and relayed as U+FFFD.
       else if (!loneSurrogate.test(payload)) arriving.push({ source, id, payload });
       else arriving.push({ source, id, payload: payload.replaceAll(loneSurrogates, "\ufffd") });
     }
@@ -58,7 +60,7 @@ export class ArrivalQueue {
     });
   }
 
-  /** The oldest run. It stays queued until {@link merged}. */
+  /** Returns the oldest run. It stays queued until {@link merged} is called. */
   peek(): ArrivalRun | undefined {
     const kind = this.#waiting[0]?.from.kind;
     if (kind === undefined) return undefined;
@@ -68,20 +70,22 @@ export class ArrivalQueue {
     return { kind, arrivals: arrivals.length, transactions };
   }
 
-  /** Each arrival gets its share of the result when that is committed. */
+  /**
+   * Splits a merge result among its arrivals. Each receives its part once the merge is committed.
+   */
   merged(run: ArrivalRun, received: Received): void {
     const unclaimed =
       run.arrivals === 1 ? undefined : new Set(received.accepted.map(wireOf).map(keyOf));
     for (const arrival of this.#waiting.splice(0, run.arrivals)) {
       const summary =
         unclaimed === undefined
-          ? wholeOf(arrival, received)
+          ? summaryOf(arrival, received)
           : shareOf(arrival, received, unclaimed);
       this.#answered.push({ arrival, summary, index: Infinity });
     }
   }
 
-  /** The merges since the last call are in the journal up to this entry. */
+  /** Records that the merges since the last call are in the journal, up to entry `index`. */
   sealed(index: number): void {
     for (const answered of this.#answered) if (answered.index === Infinity) answered.index = index;
   }
@@ -103,13 +107,13 @@ export class ArrivalQueue {
   }
 }
 
-function wholeOf(arrival: Arrival, received: Received): ReceivedSummary {
+function summaryOf(arrival: Arrival, received: Received): ReceivedSummary {
   const { duplicates, missing, forged, evicted } = received;
   const malformed = arrival.malformed + received.malformed;
   return { accepted: received.accepted.length, duplicates, missing, forged, evicted, malformed };
 }
 
-/** A new transaction is credited to the first arrival that brought it. */
+/** A new transaction is credited to the first arrival that contained it. */
 function shareOf(arrival: Arrival, received: Received, unclaimed: Set<string>): ReceivedSummary {
   const { transactions, malformed } = arrival;
   const brought = new Set(transactions.map(keyOf));

@@ -1,10 +1,11 @@
 /**
- * Evicts the sources that will never write again: those of removed members, and this node's own
- * former ones. Finality would wait for them for ever.
+ * Evicts sources that will never write again: those of removed members, and this node's own former
+ * sources. Otherwise finality would wait for them forever.
  *
- * Only loaded documents are visited. The others have nothing tentative, and get their turn when
- * they are next used. Every node does this, because each knows other members of a document, and a
- * request is also its author's answer: three requests cost what one and two answers cost.
+ * Only loaded documents are visited. Unloaded ones have no tentative transactions, and are handled
+ * when they are next used. Every node requests evictions, because each may know different members
+ * of a document. A request also counts as its author's answer, so three requests cost the same as
+ * one request and two answers.
  */
 import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
@@ -12,9 +13,11 @@ import type { MemberView } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
 import type { Source } from "./vocabulary.ts";
 
-/** Two processes on copies of one folder would otherwise evict each other without end. */
+/**
+ * Without this limit, two processes on copies of one data directory would evict each other forever.
+ */
 const renamesMaxCount = 2;
-/** Documents that one review starts on. Their records share a turn of the node. */
+/** The maximum number of documents per review. Their records are all written in one turn. */
 const reviewedMaxCount = 500;
 
 export class Departures {
@@ -22,7 +25,7 @@ export class Departures {
   readonly #ownSources: readonly Source[];
   readonly #logger: Logger;
 
-  /** `ownSources`: the names by which other nodes expect this one in every document. */
+  /** `ownSources` are the names under which other nodes expect this node in every document. */
   constructor(view: MemberView, ownSources: readonly Source[], logger: Logger) {
     this.#logger = logger;
     this.#view = view;
@@ -40,18 +43,18 @@ export class Departures {
       const facts = { source, held: document.countOf(source), cut: replica.cutOf(source) };
       this.#logger.error(
         { document: document.name, ...facts },
-        "no member holds the last transactions of an evicted source any more; the document goes on without them",
+        "no member holds the last transactions of an evicted source; continuing without them",
       );
     }
   }
 
-  /** Issues the requests and answers that are due. */
+  /** Issues the eviction requests and answers that are due. */
   afterMerge(document: Document): void {
     if (!this.#isDue(document)) return;
     document.secureSource();
     const { replica } = document;
-    // Once its former source is gone, requests that name it are complete. So this node reports
-    // what it holds of the other sources first.
+    // Evicting this node's former source completes every request that was waiting for it. So the
+    // node first reports what it holds of the other sources.
     const due = this.#due(document);
     const own = due.filter((source) => this.#view.isOwn(source));
     for (const source of due) if (!own.includes(source)) document.requestEviction(source);
@@ -60,7 +63,7 @@ export class Departures {
     if (replica.owesAnswer) document.mergeRun({ kind: "truba", transactions: [] });
   }
 
-  /** Asks for a turn of the documents that have work, a bounded number at a time. */
+  /** Schedules a turn for the documents that have evictions due, a bounded number at a time. */
   review(documents: Iterable<Document>): void {
     let count = 0;
     for (const document of documents) {
@@ -72,13 +75,15 @@ export class Departures {
 
   #isDue(document: Document): boolean {
     if (!document.isUsable || !document.exists) return false;
-    // A node that has answered accepts no more of that source, and the cut may be on its way.
+    // Catch up first: after answering, a node accepts no more transactions from that source.
     if (this.#view.isBehind(document.name)) return false;
     if (document.mayReuseIds && this.#view.firstReports !== undefined) return false;
     return document.replica.owesAnswer || this.#due(document).length > 0;
   }
 
-  /** Finality must wait for a departed source wherever some node may hold more of it. */
+  /**
+   * Makes departed sources members, so finality waits for transactions that other nodes may hold.
+   */
   #joinDeparted(replica: Replica): void {
     for (const source of this.#ownSources) if (this.#view.hasPeers) replica.join(source);
     for (const source of replica.reportedStrangers())

@@ -1,4 +1,4 @@
-/** Plain cells that all documents of a node count in since its start; metrics read them. */
+/** Counters for all documents of a node since it started, read by the metrics. */
 import type { FoldChange } from "./order/change-recorder.ts";
 import type { Received } from "./order/replica-answers.ts";
 
@@ -6,20 +6,20 @@ export class DocumentCounters {
   /** Transactions whose verdict became final. */
   ok = 0;
   rejected = 0;
-  /** Transactions that were undone and done again, and the longest run of them. */
+  /** The number of transactions that were undone and reapplied, and the longest such run. */
   redone = 0;
   redoneLongest = 0;
-  /** Other payloads under a known Id. */
+  /** Transactions that had a known Id but a different payload. */
   forged = 0;
-  /** Ids above the cut of an eviction. */
+  /** Transactions with an Id above the cut of an eviction. */
   evicted = 0;
-  /** Messages that are no transactions. */
+  /** Messages that were not valid transactions. */
   malformed = 0;
   /** Transactions of an unknown author that were ordered before the frontier. */
   late = 0;
-  /** Members that said another hash for the same vector clock. */
+  /** Times that a member reported a different hash for the same vector clock. */
   divergences = 0;
-  /** The payloads of all transactions that were journaled. */
+  /** The total payload size of all journaled transactions. */
   writtenBytes = 0;
 
   changed({ undone, verdicts }: FoldChange): void {

@@ -1,4 +1,4 @@
-/** The documents of a backup: each as of a new checkpoint, with the extents that this names. */
+/** Exports documents for a backup: a new checkpoint of each, and the file extents it refers to. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
@@ -12,11 +12,13 @@ export interface ExportedDocument {
   readonly name: string;
   readonly files: readonly { readonly name: string; readonly bytes: number }[];
   read(name: string, offset: number, length: number): Promise<Buffer>;
-  /** Its files stay until then. */
+  /** The document's files are kept until this is called. */
   release(): void;
 }
 
-/** Exports one document at a time, by name. Throws TrubaError DOCUMENTDAMAGED or STOPPED. */
+/**
+ * Exports documents one at a time, sorted by name. Throws TrubaError DOCUMENTDAMAGED or STOPPED.
+ */
 export async function* exportDocuments(
   documents: Pick<Documents, "stored">,
   files: FileSystem,
@@ -31,13 +33,13 @@ export async function* exportDocuments(
   }
 }
 
-/** A checkpoint that was under way may lack the last transactions, so one may not be enough. */
+/** Loops because a checkpoint already in progress may lack the latest transactions. */
 async function checkpoint(document: Document): Promise<void> {
   const { name, store, index } = document;
   for (let hasFailed = false; ; hasFailed = !(await document.checkpoint())) {
     if (document.damage !== undefined) throw document.damage;
     if ((store.head?.index ?? -1) >= index) return;
-    const text = `document ${name} could not write a checkpoint; the node's log has the reason`;
+    const text = `document ${name} could not write a checkpoint; see the node's log for the cause`;
     if (hasFailed) throw new TrubaError("STOPPED", text);
   }
 }
@@ -49,7 +51,7 @@ async function exported(
   const head = must(store.head);
   const { base } = await store.readBase();
   for await (const piece of store.scan(store.history.first)) void piece;
-  // Without base and order, a load folds the whole history and makes them again.
+  // If the base and order are omitted, loading rebuilds them from the full history.
   const content =
     base !== undefined && (await hasIntactOrder(store))
       ? { head, base }
@@ -75,7 +77,7 @@ async function exported(
   };
 }
 
-/** Throws TrubaError DOCUMENTDAMAGED if it is damaged, and history cannot replace it. */
+/** Throws TrubaError DOCUMENTDAMAGED if the order is damaged and cannot be rebuilt from history. */
 async function hasIntactOrder(store: DocumentStore): Promise<boolean> {
   try {
     for await (const piece of store.settled(store.order.first)) void piece;

@@ -14,7 +14,7 @@ interface LoadingSubject {
   readonly unplaced: Unplaced;
 }
 
-/** Feeds history to a replica from record `from` on, and notes the records beyond the base. */
+/** Feeds history to a replica, starting at record `from`. Tracks the records not in the base. */
 export async function feedHistory(
   { store, unplaced }: LoadingSubject,
   replica: Replica,
@@ -35,7 +35,7 @@ export async function feedHistory(
   }
 }
 
-/** Folds all of history and the tail anew. Rejects if history was trimmed or is damaged. */
+/** Builds a new replica from all history and the tail. Rejects if history is trimmed or damaged. */
 export async function successorOf(
   document: LoadingSubject,
   previous: Replica,
@@ -45,7 +45,7 @@ export async function successorOf(
   if (store.history.first > 1) throw store.trimmed();
   logger.warn(
     { document: previous.name, transactions: previous.transactions },
-    "a document is folded anew from history",
+    "rebuilding a document from its history",
   );
   let replica = Replica.successor(previous);
   for (;;) {

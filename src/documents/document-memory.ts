@@ -1,7 +1,7 @@
-/** An estimate of the heap that a document takes. */
+/** Estimates the heap memory that a document uses. */
 import type { Document } from "./document.ts";
 
-/** JSON as objects, with its cached text, takes several times its size as text. */
+/** Parsed JSON, with its cached text, uses several times the size of the text. */
 const treeFactor = 4;
 /** A payload is held as text, as a parsed patch, and in the records that undo it. */
 const payloadFactor = 3;

@@ -1,8 +1,8 @@
-/** Valid names of documents, and the names of their directories. */
+/** Validates document names and maps them to directory names. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 
-/** Plain peers share this document. Requests that name no document mean it, too. */
+/** The document shared with plain peers, and the default for requests that name no document. */
 export const defaultDocument = "default";
 
 const allowed = /^[A-Za-z0-9._~-]+$/;
@@ -16,18 +16,18 @@ function isAllowed(name: string): boolean {
   return name.length <= limits.documentNameMaxBytes && allowed.test(name);
 }
 
-/** Throws TrubaError BADDOCUMENTNAME unless it is a name for a new document. */
+/** Throws TrubaError BADDOCUMENTNAME unless the name is valid for a new document. */
 export function checkDocumentName(name: string): void {
   if (name === "." || name === "..")
     throw new TrubaError(
       "BADDOCUMENTNAME",
-      `no document can be named "${name}": browsers and curl take it out of addresses`,
+      `a document cannot be named "${name}", because browsers and curl remove that segment from URLs`,
     );
   if (isAllowed(name)) return;
   const shown = name.length > 200 ? `${name.slice(0, 200)}…` : name;
   throw new TrubaError(
     "BADDOCUMENTNAME",
-    `a document's name is 1 to ${limits.documentNameMaxBytes} of A-Z a-z 0-9 . _ ~ -; ${JSON.stringify(shown)} is ${name.length} characters, or has others`,
+    `invalid document name ${JSON.stringify(shown)} (${name.length} characters); it must be 1 to ${limits.documentNameMaxBytes} characters from A-Z a-z 0-9 . _ ~ -`,
   );
 }
 
@@ -48,7 +48,7 @@ export function directoryOf(name: string): string {
   return bits === 0 ? text : text + digits.charAt((held << (5 - bits)) & 31);
 }
 
-/** The name that a directory stands for; `undefined`: none. */
+/** Decodes a directory name to a document name, or returns `undefined` if it is invalid. */
 export function nameOfDirectory(directory: string): string | undefined {
   const bytes: number[] = [];
   let bits = 0;

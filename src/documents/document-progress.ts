@@ -1,10 +1,10 @@
 /**
- * A document's uncommitted changes and their waiters. No answer or event shows state that a crash
- * could take back (P1).
+ * A document's uncommitted changes and their waiters. No response or event exposes state that a
+ * crash could roll back (P1).
  *
  *     gathered   changes and waiters since the last batch
- *     sealed     batches on their way to the disk, in order; each commit notifies watchers
- *                and answers waiters
+ *     sealed     batches being written to disk, in order; each commit notifies watchers
+ *                and resolves waiters
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -33,7 +33,7 @@ export interface VersionWaiter {
 
 /** The combined changes of one or more consecutive merges. */
 export class GatheredChange {
-  /** `undefined`: too long to be told. */
+  /** `undefined` if the change has too many operations to send as a patch. */
   operations: Json[] | undefined = [];
   verdicts: VerdictOf[] = [];
   any = false;
@@ -55,7 +55,7 @@ export class GatheredChange {
     for (const verdict of verdicts) this.verdicts.push(verdict);
   }
 
-  /** Only the newest word on each transaction. */
+  /** Returns only the latest verdict for each transaction. */
   newestVerdicts(): readonly VerdictOf[] {
     if (this.verdicts.length < 2) return this.verdicts;
     const newest = new Map<string, VerdictOf>();
@@ -69,14 +69,14 @@ export class GatheredChange {
 }
 
 export interface Sealed {
-  /** The last journal entry in which the document has something. */
+  /** The last journal entry that contains a record of the document. */
   readonly index: number;
   readonly change: GatheredChange;
   readonly version: Version;
   readonly waiters: readonly VersionWaiter[];
-  /** Own transactions at or before this are in this batch or in one before it. */
+  /** All of this node's transactions up to this stamp are in this batch or an earlier one. */
   readonly promise: Stamp | undefined;
-  /** The frontier that this batch writes down. */
+  /** The frontier that this batch persists. */
   readonly frontier: Stamp | undefined;
 }
 
@@ -89,12 +89,14 @@ export class DocumentProgress {
     return this.#change;
   }
 
-  /** Nothing is gathered, and nothing sealed waits for the disk. */
+  /**
+   * Whether there are no buffered changes or waiters, and no sealed batch is waiting for the disk.
+   */
   get idle(): boolean {
     return this.#sealed.length === 0 && this.#waiters.length === 0 && !this.#change.any;
   }
 
-  /** Sealed batches that are not durable. */
+  /** The number of sealed batches that are not yet durable. */
   get waiting(): number {
     return this.#sealed.length;
   }
@@ -103,7 +105,7 @@ export class DocumentProgress {
     this.#waiters.push(waiter);
   }
 
-  /** The strongest need among the waiters; `undefined` without waiters. */
+  /** The most detailed version that any waiter needs, or `undefined` if there are no waiters. */
   get need(): Need | undefined {
     let need: Need | undefined;
     for (const waiter of this.#waiters) {
@@ -120,7 +122,7 @@ export class DocumentProgress {
     this.#waiters = [];
   }
 
-  /** The next sealed batch that is durable; it is taken away. */
+  /** Removes and returns the next sealed batch, if it is durable. */
   takeDurable(durable: number): Sealed | undefined {
     if (this.#sealed.length === 0 || must(this.#sealed[0]).index > durable) return undefined;
     return this.#sealed.shift();
@@ -143,7 +145,7 @@ export function versionOf(replica: Replica, need: Need | undefined): Version {
   return { vclock, transactions, final, rejected, text, hash };
 }
 
-/** The public view of a version that has its text. */
+/** Converts a version, which must include its text, to the public view. */
 export function viewOf(name: string, version: Version): DocumentView {
   const { vclock, transactions, final, rejected } = version;
   const text = must(version.text);

@@ -1,9 +1,9 @@
 /**
- * Recovery at the start: the heads of all checkpoints, then the journal. A document is loaded
- * later, on first use.
+ * Recovers documents at startup by reading the heads of all checkpoints and then the journal. Each
+ * document is loaded later, on first use.
  *
- * A node without peers refuses to start on a damaged journal. A node with peers may have lost
- * transactions that they have seen, so it takes a fresh source name and reuses no Id.
+ * A node without peers refuses to start if the journal is damaged. A node with peers may have lost
+ * transactions that they have seen, so it takes a new source name to avoid reusing an Id.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -35,16 +35,16 @@ export interface RecoveryParts {
   readonly journal: Journal;
   readonly registry: ReadonlyMap<string, Document>;
   readonly storeParts: (name: string) => StoreParts;
-  /** Without a store the document has no files. */
+  /** Omit `store` for a document that has no files. */
   readonly register: (name: string, store?: DocumentStore) => Document;
 }
 
 export interface Recovered {
   /** The node's name as an author. */
   readonly source: Source;
-  /** The node may have promised its clock up to here. */
+  /** The highest clock value that the node may have promised. */
   readonly ceiling: Stamp;
-  /** Truba nodes that it knows. */
+  /** The other Truba nodes that this node knows. */
   readonly known: readonly Source[];
 }
 
@@ -73,11 +73,11 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
       else if (record.kind === "known") known = record.sources;
       else if (record.kind === "files") {
         checkpoints.set(record.document, record.checkpoint);
-        // The document was given up here, so its earlier records do not count.
+        // The document's files were discarded at this point, so its earlier records are ignored.
         if (record.checkpoint === 0) parts.register(record.document);
       } else {
         if (record.kind === "author") renamed.add(record.document);
-        recovered(parts, record, index);
+        replayRecord(parts, record, index);
       }
     }
   }
@@ -85,24 +85,26 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
     if ((parts.registry.get(document)?.store.checkpoint ?? 0) >= checkpoint) continue;
     const lost = missingCheckpoint(parts.files, parts.directory, { document, checkpoint });
     if (!isGivenUp(parts.files, parts.storeParts(document).directory)) throw must(lost);
-    // Else a power loss could bring the old files back, behind a journal that has given them up.
+    // Otherwise a power loss could restore files that the journal records as discarded.
     await parts.files.syncDirectory(parts.directory);
-    giveUp(parts, document, source);
+    discardDocument(parts, document, source);
     renamed.add(document);
   }
-  // Behind the checkpoints: an older one may name history that was given up since.
+  // Throw only after the loop above: an older checkpoint may refer to history discarded since.
   if (missing !== undefined) throw missing;
   for (const document of parts.registry.values()) {
     await document.store.makeDurable(checkpoints.get(document.name) ?? 0);
     document.tail.confirm(parts.journal.durable);
-    // The node had its name when it began this document.
+    // Without a checkpoint or a rename, the document uses the node's recovered source name.
     if (document.store.head === undefined && !renamed.has(document.name)) document.source = source;
   }
-  parts.logger.info({ documents: parts.registry.size, records: count }, "the documents are open");
+  parts.logger.info({ documents: parts.registry.size, records: count }, "opened documents");
   return { source, ceiling, known };
 }
 
-/** Resolves to the error for the first missing history file. */
+/**
+ * Reads all checkpoint heads. Resolves with an error for the first missing history file, if any.
+ */
 async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> {
   const { files, directory, clock, storeParts, register } = parts;
   if (!files.existsSync(directory)) return undefined;
@@ -115,14 +117,14 @@ async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> 
     first ??= missing;
     const document = register(name, store);
     if (damage !== undefined) document.readFailed(damage);
-    // A node has many documents, and others in its process want their turn.
+    // A node may have many documents, so yield to other work in the process.
     if (slice.isOver()) await slice.rest();
   }
   return first;
 }
 
-/** Begins the document anew under a fresh source name: peers may know Ids of the old name. */
-function giveUp(parts: RecoveryParts, name: string, old: Source): void {
+/** Restarts the document under a new source name, because peers may know Ids of the old one. */
+function discardDocument(parts: RecoveryParts, name: string, old: Source): void {
   const { journal, logger, random } = parts;
   const source = childSource(random, parts.source);
   const document = parts.register(name);
@@ -130,11 +132,11 @@ function giveUp(parts: RecoveryParts, name: string, old: Source): void {
   document.writeAs(source);
   logger.error(
     { document: name, old, source },
-    "the files of a document were given up: it comes back from peers, if they have it; this node writes it under a new name",
+    "discarded a document's files; it will be restored from any peer that has it, and this node will write it under a new source name",
   );
 }
 
-function recovered(
+function replayRecord(
   parts: RecoveryParts,
   record: Extract<JournalRecord, { kind: "transaction" | "author" | "frontier" }>,
   index: number,
@@ -158,7 +160,7 @@ function beginAnew(parts: RecoveryParts, damage: string): Recovered {
   for (const document of registry.values()) document.writeAs(source);
   logger.error(
     { damage, old: parts.source, source },
-    "the documents' journal is damaged: what was not in their files comes back from peers, if they have it; this node writes under a new name",
+    "the document journal is damaged; changes since the last checkpoints will be restored from any peer that has them, and this node will write under a new source name",
   );
   return { source, ceiling: firstStamp, known: [] };
 }

@@ -1,25 +1,30 @@
-/** A document's replica takes a new source: after this node's eviction, or to reuse no Id. */
+/**
+ * Switches a replica to a new source name, after this node's eviction or to avoid reusing an Id.
+ */
 import type { Json } from "../base/json.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Replica } from "./order/replica.ts";
 import type { IssueOptions, Reissued } from "./order/replica-answers.ts";
 import type { Source } from "./vocabulary.ts";
 
-/** After its own eviction, this node issues its patches above the cut again, as `source`. */
+/** After this node's eviction, reissues its patches above the cut under the new `source`. */
 export function comeBack(replica: Replica, source: Source, logger: Logger): Reissued {
   const { name: document, source: old } = replica;
   replica.rename(source);
   const reissued = replica.reissue();
   const facts = { document, old, source, again: reissued.transactions.length };
-  logger.warn(facts, "this node was evicted from the document; it goes on under a new name");
+  logger.warn(facts, "this node was evicted from the document; continuing under a new source name");
   for (const { operations, rejection } of reissued.lost)
-    logger.error({ document, operations, why: rejection.text }, "a patch is lost by the eviction");
+    logger.error(
+      { document, operations, why: rejection.text },
+      "a patch was lost because it could not be reapplied after the eviction",
+    );
   return reissued;
 }
 
 /**
- * Continues as `source`. The old source stays a member, so the transactions that others hold of it
- * are accepted, and finality waits for them until `departures.ts` has evicted it.
+ * Continues as `source`. The old source stays a member, so its transactions are still accepted from
+ * other nodes. Finality waits for them until `departures.ts` has evicted the old source.
  */
 export function stepAside(replica: Replica, source: Source, logger: Logger): void {
   const { name: document, source: old } = replica;
@@ -27,11 +32,11 @@ export function stepAside(replica: Replica, source: Source, logger: Logger): voi
   replica.join(old);
   logger.info(
     { document, old, source },
-    "other members may hold transactions of this node that it lacks; it writes the document under a new name",
+    "other members may hold transactions that this node wrote and lost; writing the document under a new source name",
   );
 }
 
-/** Whether the patch would make a transaction. Throws as `Replica.issue` does. */
+/** Whether the patch would create a transaction. Throws the same errors as `Replica.issue`. */
 export function wouldIssue(
   replica: Replica,
   operations: readonly Json[],

@@ -1,7 +1,7 @@
 /**
- * Makes a document's files from a backup fit for a new node. The members of the old cluster are
- * evicted, or nothing would become final again. The checkpoint then names no author and no journal
- * entry, so the node writes under its own name, from an empty journal.
+ * Prepares a document's files from a backup for use by a new node. The old cluster's members are
+ * evicted, because otherwise nothing would become final again. The new checkpoint names no author
+ * and no journal entry, so the node writes under its own name and starts with an empty journal.
  */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -15,17 +15,20 @@ import type { DocumentStore, StoreParts } from "./storage/document-store.ts";
 import { encodeHistory } from "./storage/history-record.ts";
 import { openStore } from "./storage/store-opening.ts";
 
-/** Reads all of the document. Throws TrubaError DOCUMENTDAMAGED, DATADAMAGED or DATAVERSION. */
+/** Reads the entire document. Throws TrubaError DOCUMENTDAMAGED, DATADAMAGED or DATAVERSION. */
 export async function restoreDocument(
   name: string,
   parts: StoreParts & { readonly random: Random },
 ): Promise<void> {
   const { files, clock, random, directory } = parts;
   const { source: _, ...head } = readCheckpointHead(files, `${directory}/${checkpointName(1)}`);
-  // The numbers become parts of paths.
+  // Validate the file numbers, because they are used in paths.
   const numbers = [...head.history, ...head.order].map(({ file }) => file);
   if (head.name !== name || !numbers.every(Number.isSafeInteger))
-    throw new TrubaError("DOCUMENTDAMAGED", "its checkpoint names files that are not its own");
+    throw new TrubaError(
+      "DOCUMENTDAMAGED",
+      "its checkpoint refers to files that do not belong to it",
+    );
   const { store, damage, missing } = openStore(parts);
   if ((damage ?? missing) !== undefined) throw must(damage ?? missing);
   for await (const piece of store.scan(store.history.first)) void piece;
@@ -56,7 +59,7 @@ export async function restoreDocument(
     orderAnew: false,
     inNewFiles: false,
   });
-  // It refers to the old node's journal, so it must not stand in for a damaged successor.
+  // The first checkpoint refers to the old node's journal, so it must never be used as a fallback.
   await files.unlink(`${directory}/${checkpointName(1)}`);
   await files.syncDirectory(directory);
 }

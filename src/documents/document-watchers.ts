@@ -1,15 +1,18 @@
 /**
  * The watchers of a document. Each gets a snapshot, then one change per batch. A slow watcher skips
- * changes and gets a new snapshot when it is ready, so it costs no memory.
+ * changes and gets a new snapshot when it is ready, so nothing is buffered for it.
  */
 import type { DocumentEvent, DocumentListener, DocumentView, DocumentWatch } from "./vocabulary.ts";
 
-/** Requests the committed document. `take` is called in order with changes, at once if possible. */
+/**
+ * Requests the committed document. `take` is called in order with change events, without delay if
+ * possible.
+ */
 export type AskView = (take: (view: DocumentView) => void) => void;
 
 interface DocumentWatcher {
   readonly listener: DocumentListener;
-  /** `asked`: a snapshot is pending, and will include all changes until then. */
+  /** `asked` means that a snapshot is pending, which will include all changes made meanwhile. */
   state: "asked" | "live" | "behind" | "closed";
 }
 
@@ -18,7 +21,7 @@ export class DocumentWatchers {
   readonly #watchers = new Set<DocumentWatcher>();
   readonly #closed: () => void;
 
-  /** `closed` is told of each that goes. */
+  /** `closed` is called whenever a watcher is removed. */
   constructor(ask: AskView, closed: () => void) {
     this.#ask = ask;
     this.#closed = closed;
@@ -43,7 +46,7 @@ export class DocumentWatchers {
     };
   }
 
-  /** `snapshot` stands in for a change that is too long to be told. */
+  /** Sends an event to all live watchers. A change that is too large is sent as a `snapshot`. */
   tell(event: DocumentEvent): void {
     for (const watcher of this.#watchers) if (watcher.state === "live") send(watcher, event);
   }

@@ -2,11 +2,11 @@
  * One document, loaded or not: its files, its journal tail and, while in use, its replica. Loading
  * reads the newest checkpoint, then later history, then the tail.
  *
- *     submit, arrive   a local patch is applied at once; a peer's transactions wait for the turn
+ *     submit, arrive   a local patch is applied immediately; peer transactions wait for the turn
  *     merge, seal      once per turn, before the journal's batch is staged
  *     confirm          the batch is committed: notify watchers, waiters and links
  *
- * A document with damaged files answers DOCUMENTDAMAGED until a restart, and leaves them unchanged.
+ * A document with damaged files fails with DOCUMENTDAMAGED until a restart, and its files are kept.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -57,13 +57,13 @@ export interface DocumentHost {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly counters: DocumentCounters;
-  /** How long history is kept; `undefined`: for ever. */
+  /** How many days history is kept, or `undefined` to keep it forever. */
   readonly historyDays?: number | undefined;
-  /** Gives a new replica the node's knowledge of its peers. */
+  /** Passes the node's knowledge of its peers to a newly loaded replica. */
   loaded(replica: Replica): void;
-  /** The document has something for the next turn. */
+  /** Called when the document has work for the next turn. */
   changed(document: Document): void;
-  /** New durable transactions are there to be sent. */
+  /** Called when there are new durable transactions to send. */
   durable(name: string): void;
   watcherClosed(): void;
   /** See `MemberView.mayLack`. */
@@ -78,15 +78,15 @@ export class Document {
   readonly watchers: DocumentWatchers;
   /** This node's name as an author of the document. */
   source: Source;
-  /** How often it has taken a new name since the start. */
+  /** How often this node has taken a new source name for the document since startup. */
   renames = 0;
   /** The last journal entry with a record of the document. */
   index: number;
   damage: TrubaError | undefined;
-  /** The order files no longer hold: the next checkpoint writes them anew. */
+  /** Whether the order files are outdated, so that the next checkpoint must rewrite them. */
   orderIsStale = false;
   readonly #host: DocumentHost;
-  /** The journal's transactions that cannot be joined to damaged files. */
+  /** Journal transactions that cannot be appended to the history because its files are damaged. */
   readonly #orphans: StoredTransaction[] = [];
   #rescued = false;
   /** The frontier that recovery found in the journal. */
@@ -94,7 +94,7 @@ export class Document {
   #loading: Promise<Document> | undefined;
   #checkpointing: Promise<boolean> | undefined;
 
-  // The rest is in use only while the document is loaded.
+  // The remaining fields are used only while the document is loaded.
   #replica: Replica | undefined;
   readonly #progress = new DocumentProgress();
   readonly #arrivals = new ArrivalQueue();
@@ -104,7 +104,7 @@ export class Document {
   #unsettled = true;
   #rebuilding: Promise<void> | undefined;
   #failed: Error | undefined;
-  /** The last use, monotonic ms. */
+  /** The monotonic time of the last use. */
   #usedMs = 0;
   #pins = 0;
 
@@ -126,21 +126,21 @@ export class Document {
     );
   }
 
-  /** Only a loaded document has one: see {@link use} and {@link pin}. */
+  /** Available only while the document is loaded: see {@link use} and {@link pin}. */
   get replica(): Replica {
-    return must(this.#replica, "the document is loaded");
+    return must(this.#replica, "the document must be loaded");
   }
 
   get isLoaded(): boolean {
     return this.#replica !== undefined;
   }
 
-  /** It has a transaction, committed or not. */
+  /** Whether the document has any transaction, committed or not. */
   get exists(): boolean {
     return this.tail.counts.size > 0 || this.tail.length > 0;
   }
 
-  /** Nothing is on its way, and nobody waits for it. */
+  /** Whether no change, arrival, rebuild or waiter is pending. */
   get idle(): boolean {
     return (
       this.#progress.idle &&
@@ -150,13 +150,13 @@ export class Document {
     );
   }
 
-  /** Something is not final, so members' clocks are of use. */
+  /** Whether any transaction is not yet final, so that the members' clocks are needed. */
   get tentative(): boolean {
     if (!this.isLoaded) return this.tail.length > 0;
     return this.replica.final < this.replica.transactions;
   }
 
-  /** Nobody follows it or waits for it, and nothing of it may change by itself. */
+  /** Whether the document is idle and final, and has no watchers or waiters. */
   get unused(): boolean {
     const users = this.watchers.count + this.#finalWaiters.size + this.#cutWaiters.size;
     return this.idle && !this.tentative && users === 0;
@@ -166,12 +166,15 @@ export class Document {
     return this.#rebuilding !== undefined;
   }
 
-  /** The replica of a loaded document may be changed now. */
+  /** Whether the loaded document's replica may currently be changed. */
   get isUsable(): boolean {
     return this.#failed === undefined && !this.isRebuilding && !this.replica.isEvicted;
   }
 
-  /** The folder may be an old copy, so peers may know the next Id of this node's source. */
+  /**
+   * Whether peers may already know this source's next Id, as when the data directory is an old
+   * copy.
+   */
   get mayReuseIds(): boolean {
     return this.renames === 0 && this.#host.mayLack(this.name, this.source);
   }
@@ -182,7 +185,7 @@ export class Document {
 
   // Recovery, before the first load
 
-  /** A transaction that the journal holds, found at the start. */
+  /** Recovers a transaction that was found in the journal at startup. */
   recoverTransaction(transaction: StoredTransaction, index: number): void {
     const { source, id } = transaction;
     const last = this.tail.lastOf(source);
@@ -190,7 +193,7 @@ export class Document {
       this.#orphans.push(transaction);
       return;
     }
-    // A checkpoint may be newer than the place from which the journal is still kept.
+    // The retained journal may start before the checkpoint, so skip what the checkpoint has.
     if (id <= last) return;
     if (id !== last + 1) {
       this.damage ??= new TrubaError(
@@ -209,13 +212,13 @@ export class Document {
     this.index = index;
   }
 
-  /** This node writes it under another name from this entry on. */
+  /** Recovers a rename: from journal entry `index` on, this node writes as `source`. */
   recoverSource(source: Source, index: number): void {
     this.source = source;
     this.index = index;
   }
 
-  /** Takes a new name as an author, and journals it. */
+  /** Switches to a new source name and journals the change. */
   writeAs(source: Source): void {
     this.source = source;
     this.renames++;
@@ -225,19 +228,19 @@ export class Document {
 
   // Committed transactions and files, loaded or not
 
-  /** Durable transactions by source, but for those above the cuts of evictions. */
+  /** The durable transaction count of each source, excluding transactions above eviction cuts. */
   get vclock(): VectorClock {
     return Object.fromEntries(
       [...this.tail.counts.keys()].map((source) => [source, this.countOf(source)]),
     );
   }
 
-  /** Durable transactions of a source, but for those above the cut of its eviction. */
+  /** The durable transaction count of a source, excluding transactions above its eviction cut. */
   countOf(source: Source): number {
     return Math.min(this.tail.counts.get(source) ?? 0, this.cutOf(source) ?? Infinity);
   }
 
-  /** `undefined`: the source is not evicted, or its cut is not agreed yet. */
+  /** Returns `undefined` if the source is not evicted, or if its cut is not agreed yet. */
   cutOf(source: Source): number | undefined {
     if (this.isLoaded) return this.replica.cutOf(source);
     return this.store.head?.cuts.find(([evicted]) => evicted === source)?.[1];
@@ -256,7 +259,7 @@ export class Document {
     return found.filter(({ id }) => id <= last).map(wireOf);
   }
 
-  /** As `DocumentExchange.sequence` says. */
+  /** See `DocumentExchange.sequence`. */
   async sequence(
     cursor: number,
     maxBytes: number,
@@ -279,28 +282,28 @@ export class Document {
     return base === undefined ? undefined : JSON.stringify(base);
   }
 
-  /** Writes a peer's base as the first checkpoint. The document must then be opened anew. */
+  /** Writes a peer's base as the first checkpoint. The document must then be reopened. */
   install(base: ReplicaBase): Promise<void> {
-    // The base does not cover records that still join the open entry.
+    // The base does not cover records that may still be added to the open journal entry.
     const index = Math.min(this.index, this.#host.journal.next - 1);
     return this.store.install({ name: this.name, source: this.source, index }, base);
   }
 
-  /** Its files hold all that the journal holds of it. */
+  /** Whether the document's files contain all of its journal records. */
   get isCheckpointed(): boolean {
     if (this.damage !== undefined) return this.#rescued;
     return this.index <= (this.store.head?.index ?? 0);
   }
 
-  /** The first journal entry that has something of it that is not in its files; Infinity: none. */
+  /** The first journal entry with a record that is not yet in the document's files, or Infinity. */
   get firstIndex(): number {
     if (this.isCheckpointed) return Infinity;
-    // Of a damaged one the journal keeps all.
+    // The journal keeps all records of a damaged document.
     if (this.damage !== undefined) return 0;
     return this.tail.firstIndex ?? this.index;
   }
 
-  /** Moves the tail into files. Resolves false if that fails; then nothing is lost. */
+  /** Moves the tail into files. Resolves with `false` on failure, in which case nothing is lost. */
   async checkpoint(): Promise<boolean> {
     this.#checkpointing ??= this.#checkpoint().finally(() => {
       this.#checkpointing = undefined;
@@ -315,10 +318,7 @@ export class Document {
       else await this.#rescue();
       return true;
     } catch (error) {
-      logger.error(
-        { document: this.name, error: errorText(error) },
-        "a document's checkpoint failed",
-      );
+      logger.error({ document: this.name, error: errorText(error) }, "document checkpoint failed");
       return false;
     }
   }
@@ -339,7 +339,7 @@ export class Document {
     }
   }
 
-  /** The files of the document cannot be used: it is out of service, and all others go on. */
+  /** Handles a read error. Damage takes this document out of service, without affecting others. */
   readFailed(error: unknown): TrubaError {
     if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED")
       return error instanceof TrubaError
@@ -360,7 +360,7 @@ export class Document {
 
   // Loading and unloading
 
-  /** The document, loaded if it was not. Throws or rejects with TrubaError DOCUMENTDAMAGED. */
+  /** Loads the document if needed. Throws or rejects with TrubaError DOCUMENTDAMAGED. */
   use(): Document | Promise<Document> {
     if (this.damage !== undefined) throw this.damage;
     if (!this.isLoaded) {
@@ -373,7 +373,7 @@ export class Document {
     return this.#rebuilding?.then(() => this.use()) ?? this;
   }
 
-  /** Keeps the document loaded until `work` ends: for work that needs the replica after a wait. */
+  /** Keeps the document loaded until `work` settles, so it can use the replica after an await. */
   pin<T>(work: Promise<T>): Promise<T> {
     const unpin = (): number => this.#pins--;
     this.#pins++;
@@ -381,7 +381,7 @@ export class Document {
     return work;
   }
 
-  /** Loaded, but without a user since then (monotonic ms). */
+  /** Whether the document is loaded but has not been used since the given monotonic time. */
   isUnusedSince(sinceMs: number): boolean {
     return this.isLoaded && this.#usedMs <= sinceMs && this.#pins === 0 && this.unused;
   }
@@ -417,14 +417,14 @@ export class Document {
     this.orderIsStale = healed || belowBase;
     this.#promiseUpTo(clock.now());
     replica.settle();
-    // Version 0.3.0 did not store the frontier: there the next turn restores finality.
+    // Version 0.3.0 did not store the frontier. For its data, the next turn restores finality.
     if (this.tentative) this.unsettle();
     return this;
   }
 
   // Requests and turns of a loaded document
 
-  /** Applies and journals a local patch. Refuses and throws as `Replica.issue` does. */
+  /** Applies and journals a local patch. Rejects patches and throws like `Replica.issue`. */
   submit(
     operations: readonly Json[],
     options: IssueOptions,
@@ -434,11 +434,11 @@ export class Document {
     const issued = this.replica.issue(operations, options);
     if (issued.kind === "rejected") return issued;
     this.#write(issued.transactions);
-    this.#noted(issued.change);
+    this.#recordChange(issued.change);
     return issued.transactions[0];
   }
 
-  /** The document with all that is gathered now, when that is durable. */
+  /** Resolves with a version that includes all changes made so far, once they are durable. */
   version(need: Need): Promise<Version> {
     return new Promise((resolve, reject) => {
       this.#ask(need, resolve, reject);
@@ -464,10 +464,10 @@ export class Document {
   requestEviction(source: Source): void {
     const issued = this.replica.evict(source);
     this.#write(issued.transactions);
-    this.#noted(issued.change);
+    this.#recordChange(issued.change);
   }
 
-  /** Precedes each transaction of this node: takes a new name if an Id might be used twice. */
+  /** Call before each local transaction. Takes a new source name if an Id might be reused. */
   secureSource(): void {
     if (!this.mayReuseIds || this.replica.isEvicted) return;
     this.writeAs(childSource(this.#host.random, this.#host.source));
@@ -495,7 +495,7 @@ export class Document {
     if (this.#failed !== undefined) throw this.#failed;
   }
 
-  /** Members have said something that may make transactions final. */
+  /** Schedules a finality check, because members' reports may have made transactions final. */
   unsettle(): void {
     this.#unsettled = true;
     this.#host.changed(this);
@@ -508,23 +508,26 @@ export class Document {
     return this.#promised;
   }
 
-  /** Before {@link seal}: merges the arrivals and journals them. */
+  /** Merges the arrivals and journals them. Called before {@link seal}. */
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
     for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
-      // This node may have to adopt them.
+      // This node may have to issue adoption records for a plain peer's transactions.
       if (run.kind === "plain") this.secureSource();
       const received = this.mergeRun(run);
       if (received === undefined) return;
       this.#arrivals.merged(run, received);
     }
-    if (this.replica.isEvicted) this.#comeBack();
+    if (this.replica.isEvicted) this.#rejoinAfterEviction();
     if (!this.#unsettled) return;
     this.#unsettled = false;
-    this.#noted(this.replica.settle());
+    this.#recordChange(this.replica.settle());
   }
 
-  /** Merges transactions, and journals them with this node's answers. `undefined`: it rebuilds. */
+  /**
+   * Merges and journals transactions and this node's answers. Returns `undefined` if it must
+   * rebuild.
+   */
   mergeRun({ transactions, kind }: Omit<ArrivalRun, "arrivals">): Received | undefined {
     const received = this.replica.receive(transactions, kind, this.#host.clock.wallMs());
     if (received.belowBase) {
@@ -533,7 +536,7 @@ export class Document {
     }
     this.#write(received.accepted);
     this.#write(received.issued);
-    this.#noted(received.change);
+    this.#recordChange(received.change);
     this.#host.counters.received(received);
     return received;
   }
@@ -549,22 +552,25 @@ export class Document {
     this.#arrivals.sealed(this.index);
   }
 
-  /** The journal is durable up to `durable`. Says whether something of the document still waits. */
+  /**
+   * Handles the journal becoming durable up to `durable`. Returns whether batches are still
+   * pending.
+   */
   confirm(durable: number): boolean {
-    let news = this.tail.confirm(durable);
+    let hasProgress = this.tail.confirm(durable);
     let sealed = this.#progress.takeDurable(durable);
     while (sealed !== undefined) {
-      news = true;
+      hasProgress = true;
       this.#committed(sealed);
       sealed = this.#progress.takeDurable(durable);
     }
     this.#arrivals.confirm(durable);
     if (this.tail.isDurable) this.#cutWaiters.check();
-    if (news) this.#host.durable(this.name);
+    if (hasProgress) this.#host.durable(this.name);
     return this.#progress.waiting > 0;
   }
 
-  /** Nothing of it can be done any more. */
+  /** Fails all pending and future work on the document. */
   fail(error: Error): void {
     if (this.#failed !== undefined) return;
     this.#failed = error;
@@ -577,10 +583,10 @@ export class Document {
 
   #mustRun(): void {
     if (this.#failed !== undefined) throw this.#failed;
-    // A replica that was just rebuilt may know already that this node was evicted.
-    if (this.replica.isEvicted && this.#rebuilding === undefined) this.#comeBack();
+    // A replica that was just rebuilt may already show that this node was evicted.
+    if (this.replica.isEvicted && this.#rebuilding === undefined) this.#rejoinAfterEviction();
     if (this.#rebuilding === undefined) return;
-    throw new TrubaError("OVERLOADED", `document ${this.name} is being folded anew`, {
+    throw new TrubaError("OVERLOADED", `document ${this.name} is being rebuilt from its history`, {
       retryAfterMs: limits.overloadedRetryAfterMs,
     });
   }
@@ -628,9 +634,9 @@ export class Document {
     }
   }
 
-  #noted(change: FoldChange): void {
+  #recordChange(change: FoldChange): void {
     this.#host.counters.changed(change);
-    // A later watcher starts with a snapshot.
+    // Without watchers, skip recording the change: a later watcher starts with a snapshot.
     if (this.watchers.count > 0) this.#progress.change.add(change);
     else this.#progress.change.any ||= change.verdicts.length > 0;
     this.#host.changed(this);
@@ -653,7 +659,7 @@ export class Document {
     for (const { done } of waiters) done(version);
   }
 
-  /** Raises this node's promise, as far as the ceiling allows. */
+  /** Raises this node's clock promise, as far as the durable ceiling allows. */
   #promiseUpTo(stamp: Stamp): void {
     const most = this.#host.ownClock.promise(stamp);
     if (most === undefined) return;
@@ -664,11 +670,11 @@ export class Document {
   }
 
   /** After its own eviction, this node takes a new name and reissues its patches above the cut. */
-  #comeBack(): void {
+  #rejoinAfterEviction(): void {
     this.writeAs(childSource(this.#host.random, this.#host.source));
     const { transactions, change } = comeBack(this.replica, this.source, this.#host.logger);
     this.#write(transactions);
-    this.#noted(change);
+    this.#recordChange(change);
   }
 
   #rebuild(): void {

@@ -1,15 +1,18 @@
 /**
- * A node's documents as its links see them.
+ * The interface through which links use a node's documents.
  *
- * Links get durable transactions only. So a transaction that a peer has seen is never lost, and its
- * Id is never reused (P1, P7).
+ * Links receive only durable transactions. A transaction that a peer has seen is therefore never
+ * lost, and its Id is never reused (P1, P7).
  */
 import type { LinkStatus, Source, Stamp, VectorClock } from "./vocabulary.ts";
 
 /** A transaction as nodes send it to each other. */
 export interface WireTransaction {
   readonly source: Source;
-  /** As its author says it: of a plain peer that counts from 0, one less than inside. */
+  /**
+   * The Id as its author sends it. For a plain peer that counts from 0, the internal Id is one
+   * more.
+   */
   readonly id: number;
   readonly payload: string;
 }
@@ -20,7 +23,7 @@ export interface Sender {
   readonly kind: "truba" | "plain";
 }
 
-/** Transactions of one source that are missing, first and last as wire Ids. */
+/** A range of missing transactions of one source, as inclusive wire Ids. */
 export interface Gap {
   readonly source: Source;
   readonly from: number;
@@ -28,16 +31,16 @@ export interface Gap {
 }
 
 export interface ReceivedSummary {
-  /** New and durable. */
+  /** The number of new transactions, all of them durable. */
   readonly accepted: number;
   readonly duplicates: number;
   /** Gaps to request. Later transactions are buffered, up to a limit. */
   readonly missing: readonly Gap[];
-  /** Another payload stands under this Id already: refused. */
+  /** Transactions rejected because their Id already has a different payload. */
   readonly forged: readonly { readonly source: Source; readonly id: number }[];
-  /** Above the cut of an eviction: refused. */
+  /** The number of transactions rejected because they are above the cut of an eviction. */
   readonly evicted: number;
-  /** No transactions, or larger than any may be: refused. */
+  /** The number of transactions rejected as invalid or too large. */
   readonly malformed: number;
 }
 
@@ -52,46 +55,48 @@ export type PeerClocks = ReadonlyMap<Source, ClockOf>;
 /** The committed summary of a document, loaded or not. */
 export interface Head {
   readonly vclock: VectorClock;
-  /** SHA-256 of the canonical text, computed on access. `undefined`: not available now. */
+  /** SHA-256 of the canonical text, computed on access. `undefined` if currently unavailable. */
   readonly hash: string | undefined;
   readonly frontier: Stamp | null;
-  /** As last heard, this node's own promise among them. */
+  /** The latest known clock promises, including this node's own. */
   readonly clocks: PeerClocks;
-  /** Something is not final, so members' clocks are of use. */
+  /** Whether any transaction is not yet final, so that the members' clocks are needed. */
   readonly tentative: boolean;
-  /** Members that hold the same, as far as this node knows; worked out when it is asked for. */
+  /** The members known to hold the same transactions as this node. Computed on access. */
   readonly alike: readonly Source[];
 }
 
-/** How a member says that it holds a document. */
+/** A member's report of its state of a document. */
 export type SaidOf = Pick<Head, "vclock" | "alike"> & { readonly hash: string | null };
 
-/** What the links know of the cluster's members. */
+/** The links' view of the cluster's members. */
 export interface MemberView {
   /** Whether this node knows of any other Truba node. */
   readonly hasPeers: boolean;
-  /** Set for a short time after the start. Resolves when all members have reported, or it is up. */
+  /** Set briefly after startup. Resolves when all members have reported, or after a timeout. */
   readonly firstReports: Promise<void> | undefined;
-  /** The source is that of a removed member, or a name that such a member took. */
+  /** Whether the source belongs to a removed member, including names that the member took later. */
   isRemoved(source: Source): boolean;
-  /** The source is this node's, or a name that it has taken at some time. */
+  /** Whether the source is this node's current name or one of its former names. */
   isOwn(source: Source): boolean;
-  /** Transactions that a peer had when its link came up are still arriving. */
+  /** Whether transactions that a peer had when its link came up are still arriving. */
   isBehind(document: string): boolean;
-  /** Another node may hold more transactions of this node's own source than this node does. */
+  /**
+   * Whether another node may hold more transactions of this node's own source than this node does.
+   */
   mayLack(document: string, source: Source): boolean;
 }
 
-/** Methods throw or reject with TrubaError as `DocumentService` says. */
+/** Methods throw or reject with the TrubaError codes documented in `DocumentService`. */
 export interface DocumentExchange {
   readonly nodeId: number;
-  /** The node's own name as an author, where no document has another. */
+  /** The node's default source name. Individual documents may use a different one. */
   readonly source: Source;
   /** The name under which this node writes the document. */
   sourceOf(name: string): Source;
-  /** All documents, in no order. */
+  /** The names of all documents, in no particular order. */
   names(): Iterable<string>;
-  /** `undefined`: nothing is known of such a document. */
+  /** Returns `undefined` for an unknown document. */
   head(name: string): Head | undefined;
   /** A source's transactions after its first `count`: up to `maxBytes`, but at least one. */
   after(
@@ -100,50 +105,58 @@ export interface DocumentExchange {
     count: number,
     maxBytes: number,
   ): Promise<readonly WireTransaction[]>;
-  /** Transactions in arrival order. Start with `cursor` 0, and continue with the result's. */
+  /** Transactions in arrival order. Start with `cursor` 0, then pass the returned cursor. */
   sequence(
     name: string,
     cursor: number,
     maxBytes: number,
   ): Promise<{ readonly transactions: readonly WireTransaction[]; readonly cursor: number }>;
-  /** Takes transactions in any order, one merge per turn. Resolves when they are durable. */
+  /** Accepts transactions in any order and merges once per turn. Resolves when they are durable. */
   receive(
     name: string,
     transactions: readonly WireTransaction[],
     from: Sender,
   ): Promise<ReceivedSummary>;
-  /** Takes members' clock promises, direct or relayed. */
+  /** Records members' clock promises, whether received directly or relayed. */
   heard(name: string, clocks: PeerClocks): void;
-  /** The Truba nodes that this one knows, but itself. */
+  /** The other Truba nodes that this node knows. */
   readonly knownNodes: ReadonlySet<Source>;
   /**
-   * Makes Truba nodes members of all documents, durably. Finality then waits for their clocks.
-   * Returns whether any is new.
+   * Durably makes these Truba nodes members of all documents. Finality then waits for their clocks.
+   * Returns whether any of them is new.
    */
   knows(sources: readonly Source[]): boolean;
-  /** A peer is linked with these now: they are up. */
+  /** Records that a peer is currently linked to these nodes, which shows that they are up. */
   reached(sources: readonly Source[]): void;
   /** Adds a member to one document. */
   met(name: string, source: Source): void;
   /** Sets the number of unidentified configured peers. Nothing becomes final until it is 0. */
   expect(peers: number): void;
-  /** This node's promise, which holds after a crash. `undefined` until the first is durable. */
+  /**
+   * This node's clock promise, which survives a crash. `undefined` until the first one is durable.
+   */
   clockFor(name: string): (ClockOf & { readonly source: Source }) | undefined;
   /**
-   * Takes a member's report, for status and the divergence alarm. Returns the members newly known
-   * to match this node, to be relayed to peers without a link to them.
+   * Records a member's report, for status and the divergence alarm. Returns the members newly known
+   * to match this node, which should be relayed to peers that have no link to them.
    */
   memberSaid(name: string, source: Source, said: SaidOf): readonly Source[];
-  /** Told of a document of which there is something new to send. Returns how to stop it. */
+  /** Calls `listener` when a document has new data to send. Returns an unsubscribe function. */
   onDurable(listener: (name: string) => void): () => void;
-  /** Where `links()` of the service comes from. */
+  /** Sets the function that provides the result of `DocumentService.links()`. */
   setLinks(links: () => readonly LinkStatus[]): void;
-  /** Without this call nobody is removed, and the node's folder is trusted to be its newest. */
+  /**
+   * Without a member view, no source counts as removed and the local data is assumed to be current.
+   */
   setMembers(view: MemberView): void;
-  /** Forgets the nodes that this view calls removed, and evicts them. Called each heartbeat. */
+  /**
+   * Forgets and evicts the nodes that the member view reports as removed. Called on each heartbeat.
+   */
   reviewMembers(): void;
-  /** The base that replaces trimmed history for a new peer; `undefined`: history is complete. */
+  /**
+   * The base that replaces trimmed history for a new peer, or `undefined` if history is complete.
+   */
   base(name: string): Promise<string | undefined>;
-  /** Installs a peer's base in place of trimmed history. Only an empty document takes it. */
+  /** Installs a peer's base in place of trimmed history. Only an empty document accepts it. */
   installBase(name: string, base: string): Promise<boolean>;
 }

@@ -1,6 +1,6 @@
 /**
  * Reads a document's history and earlier states: the settled part from files, the rest from memory.
- * Long work yields in slices, and holds one document and a few pieces of files at a time.
+ * Long reads yield to the event loop, and keep only one document and a few file chunks in memory.
  */
 import { assert } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -24,8 +24,8 @@ import type {
   PlacedTransaction,
 } from "./vocabulary.ts";
 
-/** Places that one page looks at, at most, while it finds few that fit. */
-const lookedAtMost = 100_000;
+/** The maximum number of positions scanned for one page, in case few match the filter. */
+const scannedMaxCount = 100_000;
 
 export class HistoryReader {
   readonly #document: Document;
@@ -45,7 +45,7 @@ export class HistoryReader {
       query.from ?? Math.min(this.#document.store.order.first, this.#document.replica.firstPlaced);
     let place = Math.max(1, given < 0 ? total + given + 1 : given);
     const transactions: PlacedTransaction[] = [];
-    const stop = place + lookedAtMost;
+    const stop = place + scannedMaxCount;
     for await (const piece of this.#placed(place)) {
       for (const placed of piece) {
         if (transactions.length >= count || placed.position >= stop)
@@ -93,7 +93,7 @@ export class HistoryReader {
         transactions = placed.position;
         counts.set(placed.source, (counts.get(placed.source) ?? 0) + 1);
         if (placed.verdict.kind === "rejected") rejected++;
-        // An accepted patch has the same effect again at the same place.
+        // Reapplying an accepted patch at the same position has the same effect.
         else if (placed.kind === "patch")
           tree.apply(decodePatch(placed.operations), undefined, options);
         if (this.#clock.monotonicMs() - sliceMs < limits.applyTurnMaxMs) continue;
@@ -115,7 +115,7 @@ export class HistoryReader {
     };
   }
 
-  /** From a place on: from files as far as these go, then from memory. */
+  /** Yields the transactions starting at a position, first from files and then from memory. */
   async *#placed(from: number): AsyncGenerator<readonly PlacedTransaction[], void, void> {
     let place = from;
     let refolded = false;
@@ -139,18 +139,18 @@ export class HistoryReader {
       } catch (error) {
         if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED" || refolded)
           throw this.#document.readFailed(error);
-        // Trimmed history cannot restore the order. The document itself is intact.
+        // The order cannot be rebuilt from trimmed history. The document itself is intact.
         if (this.#document.store.history.first > 1) throw error;
-        // The order can be made again from history. If history is damaged, too, this says so.
+        // Rebuild the order from history. This throws if the history is damaged too.
         refolded = true;
         await this.#document.foldAnew();
         continue;
       }
-      assert(place > before, "the order in files reaches to where memory begins");
+      assert(place > before, "the order files must extend to the first transaction in memory");
     }
   }
 
-  /** From the files. */
+  /** Yields the settled transactions, which are read from files. */
   async *#settled(from: number): AsyncGenerator<readonly PlacedTransaction[], void, void> {
     const { replica, store } = this.#document;
     const history = new RecordReader(store.history);
@@ -190,7 +190,7 @@ function isAfter({ stamp }: PlacedTransaction, timeMs: number): boolean {
   return stamp === null || stamp.ms > timeMs;
 }
 
-/** Throws TrubaError BADVALUE if the view ends before the position that was asked for. */
+/** Throws TrubaError BADVALUE if the view ends before the requested position. */
 export function mustReach({ name, transactions }: DocumentView, moment: HistoryPoint): void {
   if (!("position" in moment) || moment.position <= transactions) return;
   throw new TrubaError(

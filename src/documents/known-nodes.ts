@@ -1,9 +1,9 @@
 /**
- * The Truba nodes that this node has met or heard of. They are members of every document, written
- * by them or not, so that finality waits for them.
+ * The Truba nodes that this node has met or heard of. They are members of every document, whether
+ * or not they have written to it, so that finality waits for them.
  *
- * A link sends the known nodes before any clock (`links/truba-link.ts`). If A has met C, then B
- * counts C before it counts a clock of A from after that meeting.
+ * A link sends the known nodes before any clock (`links/truba-link.ts`). So if A has met C, B
+ * learns of C before it receives any clock that A promised after that meeting.
  */
 import { limits } from "../base/limits.ts";
 import type { Journal } from "./storage/journal.ts";
@@ -27,7 +27,7 @@ export class KnownAuthors {
     return this.#sources;
   }
 
-  /** Returns the new sources. They are durable with the next batch. */
+  /** Adds sources and returns those that were new. They become durable with the next batch. */
   add(sources: readonly Source[]): readonly Source[] {
     const fresh = [...new Set(sources)].filter((source) => !this.#sources.has(source));
     const room = limits.documentNodesMaxCount - this.#sources.size;
@@ -43,8 +43,8 @@ export class KnownAuthors {
   }
 
   /**
-   * Forgets newly evicted nodes that have no link, so other documents need not wait for them. Each
-   * eviction counts once: a node that is heard of afterwards is alive.
+   * Forgets newly evicted nodes that have no link, so that other documents need not wait for them.
+   * Each eviction is handled only once, because a node that is heard of afterwards is alive.
    */
   evictedFrom(
     document: string,
@@ -68,7 +68,7 @@ export class KnownAuthors {
     if (removed.length > 0) this.restate();
   }
 
-  /** Says all of them in the next batch. */
+  /** Writes the full set of known nodes to the next journal batch. */
   restate(): void {
     this.#journal.append({ kind: "known", sources: [...this.#sources] });
   }

@@ -1,6 +1,7 @@
 /**
- * Members' reports of their clocks and transactions, and whether all agree. Hashes are compared
- * whenever vector clocks are equal. A difference is a bug or bad memory, and raises an alarm (P6).
+ * Tracks the members' reported clocks and transactions, and whether all members agree. Hashes are
+ * compared whenever vector clocks are equal. A mismatch indicates a bug or faulty memory, and
+ * raises an alarm (P6).
  */
 import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -13,17 +14,17 @@ import { compareStamps } from "./order/stamp.ts";
 import { countIn } from "./vector-clock.ts";
 import type { Agreement, DocumentStatus, MemberStatus, Source, VectorClock } from "./vocabulary.ts";
 
-/** After hashing, rest this many times as long. A large, busy document would take all the time. */
-const hashRest = 20;
+/** After hashing, pause this many times as long, so a large, busy document cannot hog the CPU. */
+const hashPauseFactor = 20;
 
-interface Said {
+interface Report {
   readonly vclock: VectorClock;
   readonly hash: string | null;
 }
 
 interface Reports {
   readonly clocks: Map<Source, ClockOf>;
-  readonly said: Map<Source, Said>;
+  readonly said: Map<Source, Report>;
   /** Relayed vector clocks of members without a link to this node. */
   readonly passedOn: Map<Source, VectorClock>;
   readonly heardMs: Map<Source, number>;
@@ -37,7 +38,7 @@ export class MemberReports {
   readonly #documents = new Map<string, Reports>();
   readonly #counters: DocumentCounters;
 
-  /** Nodes that were linked with a peer of ours since the start. */
+  /** The nodes that any of this node's peers has been linked to since startup. */
   readonly reached = new Set<Source>();
   readonly #isLinked: (source: Source) => boolean;
   readonly #isRemoved: (source: Source) => boolean;
@@ -57,7 +58,7 @@ export class MemberReports {
     this.#isRemoved = parts.isRemoved;
   }
 
-  /** Recovery is over: only later clocks show that a member is up. */
+  /** Called after recovery. Only clocks later than this show that a member is up. */
   start(): void {
     this.#startedMs = this.#clock.wallMs();
   }
@@ -73,7 +74,7 @@ export class MemberReports {
     }
   }
 
-  /** Gives a new replica the reports from before it was loaded. */
+  /** Passes a newly loaded replica the reports that arrived before it was loaded. */
   remind(replica: Replica): void {
     const reports = this.#documents.get(replica.name);
     if (reports === undefined) return;
@@ -86,22 +87,22 @@ export class MemberReports {
     const reports = this.#of(document.name);
     const nowMs = this.#clock.wallMs();
     const isOurs = isSame(vclock, document.vclock);
-    const news: Source[] = [];
+    const newlyMatching: Source[] = [];
     const before = heldBy(reports, source);
-    if (isOurs && (before === undefined || !isSame(before, vclock))) news.push(source);
+    if (isOurs && (before === undefined || !isSame(before, vclock))) newlyMatching.push(source);
     reports.said.set(source, { vclock, hash });
     reports.passedOn.delete(source);
     reports.heardMs.set(source, nowMs);
     for (const other of alike) {
       const held = heldBy(reports, other);
-      // Vector clocks only grow, which exposes a stale report.
+      // Vector clocks only grow, so a smaller one identifies a stale report.
       if (other === document.source || (held !== undefined && isWithin(vclock, held))) continue;
       reports.passedOn.set(other, vclock);
       if (this.reached.has(other)) reports.heardMs.set(other, nowMs);
-      if (isOurs) news.push(other);
+      if (isOurs) newlyMatching.push(other);
     }
     this.#compare(document, reports);
-    return news;
+    return newlyMatching;
   }
 
   head(document: Document): Head {
@@ -187,7 +188,7 @@ export class MemberReports {
     return reports;
   }
 
-  /** Nodes would relay the last reports of a removed member to each other for ever. */
+  /** Otherwise nodes would relay a removed member's last reports to each other forever. */
   #dropRemoved({ clocks, said, passedOn, heardMs, diverged }: Reports): void {
     for (const bySource of [clocks, said, passedOn, heardMs, diverged])
       for (const source of bySource.keys()) if (this.#isRemoved(source)) bySource.delete(source);
@@ -198,7 +199,7 @@ export class MemberReports {
     let isBehind = false;
     let isSilent = replica.expected > 0;
     for (const source of reports.said.keys()) {
-      // An evicted member's last report stays stale for ever.
+      // An evicted member's last report stays stale forever.
       if (document.cutOf(source) !== undefined) continue;
       if (reports.diverged.has(source)) return "DIVERGED";
       if (!isSame(heldBy(reports, source) ?? {}, ours)) isBehind = true;
@@ -207,7 +208,7 @@ export class MemberReports {
       if (kind !== "truba" || reports.said.has(source)) continue;
       const clockMs = reports.clocks.get(source)?.clock.ms ?? 0;
       const isLinked = this.#isLinked(source);
-      // A linked member that never mentions a document holds nothing of it.
+      // A linked member that never mentions a document holds none of its transactions.
       const held = reports.passedOn.get(source) ?? (isLinked ? {} : undefined);
       // A relayed report may be old.
       const isHeard = isLinked || this.reached.has(source) || clockMs >= this.#startedMs;
@@ -218,7 +219,7 @@ export class MemberReports {
     return isSilent ? "not heard" : "converged";
   }
 
-  /** The committed hash; `undefined` while changes are pending or hashing rests. */
+  /** The committed hash, or `undefined` while changes are pending or hashing is paused. */
   #hashOf(document: Document, reports: Reports): string | undefined {
     const { store, tail } = document;
     if (!document.isLoaded) {
@@ -230,7 +231,7 @@ export class MemberReports {
     if (startedMs < reports.hashNotBeforeMs) return undefined;
     const hash = document.replica.hash();
     const nowMs = this.#clock.monotonicMs();
-    reports.hashNotBeforeMs = nowMs + hashRest * Math.floor(nowMs - startedMs);
+    reports.hashNotBeforeMs = nowMs + hashPauseFactor * Math.floor(nowMs - startedMs);
     return hash;
   }
 
@@ -243,20 +244,23 @@ export class MemberReports {
       if (hash === undefined) return;
       if (hash === said.hash) {
         if (reports.diverged.delete(source))
-          this.#logger.warn({ document: document.name, source }, "the document is equal again");
+          this.#logger.warn(
+            { document: document.name, source },
+            "the document matches the member's replica again",
+          );
       } else if (!reports.diverged.has(source)) {
         reports.diverged.add(source);
         this.#counters.divergences++;
         this.#logger.error(
           { document: document.name, source, ours: hash, theirs: said.hash, vclock: said.vclock },
-          "the document has DIVERGED: equal transactions give another document there",
+          "the document has DIVERGED: a member has the same transactions but different contents",
         );
       }
     }
   }
 }
 
-/** A member's vector clock by the latest report, if there is one. */
+/** A member's vector clock according to the latest report, if there is one. */
 function heldBy({ said, passedOn }: Reports, source: Source): VectorClock | undefined {
   return passedOn.get(source) ?? said.get(source)?.vclock;
 }

@@ -1,7 +1,7 @@
 /**
- * This node's promise: "I issue nothing at or before this stamp". It must hold after a crash, so it
- * never passes a ceiling in the journal, and a restart begins at that ceiling. The ceiling rises
- * some seconds at a time, when a promise comes near it.
+ * This node's clock promise: "I issue nothing at or before this stamp". The promise must survive a
+ * crash, so it never exceeds a ceiling stored in the journal, and a restart begins at that ceiling.
+ * The ceiling is raised by a few seconds whenever a promise approaches it.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -15,11 +15,11 @@ export class OwnClock {
   readonly #journal: Journal;
   readonly #wake: () => void;
   #ceiling = firstStamp;
-  /** Asked of the journal and not durable yet. */
-  #asked: { readonly ceiling: Stamp; readonly index: number } | undefined;
+  /** A ceiling that has been journaled but is not durable yet. */
+  #pending: { readonly ceiling: Stamp; readonly index: number } | undefined;
   #wanted = false;
 
-  /** `wake` asks for a turn of the node. */
+  /** `wake` requests a turn of the node. */
   constructor(clock: Clock, journal: Journal, wake: () => void) {
     this.hybrid = new HybridClock(clock);
     this.#journal = journal;
@@ -32,47 +32,51 @@ export class OwnClock {
     this.#ceiling = ceiling;
   }
 
-  /** Has the next batch raise the ceiling, if the clock is near it. */
+  /** Makes the next batch raise the ceiling, if the clock is close to it. */
   requestCeiling(): void {
     this.#wanted = true;
     if (this.due) this.#wake();
   }
 
-  /** The ceiling when all that was asked for is durable. */
+  /** The ceiling that will apply once all journaled ceilings are durable. */
   get toCome(): Stamp {
-    return laterStamp(this.#ceiling, this.#asked?.ceiling ?? firstStamp);
+    return laterStamp(this.#ceiling, this.#pending?.ceiling ?? firstStamp);
   }
 
-  /** The stamp, capped at the committed ceiling; `undefined`: nothing may be promised yet. */
+  /**
+   * Returns the stamp, capped at the committed ceiling, or `undefined` if there is no ceiling yet.
+   */
   promise(stamp = this.hybrid.now()): Stamp | undefined {
     this.requestCeiling();
     const most = earlierStamp(stamp, this.#ceiling);
     return most.ms === 0 ? undefined : most;
   }
 
-  /** The ceiling should be raised with the next batch. */
+  /** Whether the next batch should raise the ceiling. */
   get due(): boolean {
-    if (!this.#wanted || this.#asked !== undefined) return false;
+    if (!this.#wanted || this.#pending !== undefined) return false;
     return this.hybrid.now().ms + limits.documentClockReserveMs / 2 > this.#ceiling.ms;
   }
 
-  /** Journals a higher ceiling if due. `anew`: repeats the present ceiling ahead of a trim. */
-  beforeSeal(anew = false): void {
-    if (!anew && !this.due) return;
+  /**
+   * Journals a higher ceiling if due. With `restate`, repeats the current ceiling before a trim.
+   */
+  beforeSeal(restate = false): void {
+    if (!restate && !this.due) return;
     this.#wanted = false;
     const { ms } = this.hybrid.now();
-    const raised = anew ? firstStamp : { ms: ms + limits.documentClockReserveMs, counter: 0 };
+    const raised = restate ? firstStamp : { ms: ms + limits.documentClockReserveMs, counter: 0 };
     const ceiling = laterStamp(this.toCome, raised);
     if (ceiling.ms > 0)
-      this.#asked = { ceiling, index: this.#journal.append({ kind: "ceiling", clock: ceiling }) };
+      this.#pending = { ceiling, index: this.#journal.append({ kind: "ceiling", clock: ceiling }) };
   }
 
-  /** Says whether the ceiling is higher now. */
+  /** Adopts a journaled ceiling once it is durable. Returns whether the ceiling rose. */
   confirm(durable: number): boolean {
-    if (this.#asked === undefined || this.#asked.index > durable) return false;
+    if (this.#pending === undefined || this.#pending.index > durable) return false;
     const before = this.#ceiling;
-    this.#ceiling = laterStamp(before, this.#asked.ceiling);
-    this.#asked = undefined;
+    this.#ceiling = laterStamp(before, this.#pending.ceiling);
+    this.#pending = undefined;
     return compareStamps(this.#ceiling, before) > 0;
   }
 }

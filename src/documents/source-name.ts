@@ -1,22 +1,22 @@
-/** Valid source names. The same rule holds for users, links and metadata. */
+/** Validates and generates source names. The same rule applies to users, links and metadata. */
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
 import type { Source } from "./vocabulary.ts";
 
-/** 1 to 128 bytes of UTF-8, without control characters and halves of surrogate pairs. */
+/** A source is 1 to 128 bytes of UTF-8, without control characters or lone surrogates. */
 export function isSource(value: unknown): value is Source {
   if (typeof value !== "string" || value === "" || value.length > limits.documentSourceMaxBytes)
     return false;
   for (let at = 0; at < value.length; at++) {
     const unit = value.charCodeAt(at);
-    // Plain letters are the rule, and this is asked for each transaction.
+    // Fast path for printable ASCII, because this runs for every transaction.
     if (unit >= 0x20 && unit < 0x7f) continue;
-    return isUnusual(value);
+    return isValidUnicodeSource(value);
   }
   return true;
 }
 
-function isUnusual(value: string): boolean {
+function isValidUnicodeSource(value: string): boolean {
   return (
     Buffer.byteLength(value) <= limits.documentSourceMaxBytes &&
     !/[\p{Cc}\p{Surrogate}]/u.test(value)
@@ -30,12 +30,12 @@ export function freshSource(random: Random, old: Source): Source {
   return childSource(random, parentSource(old));
 }
 
-/** Another name for the node whose own source is `parent`. {@link parentSource} leads back. */
+/** Generates a new name for the node whose own source is `parent`. See {@link parentSource}. */
 export function childSource(random: Random, parent: Source): Source {
   return `${parent}~${randomHex(random, 4)}`;
 }
 
-/** The name without its last random part; a name without one is returned as it is. */
+/** Strips the last random suffix. A name without one is returned unchanged. */
 export function parentSource(source: Source): Source {
   return source.replace(suffix, "");
 }

@@ -9,13 +9,13 @@ import type { Source } from "./vocabulary.ts";
 
 export interface StoredTransaction {
   readonly source: Source;
-  /** From 1, without gaps for each source. */
+  /** Starts at 1 and has no gaps within a source. */
   readonly id: number;
   /** The text of a JSON Patch (RFC 6902), kept byte for byte. */
   readonly payload: string;
-  /** The source counts from 0 on the wire. */
+  /** Whether the source counts from 0 on the wire. */
   readonly zeroBased: boolean;
-  /** Wall clock of its arrival at this node, ms. NaN from a replica that was given no time. */
+  /** The wall-clock time of arrival at this node, in ms. NaN if the replica was given no time. */
   readonly arrivedMs: number;
 }
 
@@ -27,7 +27,7 @@ export function wireId(id: number, zeroBased: boolean): number {
   return zeroBased ? id - 1 : id;
 }
 
-/** Whether a peer may name a transaction so. */
+/** Whether the value is a valid transaction Id on the wire. */
 export function isWireId(value: unknown): value is number {
   return (
     Number.isSafeInteger(value) && Number(value) >= 0 && Number(value) < Number.MAX_SAFE_INTEGER

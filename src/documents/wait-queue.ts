@@ -13,7 +13,7 @@ export class WaitQueue {
     return this.#waiters.size;
   }
 
-  /** Resolves at the first {@link check} at which `poll` has a value, or rejects on abort. */
+  /** Resolves at the first {@link check} for which `poll` returns a value. Rejects on abort. */
   wait<T>(poll: () => T | undefined, signal: AbortSignal | undefined): Promise<T> {
     return new Promise((resolve, reject) => {
       const abort = (): void => waiter.fail(signal?.reason);

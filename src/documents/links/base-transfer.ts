@@ -12,7 +12,7 @@ export interface BaseTransferParts {
 
 export class BaseTransfer {
   readonly #parts: BaseTransferParts;
-  /** Pieces that have come, by document; the next must follow. */
+  /** The pieces received so far, by document. Pieces must arrive in order. */
   readonly #arriving = new Map<string, string[]>();
 
   constructor(parts: BaseTransferParts) {
@@ -40,9 +40,9 @@ export class BaseTransfer {
     const pieces = part === 1 ? [] : this.#arriving.get(document);
     this.#arriving.delete(document);
     if (pieces === undefined || pieces.length !== part - 1)
-      return `sends the base of ${document} in the wrong order`;
+      return `the peer sent the base of ${document} out of order`;
     if (parts > Math.ceil(baseMaxBytes / limits.documentBatchMaxBytes))
-      return `sends a base of ${document} that is larger than ${baseMaxBytes} bytes`;
+      return `the peer sent a base of ${document} that is larger than ${baseMaxBytes} bytes`;
     pieces.push(text);
     if (part < parts) {
       this.#arriving.set(document, pieces);
@@ -50,10 +50,10 @@ export class BaseTransfer {
     }
     try {
       const installed = await this.#parts.exchange.installBase(document, pieces.join(""));
-      return installed ? "" : `sends a base of ${document} that cannot be used`;
+      return installed ? "" : `the peer sent a base of ${document} that cannot be used`;
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
-      return `sends a base of ${document} that cannot be used: ${error.message}`;
+      return `the peer sent a base of ${document} that cannot be used: ${error.message}`;
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What each linked node had when its link came up, as far as this node still lacks it. Later
- * transactions do not count, so a node catches up under any load.
+ * Tracks which transactions this node still lacks, of those that each peer had when its link came
+ * up. Later transactions are not counted, so a node can catch up under any load.
  */
 import type { Clock } from "../../base/time/clock.ts";
 import type { DocumentExchange } from "../exchange.ts";
@@ -9,20 +9,20 @@ import type { Source, VectorClock } from "../vocabulary.ts";
 
 interface Target {
   readonly vclock: VectorClock;
-  /** Transactions that are not here; above 0. */
+  /** The number of transactions still missing; always above 0. */
   missing: number;
 }
 
 interface Targets {
   readonly documents: Map<string, Target>;
-  /** When the last missing transaction arrived, monotonic ms. */
+  /** The monotonic time at which a missing transaction last arrived. */
   movedMs: number;
 }
 
 export class CatchUp {
   readonly #exchange: DocumentExchange;
   readonly #clock: Clock;
-  /** By node id; only nodes that have something that is missing here. */
+  /** Keyed by node id. Contains only nodes that have transactions missing here. */
   readonly #targets = new Map<number, Targets>();
 
   constructor(exchange: DocumentExchange, clock: Clock) {
@@ -30,7 +30,7 @@ export class CatchUp {
     this.#clock = clock;
   }
 
-  /** A node has reported all its documents on a new link. */
+  /** Called when a node has reported all of its documents on a new link. */
   reported(node: number, vclocks: ReadonlyMap<string, VectorClock>): void {
     const documents = new Map<string, Target>();
     for (const [document, vclock] of vclocks) {
@@ -41,7 +41,7 @@ export class CatchUp {
     else this.#targets.set(node, { documents, movedMs: this.#clock.monotonicMs() });
   }
 
-  /** The document has new durable transactions. */
+  /** Called when the document has new durable transactions. */
   changed(document: string): void {
     for (const [node, targets] of this.#targets) {
       const target = targets.documents.get(document);
@@ -54,7 +54,7 @@ export class CatchUp {
     }
   }
 
-  /** A document that is incomplete, and the time without progress; `undefined`: caught up. */
+  /** Returns an incomplete document and the time without progress, or `undefined` if caught up. */
   lagBehind(node: number): { readonly document: string; readonly stalledMs: number } | undefined {
     const targets = this.#targets.get(node);
     const [document] = targets?.documents.keys() ?? [];
@@ -62,14 +62,14 @@ export class CatchUp {
     return { document, stalledMs: this.#clock.monotonicMs() - targets.movedMs };
   }
 
-  /** Whether the document is incomplete, towards a node that has made progress since then. */
+  /** Whether the document lags behind a node from which catch-up has progressed since `sinceMs`. */
   isBehind(document: string, sinceMs: number): boolean {
     for (const { documents, movedMs } of this.#targets.values())
       if (movedMs > sinceMs && documents.has(document)) return true;
     return false;
   }
 
-  /** Whether any node has reported more transactions of the source than are here. */
+  /** Whether any node has reported more transactions of the source than this node holds. */
   lacks(document: string, source: Source): boolean {
     for (const { documents } of this.#targets.values()) {
       const reported = countIn(documents.get(document)?.vclock ?? {}, source);

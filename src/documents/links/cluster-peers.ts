@@ -1,4 +1,4 @@
-/** The cluster as document links see it. */
+/** The view of the cluster that document links use. */
 import type { Source } from "../vocabulary.ts";
 import type { LinkDialer, PeerAddress } from "./message-link.ts";
 
@@ -6,9 +6,9 @@ import type { LinkDialer, PeerAddress } from "./message-link.ts";
 export interface ClusterPeer {
   readonly node: number;
   readonly source: Source;
-  /** `undefined`: it has no HTTP port that this node can reach. It may dial this node. */
+  /** `undefined` if the member has no HTTP port that this node can reach. It may dial this node. */
   readonly peer: PeerAddress | undefined;
-  /** By the links of the log. */
+  /** Whether the member is up, according to the cluster's replication links. */
   readonly isUp: boolean;
   readonly isLeaving: boolean;
 }

@@ -1,5 +1,5 @@
 /**
- * A peer of the configuration: dialed, linked, and dialed again when the link is over, for ever.
+ * A configured peer. It is dialed, and redialed indefinitely whenever its link closes.
  *
  *     connecting ──► up ──► waiting ──► connecting …
  */
@@ -19,9 +19,9 @@ export interface DialedPeerParts {
   readonly host: LinkHost<TrubaLink>;
   readonly dialer: LinkDialer;
   readonly random: Random;
-  /** The peer is identified: an acceptable Truba node, a plain peer, or this node itself. */
+  /** Called once the peer is identified as an accepted Truba node, a plain peer, or this node. */
   resolved?(): void;
-  /** The address is a member's: only a node of this cluster may answer there. */
+  /** Whether the address belongs to a member, so that only a node of this cluster is accepted. */
   readonly expectsMember?: boolean;
 }
 
@@ -64,7 +64,7 @@ export class DialedPeer {
     else if (state.kind === "plain") state.link.end(goingAway, "the node is stopping");
   }
 
-  /** The peer is known to be back: ends the pause before the next attempt. */
+  /** Redials immediately, because the peer is known to be back. */
   hurry(): void {
     this.#redial.reset();
     if (this.#state.kind !== "waiting") return;
@@ -72,19 +72,19 @@ export class DialedPeer {
     void this.#dial();
   }
 
-  /** A heartbeat has passed. Links that are up are told by the registry. */
+  /** Called on each heartbeat. Links that are up get their heartbeats from the registry instead. */
   beat(): void {
     if (this.#state.kind === "truba" && !this.#state.link.isUp) this.#state.link.beat();
   }
 
-  /** Its link is over. */
+  /** Called when a link has closed. Ignores links of other peers. */
   ended(link: TrubaLink, ending: Ending): void {
     if (this.#state.kind !== "truba" || this.#state.link !== link) return;
     this.#before = this.#totals(link);
     this.#wait(ending, link.openedMs);
   }
 
-  /** Its link is up. */
+  /** Called when this peer's link has come up. */
   greeted(): void {
     this.#trouble = "";
     this.#sinceMs = this.#clock.wallMs();
@@ -96,7 +96,7 @@ export class DialedPeer {
     return this.#state.kind === "truba" && this.#state.link === link;
   }
 
-  /** The peer is this node. */
+  /** Called when the peer turns out to be this node. */
   isOurselves(): void {
     this.#resolve("truba");
   }
@@ -154,7 +154,7 @@ export class DialedPeer {
     const { exchange, clock, logger } = host;
     if (version === null && expectsMember) {
       link.close(closeCodes.refused, "not a member");
-      const trouble = "the server at the address of a member is not a Truba node";
+      const trouble = "the server at a member's address is not a Truba node";
       this.#wait({ trouble, again: "late" });
       return;
     }
@@ -173,7 +173,7 @@ export class DialedPeer {
     if (version === protocolVersion) truba.begin();
     else
       truba.end(closeCodes.refused, `this node speaks version ${protocolVersion}`, {
-        trouble: `wants to speak version ${version} of the links' protocol; this node speaks version ${protocolVersion}`,
+        trouble: `the peer uses link protocol version ${version}; this node uses version ${protocolVersion}`,
         again: "late",
       });
   }

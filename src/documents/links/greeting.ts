@@ -1,4 +1,4 @@
-/** How a node introduces itself on a link, and the check of the peer's version. */
+/** Builds the messages that introduce a node on a link, and checks the peer's protocol version. */
 import type { LinkHost, LinkRefusal } from "./link-host.ts";
 import { closeCodes } from "./message-link.ts";
 import { type Control, type Hello, protocolVersion } from "./wire.ts";
@@ -11,7 +11,7 @@ export function helloOf({ exchange, run, cluster }: Speaker, via: string): Hello
   return cluster === undefined ? hello : { ...hello, cluster: cluster.id, member: cluster.source };
 }
 
-/** Peers outside the cluster have heard of its members, so they must hear of removals too. */
+/** Peers outside the cluster know its members, so they must also learn of removals. */
 export function knownOf({ exchange, cluster }: Speaker): Control {
   const known = { type: "known", sources: [...exchange.knownNodes] } as const;
   const removed = cluster?.removed() ?? [];
@@ -20,6 +20,6 @@ export function knownOf({ exchange, cluster }: Speaker): Control {
 
 export function versionRefusal({ version }: Hello): LinkRefusal | undefined {
   if (version === protocolVersion) return undefined;
-  const trouble = `speaks version ${version} of the links' protocol, and this node version ${protocolVersion}`;
-  return { code: closeCodes.refused, reason: `it ${trouble}`, trouble, again: "late" };
+  const reason = `the peer uses link protocol version ${version}, but this node uses version ${protocolVersion}`;
+  return { code: closeCodes.refused, reason, trouble: reason, again: "late" };
 }

@@ -1,7 +1,7 @@
 /**
- * The `have` messages to one peer: first for all documents, then at each heartbeat for a bounded
- * share of the restless documents, in turn. A document is restless while it has tentative or
- * unconfirmed transactions, or while the peer asks for it.
+ * Sends `have` messages to one peer: first for all documents, then on each heartbeat for a bounded
+ * number of the restless documents, in rotation. A document is restless while it has tentative or
+ * unconfirmed transactions, or while the peer requests reports on it.
  */
 import type { DocumentExchange } from "../exchange.ts";
 import type { PeerCursors } from "./peer-cursors.ts";
@@ -11,35 +11,35 @@ export interface HavesParts {
   readonly exchange: DocumentExchange;
   readonly cursors: PeerCursors;
   send(control: Control): void;
-  /** Hops left for other peers' questions about the document; 0: there are none. */
+  /** The hops left for other peers' report requests for the document, or 0 if there are none. */
   askedByOthers(document: string): number;
 }
 
-/** Through how many nodes a question goes, at most. */
+/** The maximum number of nodes that a report request passes through. */
 const openHops = 8;
 
-/** Approximate size of one message. */
+/** The approximate size of one message. */
 const messageBytes = 32_768;
-/** Approximate budget of one heartbeat. */
+/** The approximate number of bytes sent per heartbeat. */
 const beatBytes = 131_072;
 
 export class Haves {
   readonly #parts: HavesParts;
-  /** Documents for the next heartbeats, in order. */
+  /** The documents to report on in the next heartbeats, in order. */
   readonly #restless = new Set<string>();
-  /** Documents of which the peer wants to hear. */
+  /** The documents that the peer wants reports on, with the hops left for each request. */
   readonly #asked = new Map<string, number>();
 
   constructor(parts: HavesParts) {
     this.#parts = parts;
   }
 
-  /** The document is to be told of until it is at rest. */
+  /** Marks the document to be reported on each heartbeat until it is no longer restless. */
   restless(document: string): void {
     this.#restless.add(document);
   }
 
-  /** The peer has told of the document, and whether it wants to hear the same. */
+  /** Records whether the peer's report on the document requested one in return (`open` above 0). */
   asked(document: string, open: number): void {
     if (open === 0) this.#asked.delete(document);
     else {
@@ -48,17 +48,17 @@ export class Haves {
     }
   }
 
-  /** How far the peer wants its question for the document to go; 0: it asks nothing. */
+  /** The hops left for the peer's report request for the document, or 0 if there is none. */
   askedFor(document: string): number {
     return this.#asked.get(document) ?? 0;
   }
 
-  /** Tells of these, at once. */
+  /** Reports on these documents immediately. */
   tell(documents: Iterable<string>): void {
     this.#tell(documents, Infinity, () => {});
   }
 
-  /** Tells of all that there are. */
+  /** Reports on all documents immediately, and marks them as restless. */
   tellAll(documents: readonly string[]): void {
     this.tell(documents);
     for (const document of documents) this.#restless.add(document);
@@ -68,7 +68,7 @@ export class Haves {
     const documents = [...this.#restless];
     this.#tell(documents, beatBytes, (document, needed) => {
       this.#restless.delete(document);
-      // It goes to the end of the queue.
+      // Move the document to the end of the queue.
       if (needed) this.#restless.add(document);
     });
   }
@@ -103,7 +103,7 @@ export class Haves {
   #held(document: string): DocumentHeld | undefined {
     const { exchange, cursors } = this.#parts;
     const head = exchange.head(document);
-    if (head === undefined) return this.#asked.has(document) ? nothingOf(document) : undefined;
+    if (head === undefined) return this.#asked.has(document) ? emptyReport(document) : undefined;
     const own = exchange.sourceOf(document);
     const clocks = new Map(head.clocks);
     const promise = exchange.clockFor(document);
@@ -123,7 +123,7 @@ export class Haves {
   }
 }
 
-/** The answer about an unknown document. */
-function nothingOf(document: string): DocumentHeld {
+/** The report for a document that this node does not know. */
+function emptyReport(document: string): DocumentHeld {
   return { document, vclock: {}, clocks: new Map(), hash: null, alike: [], open: 0 };
 }

@@ -1,4 +1,4 @@
-/** The link registry as a link sees it. */
+/** The interface through which a link uses the link registry. */
 import type { Clock } from "../../base/time/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";
@@ -7,14 +7,14 @@ import type { ClusterPeers } from "./cluster-peers.ts";
 import type { Again } from "./redial.ts";
 import type { Hello } from "./wire.ts";
 
-/** Why a link is over. */
+/** Why a link closed. */
 export interface Ending {
-  /** For people; empty: nothing is wrong. */
+  /** A human-readable description of the problem, or empty if there was none. */
   readonly trouble: string;
   readonly again: Again;
 }
 
-/** Why a link may not be. */
+/** Why a link was refused. */
 export interface LinkRefusal extends Ending {
   /** Sent to the peer with the reason: a close code of RFC 6455 §7.4. */
   readonly code: number;
@@ -26,27 +26,27 @@ export interface LinkHost<Link> {
   readonly exchange: DocumentExchange;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** This run of the node. */
+  /** The id of this run of the node. */
   readonly run: string;
   readonly cluster: ClusterPeers | undefined;
   /** Sources of the Truba nodes that this one has links to. */
   directSources(): readonly Source[];
-  /** Checks a peer's hello. `undefined`: the link is accepted, and up. */
+  /** Checks a peer's hello. Returns `undefined` if the link is accepted, which brings it up. */
   greeted(link: Link, hello: Hello): LinkRefusal | undefined;
-  /** Whether transactions are to be sent on this link: of several to one node, on one. */
+  /** Whether to send transactions on this link. Only one link to each node carries them. */
   carries(link: Link): boolean;
-  /** A peer knows these Truba nodes. */
+  /** Called with the Truba nodes that a peer knows. */
   heardOf(sources: readonly Source[]): void;
-  /** A peer's cluster has removed these. */
+  /** Called with the sources that a peer's cluster has removed. */
   heardOfRemoved(hello: Hello, sources: readonly Source[]): void;
-  /** A peer has reported all the documents that it had when its link came up. */
+  /** Called when a peer has reported all the documents that it had when its link came up. */
   reported(hello: Hello, vclocks: ReadonlyMap<string, VectorClock>): void;
-  /** Hops left for other links' questions about the document; 0: there are none. */
+  /** The hops left for other links' report requests for the document, or 0 if there are none. */
   askedElsewhere(document: string, except: Link): number;
-  /** The peer's question for the document goes to the other links. */
+  /** Relays the peer's report request for the document to the other links. */
   passOn(document: string, from: Link): void;
-  /** These members now match this node. Peers without a link to them are told. */
+  /** Reports that these members match this node to the peers that have no link to them. */
   alike(document: string, sources: readonly Source[], from: Link): void;
-  /** Told once. */
+  /** Called once, when a link has closed. */
   ended(link: Link, ending: Ending): void;
 }

@@ -8,14 +8,14 @@ import type { PlacedOnWire } from "./wire.ts";
 export interface InboxParts {
   readonly exchange: DocumentExchange;
   readonly link: MessageLink;
-  /** The transactions are durable. */
+  /** Called once the transactions are durable. */
   readonly taken: (document: string, summary: ReceivedSummary) => void;
-  /** The transactions were refused. */
+  /** Called if the transactions were rejected. */
   readonly refused: (document: string, error: TrubaError) => void;
 }
 
 export class LinkInbox {
-  /** Transactions that came. */
+  /** The number of transactions received. */
   received = 0;
   readonly #parts: InboxParts;
   #held = 0;
@@ -30,7 +30,7 @@ export class LinkInbox {
     return this.#paused;
   }
 
-  /** `weight`: of the message that they came in, or of their part of it. */
+  /** `weight` is the size of the message that contained the transactions, or their share of it. */
   take(
     document: string,
     transactions: readonly WireTransaction[],
@@ -70,18 +70,19 @@ export class LinkInbox {
   }
 }
 
-/** Describes transactions that a peer should not have sent; `undefined`: there are none. */
+/** Describes any transactions that the peer should not have sent, or returns `undefined`. */
 export function offence(summary: ReceivedSummary, document: string): string | undefined {
   const { forged, evicted, malformed } = summary;
   const [first] = forged;
   if (first !== undefined)
-    return `sends another transaction under the Id ${first.id} of ${first.source} in ${document}, which is known and stays: that node has restarted without its log and counts anew, or two nodes have that name`;
-  if (evicted > 0) return `sends ${evicted} transactions of an evicted member in ${document}`;
-  if (malformed > 0) return `sends ${malformed} in ${document} that are no transactions`;
+    return `the peer sent a different transaction with the existing Id ${first.id} of ${first.source} in ${document}; keeping the original. Either that node restarted without its log and is reusing Ids, or two nodes have the same name`;
+  if (evicted > 0)
+    return `the peer sent ${evicted} transactions from an evicted member in ${document}`;
+  if (malformed > 0) return `the peer sent ${malformed} malformed transactions in ${document}`;
   return undefined;
 }
 
-/** The peer's delay before it resends after this refusal. */
+/** How long the peer should wait before resending after this error. */
 export function retryMsOf(error: TrubaError): number {
   return error.retryAfterMs ?? limits.documentRedialMaxMs;
 }
@@ -90,7 +91,7 @@ export function refusalText(error: TrubaError): string {
   return `${error.code}: ${errorText(error)}`;
 }
 
-/** The transactions of a message, apart for each document, in order. */
+/** Groups a message's transactions by document, preserving their order. */
 export function byDocument(transactions: readonly PlacedOnWire[]): Map<string, WireTransaction[]> {
   const documents = new Map<string, WireTransaction[]>();
   for (const { document, transaction } of transactions) {

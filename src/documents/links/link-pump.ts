@@ -10,7 +10,7 @@ import type { MessageLink } from "./message-link.ts";
 import type { PeerCursors } from "./peer-cursors.ts";
 import { transactionText } from "./wire.ts";
 
-/** Messages of this length are worth compressing. They occur in catch-up, rarely live. */
+/** Messages of at least this length are compressed. They occur mostly during catch-up. */
 export const compressFromBytes = 4_096;
 
 export interface PumpParts {
@@ -18,27 +18,27 @@ export interface PumpParts {
   readonly clock: Clock;
   readonly link: MessageLink;
   readonly cursors: PeerCursors;
-  /** Whether anything may be sent now. */
+  /** Whether sending is currently allowed. */
   readonly open: () => boolean;
-  /** The document's transactions could not be read. */
+  /** Called if the document's transactions could not be read. */
   readonly failed: (document: string, error: TrubaError) => void;
 }
 
-/** A message that is being made. */
+/** A message that is being assembled. */
 interface OutgoingMessage {
   readonly texts: string[];
   bytes: number;
 }
 
 export class LinkPump {
-  /** Transactions that were sent. */
+  /** The number of transactions sent. */
   sent = 0;
   readonly #parts: PumpParts;
   /** Documents that may have something to send, in order. */
   readonly #dirty = new Set<string>();
-  /** Documents of which something is left to other links. */
-  readonly #left = new Set<string>();
-  /** Documents of which nothing is sent until then. */
+  /** Documents with transactions that the peer is expected to receive over other links. */
+  readonly #leftToOtherLinks = new Set<string>();
+  /** For each paused document, the time at which sending resumes. */
   readonly #heldUntilMs = new Map<string, number>();
   #running = false;
   #again = false;
@@ -47,18 +47,18 @@ export class LinkPump {
     this.#parts = parts;
   }
 
-  /** There may be something new of the document. */
+  /** Called when the document may have new transactions to send. */
   changed(document: string): void {
     this.#dirty.add(document);
     this.wake();
   }
 
-  /** Sends nothing of the document for a while: its peer could not take it. */
+  /** Pauses sending a document, because the peer rejected it or it could not be read. */
   hold(document: string, forMs: number): void {
     this.#heldUntilMs.set(document, this.#parts.clock.monotonicMs() + forMs);
   }
 
-  /** The peer has something to say of the document again. */
+  /** Resumes sending a paused document. */
   release(document: string): void {
     if (this.#heldUntilMs.delete(document)) this.changed(document);
   }
@@ -66,8 +66,8 @@ export class LinkPump {
   /** At each heartbeat, reconsiders documents that were held back or left to other links. */
   beat(): void {
     const { clock, cursors } = this.#parts;
-    for (const document of this.#left) this.#dirty.add(document);
-    this.#left.clear();
+    for (const document of this.#leftToOtherLinks) this.#dirty.add(document);
+    this.#leftToOtherLinks.clear();
     const nowMs = clock.monotonicMs();
     for (const [document, untilMs] of this.#heldUntilMs) {
       if (nowMs < untilMs) continue;
@@ -78,16 +78,20 @@ export class LinkPump {
     this.wake();
   }
 
-  /** Transactions that are still to be sent. */
+  /** The number of transactions that remain to be sent. */
   get backlog(): number {
     const { exchange, cursors } = this.#parts;
     let backlog = 0;
-    for (const document of new Set([...this.#dirty, ...this.#left, ...this.#heldUntilMs.keys()]))
+    for (const document of new Set([
+      ...this.#dirty,
+      ...this.#leftToOtherLinks,
+      ...this.#heldUntilMs.keys(),
+    ]))
       backlog += cursors.backlog(document, exchange.head(document)?.vclock ?? {});
     return backlog;
   }
 
-  /** Goes on sending, if it may and there is something. */
+  /** Resumes sending, if sending is allowed and anything is pending. */
   wake(): void {
     this.#again = true;
     if (this.#running) return;
@@ -102,7 +106,7 @@ export class LinkPump {
         while (this.#maySend() && this.#dirty.size > 0) await this.#sendBatch();
       }
     } finally {
-      // In the same turn in which nothing more was found, so that no wake is lost.
+      // Reset synchronously after the last check, so that no wake-up is lost.
       this.#running = false;
     }
   }
@@ -120,7 +124,7 @@ export class LinkPump {
       this.#dirty.delete(document);
       if (this.#heldUntilMs.has(document)) continue;
       if (!(await this.#gather(document, batch))) {
-        // It goes to the end, so that a long one does not keep the others waiting.
+        // Move the document to the end, so that a large backlog does not starve the others.
         this.#dirty.add(document);
         break;
       }
@@ -131,23 +135,25 @@ export class LinkPump {
     link.send(text, text.length >= compressFromBytes);
   }
 
-  /** Returns whether that was all of the document. */
+  /**
+   * Adds the document's transactions to the batch. Returns whether it is done with the document.
+   */
   async #gather(document: string, batch: OutgoingMessage): Promise<boolean> {
     const { exchange, clock, cursors } = this.#parts;
     const head = exchange.head(document);
     if (head === undefined) return true;
-    // The peer's direct link to this node's own source is this one, also after a renaming.
+    // This link is the peer's direct link for this node's own sources, even after a rename.
     const own = [exchange.sourceOf(document), exchange.source];
     const nowMs = clock.monotonicMs();
     const left = (): void => {
-      this.#left.add(document);
+      this.#leftToOtherLinks.add(document);
     };
     for (const { source, count } of cursors.behind(document, head.vclock, own, nowMs, left)) {
       let from = count;
       for (;;) {
-        const room = limits.documentBatchMaxBytes - batch.bytes;
-        if (room <= 0) return false;
-        const more = await this.#read(document, source, from, room);
+        const remainingBytes = limits.documentBatchMaxBytes - batch.bytes;
+        if (remainingBytes <= 0) return false;
+        const more = await this.#read(document, source, from, remainingBytes);
         if (more === undefined) return true;
         // Later transactions are announced when they are durable.
         if (more.length === 0) break;

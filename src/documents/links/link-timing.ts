@@ -3,10 +3,10 @@ import type { Clock } from "../../base/time/clock.ts";
 
 export class LinkTiming {
   roundTripMs: number | null = null;
-  /** Their wall clock minus ours. */
+  /** The peer's wall clock minus this node's. */
   skewMs: number | null = null;
 
-  /** Takes a pong: `at` is when the ping left, and `wallMs` is the peer's time. */
+  /** Handles a pong. `at` is when the ping was sent, and `wallMs` is the peer's time. */
   answered({ at, wallMs }: { readonly at: number; readonly wallMs: number }, clock: Clock): void {
     const roundTripMs = clock.monotonicMs() - at;
     if (roundTripMs < 0) return;

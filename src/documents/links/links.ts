@@ -1,9 +1,9 @@
 /**
  * The link registry of a node: dialed peers, accepted connections, and their shared heartbeat.
  *
- * A link to this node itself is closed. A second node with a name in use is refused with
- * SOURCECONFLICT. Of several links to one node, each side sends transactions on its oldest. A
- * restarted node's earlier links are closed.
+ * A link from this node to itself is closed. A second node with a name already in use is refused
+ * with SOURCECONFLICT. If two nodes have several links, each sends transactions on its oldest one.
+ * When a node restarts, its earlier links are closed.
  */
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
@@ -26,7 +26,7 @@ export interface LinksParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** To be dialed. */
+  /** The peers to dial. */
   readonly peers: readonly PeerAddress[];
   readonly cluster?: ClusterPeers;
 }
@@ -37,13 +37,13 @@ interface AcceptedLink {
   readonly link: TrubaLink | PlainPublisher;
 }
 
-/** A link that this node refused, shown for a while. */
+/** A link that this node refused. It stays in the status for a while. */
 interface RefusedLink {
   readonly status: LinkStatus;
   readonly untilMs: number;
 }
 
-/** How soon after a change other nodes are told how the document stands. */
+/** The delay between a change and the report of the document's state to other nodes. */
 const announceMs = limits.documentHeartbeatMs / 10;
 const refusedShownMs = 60_000;
 const refusedShownMaxCount = 16;
@@ -84,7 +84,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.#members = cluster && new MemberLinks({ cluster, host: this, random, links });
   }
 
-  /** Dials the peers. Connections may be accepted before. */
+  /** Dials the peers. Connections may already be accepted before this is called. */
   start(): void {
     this.exchange.expect(this.#unresolved.size);
     this.exchange.setLinks(() => this.status());
@@ -94,7 +94,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.#members?.start();
   }
 
-  /** Closes all links; nothing is dialed or accepted any more. */
+  /** Closes all links, and stops dialing and accepting. */
   stop(): void {
     this.#stopped = true;
     this.#stopListening();
@@ -109,39 +109,40 @@ export class Links implements LinkHost<TrubaLink> {
   }
 
   /**
-   * Whether this node has everything that the members that are up had when their links came up.
-   * A member without an HTTP port is not awaited. Nor is one after `documentCatchUpStallMs` without
-   * a link or without progress, which is logged. A member that comes up makes it false again.
+   * Whether this node has every transaction that the live members had when their links came up. It
+   * does not wait for a member without an HTTP port. After `documentCatchUpStallMs` without a link
+   * or without progress, it logs a warning and stops waiting for that member. The result becomes
+   * false again when another member comes up.
    */
   isCaughtUp(): boolean {
     this.#follow();
     return this.#members?.progress.isCaughtUp ?? true;
   }
 
-  /** Whether each durable transaction here is also on the disk of a member that is not leaving. */
+  /** Whether every durable local transaction is also durable on a member that is not leaving. */
   isDrained(): boolean {
     this.#follow();
     return this.#members?.progress.isDrained ?? true;
   }
 
-  /** Links that were accepted and are open. */
+  /** The number of open accepted links. */
   get acceptedCount(): number {
     return this.#accepted.size;
   }
 
-  /** Whether it takes no links any more. */
+  /** Whether the registry has stopped accepting links. */
   get stopped(): boolean {
     return this.#stopped;
   }
 
-  /** Takes a connection of a Truba node, by its own words. */
+  /** Accepts a connection that claims to come from a Truba node. */
   acceptTruba(link: MessageLink): void {
     const truba = new TrubaLink({ host: this, link, via: "" });
     this.#accepted.set(truba, { sinceMs: this.clock.wallMs(), link: truba });
     truba.begin();
   }
 
-  /** Accepts a listener to one document, from `since` on. */
+  /** Accepts a plain listener for one document, starting after the vector clock `since`. */
   acceptPlain(link: MessageLink, document: string, since: VectorClock): void {
     const { exchange } = this;
     const ended = (): void => {
@@ -179,7 +180,10 @@ export class Links implements LinkHost<TrubaLink> {
     }
     const objection = this.#members?.objection(link, hello);
     if (objection !== undefined) {
-      this.logger.warn({ peer: link.link.remote, source: hello.source }, `no link: ${objection}`);
+      this.logger.warn(
+        { peer: link.link.remote, source: hello.source },
+        `refused a document link: ${objection}`,
+      );
       this.#showRefused(link, objection);
       return { code: closeCodes.refused, reason: objection, trouble: objection, again: "late" };
     }
@@ -199,7 +203,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.heardOf([hello.source]);
     if (!before.includes(hello.source)) this.#directChanged(link);
     peer?.greeted();
-    this.logger.info({ peer: link.link.remote, source: hello.source }, "linked");
+    this.logger.info({ peer: link.link.remote, source: hello.source }, "document link established");
     return undefined;
   }
 
@@ -237,7 +241,10 @@ export class Links implements LinkHost<TrubaLink> {
     this.#up = this.#up.filter((each) => each !== link);
     if (wasUp) {
       const { source } = link;
-      this.logger.info({ peer: link.link.remote, source, trouble: ending.trouble }, "link lost");
+      this.logger.info(
+        { peer: link.link.remote, source, trouble: ending.trouble },
+        "document link lost",
+      );
       if (!this.directSources().includes(source ?? "")) this.#directChanged(link);
       const next = this.#up.find(({ hello }) => hello?.node === link.hello?.node);
       next?.carry();
@@ -249,20 +256,20 @@ export class Links implements LinkHost<TrubaLink> {
   #conflictWith({ source, node }: Hello): string | undefined {
     const { exchange } = this;
     if (node === exchange.nodeId)
-      return `another process runs with the identity of this node, ${source}: a data directory must not be copied`;
-    if (source === exchange.source) return `another node is named ${source} like this one`;
+      return `another process is running with the identity of this node, ${source}: a data directory must not be copied`;
+    if (source === exchange.source) return `another node has the same name as this node, ${source}`;
     const other = this.#up.find((link) => link.source === source && link.hello?.node !== node);
     return other === undefined ? undefined : `two nodes are named ${source}`;
   }
 
-  /** Links that the node must have given up, whether or not we have heard of it. */
+  /** Closes links that the peer must have abandoned, even if this node has not noticed yet. */
   #replaceOld(link: TrubaLink, hello: Hello): void {
     for (const old of this.#up) {
       const { hello: other } = old;
       if (other?.node !== hello.node) continue;
       const sameWay = link.via === "" && old.via === "" && other.via === hello.via;
       if (other.run === hello.run && !sameWay) continue;
-      const trouble = "the peer has made a new link in place of this one";
+      const trouble = "the peer replaced this link with a new one";
       old.end(closeCodes.done, "replaced by a new link", { trouble, again: "soon" });
     }
   }
@@ -281,7 +288,7 @@ export class Links implements LinkHost<TrubaLink> {
     for (const link of this.#accepted.keys())
       if (link instanceof PlainPublisher && link.document === document) link.wake();
     if (this.#up.length === 0) return;
-    // The promise of our clock takes a moment to become durable.
+    // Request the clock promise early, because it takes a moment to become durable.
     void this.exchange.clockFor(document);
     this.#changed.add(document);
     this.#announceTimer ??= this.clock.after(announceMs, () => this.#announce());
@@ -305,7 +312,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.exchange.reviewMembers();
   }
 
-  /** Only between `start` and `stop`, because it dials. */
+  /** Refreshes the member list. Does nothing before `start` or after `stop`, because it dials. */
   #follow(): void {
     if (this.#beatTimer !== undefined) this.#members?.follow();
   }

@@ -1,6 +1,6 @@
 /**
- * Follows the list of members: dials their addresses, checks who answers there, and tells the
- * documents which sources were removed.
+ * Keeps the document links in step with the member list. Dials the members' addresses, verifies
+ * which node responds at each, and reports removed sources to the documents.
  */
 import type { Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
@@ -30,13 +30,13 @@ export class MemberLinks implements MemberView {
   firstReports: Promise<void> | undefined;
   readonly #parts: MemberLinksParts;
   readonly #catchUp: CatchUp;
-  /** By address. */
+  /** Keyed by address. */
   readonly #dialed = new Map<string, DialedPeer>();
   #members: readonly ClusterPeer[] = [];
   #removed: ReadonlySet<Source> = new Set();
-  /** Removed from other clusters, as their members have reported. */
+  /** Sources removed from other clusters, as reported by their members. */
   readonly #removedElsewhere = new Set<Source>();
-  /** Every member has reported what it holds of this node's sources, or none can hold any. */
+  /** Whether every member has reported what it holds of this node's sources, or cannot hold any. */
   #isPastKnown = false;
   #release: () => void = () => {};
   #releaseTimer: Timer | undefined;
@@ -75,14 +75,14 @@ export class MemberLinks implements MemberView {
     return this.#dialed.values();
   }
 
-  /** Reads the list of members again. */
+  /** Rereads the member list. */
   follow(): void {
     const { cluster, host } = this.#parts;
     const before = this.#members;
     this.#members = cluster.members();
     const isNew = ({ node }: ClusterPeer): boolean => before.every((old) => old.node !== node);
-    // Finality waits for a member by name, whether or not a link to it can be made. One that an
-    // operator has evicted stays forgotten while it is down.
+    // Finality waits for every member, whether or not a link to it can be established. A member
+    // that an operator has evicted stays forgotten while it is down.
     const awaited = this.#members.filter((member) => member.isUp || isNew(member));
     host.heardOf(awaited.map(({ source }) => source));
     this.#followRemovals();
@@ -95,32 +95,32 @@ export class MemberLinks implements MemberView {
     if (this.#isPastKnown) this.#endWait();
   }
 
-  /** Why the node behind a hello may not be linked; `undefined`: it may. */
+  /** Returns why a link to the sender of `hello` is refused, or `undefined` if it is allowed. */
   objection(link: TrubaLink, hello: Hello): string | undefined {
     const member = hello.member ?? hello.source;
     if (this.#removed.has(member)) return `${member} was removed from the cluster`;
     this.#removedElsewhere.delete(member);
     if (!link.expectsMember) return undefined;
-    // Version 0.4.0 names no cluster. Names repeat between clusters, but node ids do not.
+    // Version 0.4.0 sends no cluster id. Names can repeat between clusters, but node ids do not.
     const isOurs =
       hello.cluster === undefined
         ? this.#members.some(({ node }) => node === hello.node)
         : hello.cluster === this.#parts.cluster.id;
-    return isOurs ? undefined : "a node of another cluster answers at the address of a member";
+    return isOurs ? undefined : "a node of another cluster is listening at a member's address";
   }
 
-  /** A peer has reported all its documents. */
+  /** Called when a peer has reported all of its documents. */
   reported({ node }: Hello, vclocks: ReadonlyMap<string, VectorClock>): void {
     this.#catchUp.reported(node, vclocks);
     this.follow();
   }
 
-  /** The document has new durable transactions. */
+  /** Called when the document has new durable transactions. */
   changed(document: string): void {
     this.#catchUp.changed(document);
   }
 
-  /** A peer reports the sources that its cluster has removed. */
+  /** Called with the sources that a peer's cluster has removed. */
   heardOfRemoved({ cluster }: Hello, sources: readonly Source[]): void {
     if (cluster === this.#parts.cluster.id) return;
     for (const source of sources)
@@ -153,7 +153,9 @@ export class MemberLinks implements MemberView {
     return !this.#isPastKnown || this.#catchUp.lacks(document, source);
   }
 
-  /** `a~5f3c9e01` may be a name that `a` took, or the successor of `a`. A successor is in use. */
+  /**
+   * `a~5f3c9e01` may be an alias of `a`, or a node that replaced `a`. Only the latter is in use.
+   */
   #isInUse(source: Source): boolean {
     if (this.#members.some((member) => member.source === source)) return true;
     if (source === this.#parts.host.exchange.source) return false;

@@ -1,6 +1,6 @@
 /**
- * How this node's documents stand towards the other members: whether it has what they had, and
- * whether they have what it has. Readiness, removals and the orderly stop wait for that.
+ * Tracks whether this node has caught up with the other members' documents, and whether they have
+ * caught up with its own. Readiness, member removal and graceful shutdown wait for this.
  */
 import type { Clock } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
@@ -22,18 +22,20 @@ export interface MemberProgressParts {
 }
 
 interface Progress {
-  /** The newest link on which it has reported all its documents. The link may be over. */
+  /**
+   * The newest link on which the member reported all of its documents. It may have closed since.
+   */
   link: TrubaLink | undefined;
-  /** Since when it is up without such a link, monotonic ms. */
+  /** The monotonic time since which the member has been up without such a link. */
   unlinkedSinceMs: number | undefined;
   hasWarned: boolean;
-  /** This node has caught up with it once, or has given up. */
+  /** Whether this node has caught up with the member once, or has stopped waiting for it. */
   isSettled: boolean;
 }
 
 export class MemberProgress {
   readonly #parts: MemberProgressParts;
-  /** By node id. */
+  /** Keyed by node id. */
   readonly #progress = new Map<number, Progress>();
   #members: readonly ClusterPeer[] = [];
 
@@ -41,7 +43,7 @@ export class MemberProgress {
     this.#parts = parts;
   }
 
-  /** Takes the present members, and warns of those with which documents are not exchanged. */
+  /** Updates the member list, and warns about members with which no documents are exchanged. */
   follow(members: readonly ClusterPeer[]): void {
     this.#members = members;
     for (const node of this.#progress.keys())
@@ -78,7 +80,7 @@ export class MemberProgress {
     const staying = this.#members.filter(({ isLeaving }) => !isLeaving);
     if (staying.length === 0) return true;
     const linked = staying.flatMap((member) => this.#linksTo(member));
-    // A member without a link may have lost its disk, so its last report is only a last resort.
+    // An unlinked member may have lost its disk, so use old reports only if no member is linked.
     const holders =
       linked.length > 0 ? linked : staying.flatMap((member) => this.#of(member).link ?? []);
     for (const document of exchange.names()) {
@@ -112,7 +114,7 @@ export class MemberProgress {
     progress.hasWarned = true;
     const effect = isRelayed
       ? "its documents travel through other nodes"
-      : "documents are not exchanged with it, and no change of a document becomes final";
+      : "documents are not exchanged with it, and no document change can become final";
     if (peer === undefined)
       logger.warn(
         { member: source },
@@ -121,7 +123,7 @@ export class MemberProgress {
     else
       logger.warn(
         { member: source, http: peer.text, trouble: troubleOf(member) },
-        `there is no link to the HTTP port of a member that is up: ${effect}; check --http, the firewall and the cluster secret`,
+        `a member is up, but this node has no link to its HTTP port: ${effect}; check --http, the firewall and the cluster secret`,
       );
   }
 

@@ -1,34 +1,34 @@
 /**
- * One peer's progress in each document: two counts for each source, and no queue.
+ * One peer's progress in each document, kept as two counts per source instead of a queue.
  *
- *     said ≤ the peer's count      by its own report
+ *     said ≤ the peer's count      as reported by the peer
  *     said ≤ sent ≤ our count      transactions between said and sent are in flight, or lost
  *
- * Transactions that the peer's reports leave unconfirmed are resent after two heartbeats, then with
- * backoff. A source that the peer is linked to is left to that link, unless the peer lags for two
- * heartbeats.
+ * Transactions that the peer has not confirmed are resent after two heartbeats, then with backoff.
+ * If the peer has its own link to a source, that link delivers the source's transactions, unless
+ * the peer lags for two heartbeats.
  */
 import { limits } from "../../base/limits.ts";
 import { countIn } from "../vector-clock.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 
 interface SourceCursor {
-  /** How many the peer said it holds. */
+  /** The number of transactions that the peer has reported holding. */
   said: number;
-  /** How many it has been sent, or said to hold. */
+  /** The number of transactions that the peer has been sent or has reported holding. */
   sent: number;
   /** The time of the last progress or resend. */
   movedMs: number;
   /** How long sent transactions may stay unconfirmed. */
-  patienceMs: number;
-  /** Since when something is left to another link; -1: nothing is. */
+  resendAfterMs: number;
+  /** Since when delivery has been left to the peer's direct link, or -1 if it has not. */
   leftSinceMs: number;
 }
 
-const patienceFirstMs = 2 * limits.documentHeartbeatMs;
-const patienceLastMs = 64 * limits.documentHeartbeatMs;
+const resendMinMs = 2 * limits.documentHeartbeatMs;
+const resendMaxMs = 64 * limits.documentHeartbeatMs;
 
-/** A source of which there is something to send. */
+/** A source that has transactions to send. */
 export interface Behind {
   readonly source: Source;
   /** Sending starts after this many transactions. */
@@ -39,7 +39,7 @@ export class PeerCursors {
   readonly #documents = new Map<string, Map<Source, SourceCursor>>();
   #direct: ReadonlySet<Source> = new Set();
 
-  /** The sources to which the peer has links itself, and its own. */
+  /** Sets the sources that the peer has direct links to, including its own. */
   setDirect(sources: Iterable<Source>): void {
     this.#direct = new Set(sources);
   }
@@ -48,7 +48,7 @@ export class PeerCursors {
     return this.#direct.has(source);
   }
 
-  /** Takes the peer's vector clock. Returns whether a resend is due. */
+  /** Records the peer's vector clock. Returns whether a resend is due. */
   said(document: string, vclock: VectorClock, nowMs: number): boolean {
     const cursors = this.#of(document);
     let again = false;
@@ -57,18 +57,18 @@ export class PeerCursors {
       if (count > cursor.said) {
         cursor.said = count;
         cursor.movedMs = nowMs;
-        cursor.patienceMs = patienceFirstMs;
-        // The peer makes progress, so its direct link gets more time.
+        cursor.resendAfterMs = resendMinMs;
+        // The peer is making progress, so give its direct link more time.
         if (cursor.leftSinceMs >= 0) cursor.leftSinceMs = nowMs;
       }
       if (cursor.sent <= cursor.said) {
         cursor.sent = cursor.said;
         continue;
       }
-      if (nowMs - cursor.movedMs < cursor.patienceMs) continue;
+      if (nowMs - cursor.movedMs < cursor.resendAfterMs) continue;
       cursor.sent = cursor.said;
       cursor.movedMs = nowMs;
-      cursor.patienceMs = Math.min(2 * cursor.patienceMs, patienceLastMs);
+      cursor.resendAfterMs = Math.min(2 * cursor.resendAfterMs, resendMaxMs);
       again = true;
     }
     for (const [source, count] of Object.entries(vclock)) {
@@ -77,7 +77,7 @@ export class PeerCursors {
     return again;
   }
 
-  /** The peer has sent a transaction of the source under this Id, so it holds as many. */
+  /** Records that the peer sent this transaction, so it holds at least `id` from the source. */
   holds(document: string, source: Source, id: number, nowMs: number): void {
     const cursors = this.#of(document);
     const cursor = cursors.get(source);
@@ -88,7 +88,7 @@ export class PeerCursors {
     }
   }
 
-  /** The peer requests a resend after these counts. Repeating it must not prolong any wait. */
+  /** Handles the peer's request to resend after these counts. Repeats must not prolong any wait. */
   wanted(document: string, from: VectorClock): void {
     const cursors = this.#of(document);
     for (const [source, count] of Object.entries(from)) {
@@ -99,7 +99,7 @@ export class PeerCursors {
     }
   }
 
-  /** After a refusal, goes back to the peer's last report. */
+  /** Rewinds to the peer's last report, after the peer has rejected transactions. */
   rewind(document: string): void {
     for (const cursor of this.#of(document).values()) cursor.sent = cursor.said;
   }
@@ -126,7 +126,7 @@ export class PeerCursors {
       }
       if (!own.includes(source) && this.#direct.has(source)) {
         if (cursor.leftSinceMs < 0) cursor.leftSinceMs = nowMs;
-        if (nowMs - cursor.leftSinceMs < patienceFirstMs) {
+        if (nowMs - cursor.leftSinceMs < resendMinMs) {
           left();
           continue;
         }
@@ -151,18 +151,18 @@ export class PeerCursors {
     return false;
   }
 
-  /** How many transactions of the source the peer has on its disk, by its own word. */
+  /** The number of the source's transactions that the peer has reported as durable. */
   reported(document: string, source: Source): number {
     return this.#documents.get(document)?.get(source)?.said ?? 0;
   }
 
-  /** Whether the peer has said that it holds anything of the document. */
+  /** Whether the peer has reported holding any transaction of the document. */
   holdsAny(document: string): boolean {
     for (const cursor of this.#of(document).values()) if (cursor.said > 0) return true;
     return false;
   }
 
-  /** Transactions that the peer has not been sent. */
+  /** The number of transactions not yet sent to the peer. */
   backlog(document: string, vclock: VectorClock): number {
     const cursors = this.#of(document);
     let backlog = 0;
@@ -186,7 +186,7 @@ function cursorAt(count: number, nowMs: number): SourceCursor {
     said: count,
     sent: count,
     movedMs: nowMs,
-    patienceMs: patienceFirstMs,
+    resendAfterMs: resendMinMs,
     leftSinceMs: -1,
   };
 }

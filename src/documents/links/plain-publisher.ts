@@ -26,14 +26,14 @@ export class PlainPublisher implements MessageLinkEvents {
   sent = 0;
   trouble = "";
   readonly #parts: PlainPublisherParts;
-  /** How many of each source have been passed, sent or left out. */
+  /** The number of transactions processed per source, whether sent or skipped. */
   readonly #passed = new Map<Source, number>();
   #passedCount = 0;
   #skipped = 0;
   #cursor = 0;
   #running = false;
   #again = false;
-  #over = false;
+  #isClosed = false;
 
   constructor(parts: PlainPublisherParts) {
     this.#parts = parts;
@@ -46,7 +46,7 @@ export class PlainPublisher implements MessageLinkEvents {
     this.wake();
   }
 
-  /** Transactions that are still to be sent. */
+  /** The number of transactions that remain to be sent. */
   get backlog(): number {
     const vclock = this.#parts.exchange.head(this.document)?.vclock ?? {};
     const all = Object.values(vclock).reduce((sum, count) => sum + count, 0);
@@ -54,12 +54,12 @@ export class PlainPublisher implements MessageLinkEvents {
   }
 
   end(code: number, reason: string): void {
-    if (this.#over) return;
+    if (this.#isClosed) return;
     this.link.close(code, reason);
     this.closed("");
   }
 
-  /** There may be something new. */
+  /** Called when there may be new transactions to send. */
   wake(): void {
     this.#again = true;
     if (this.#running) return;
@@ -76,8 +76,8 @@ export class PlainPublisher implements MessageLinkEvents {
   }
 
   closed(reason: string): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#parts.ended(reason);
   }
 
@@ -92,18 +92,19 @@ export class PlainPublisher implements MessageLinkEvents {
       this.trouble = refusalText(error);
       this.end(closeCodes.goingAway, error.code);
     } finally {
-      // In the same turn in which nothing more was found, so that no wake is lost.
+      // Reset synchronously after the last check, so that no wake-up is lost.
       this.#running = false;
     }
   }
 
   #maySend(): boolean {
     const { exchange } = this.#parts;
-    if (this.#over || this.link.bufferedBytes >= limits.documentLinkBufferMaxBytes) return false;
+    if (this.#isClosed || this.link.bufferedBytes >= limits.documentLinkBufferMaxBytes)
+      return false;
     return exchange.head(this.document) !== undefined;
   }
 
-  /** Returns whether there was anything. */
+  /** Sends the next batch. Returns whether there were any transactions. */
   async #sendSome(): Promise<boolean> {
     const { exchange, since } = this.#parts;
     const maxBytes = limits.documentBatchMaxBytes;
@@ -119,8 +120,8 @@ export class PlainPublisher implements MessageLinkEvents {
       const bytes = Buffer.byteLength(text);
       if (bytes > limits.documentPlainMaxBytes) {
         this.#skipped++;
-        this.trouble = `${this.#skipped} transactions are too long for plain peers, the last one ${source}:${id} with ${bytes} bytes; the limit is ${limits.documentPlainMaxBytes}`;
-      } else if (!this.#over) {
+        this.trouble = `${this.#skipped} transactions are too large for plain peers; the latest, ${source}:${id}, is ${bytes} bytes; the limit is ${limits.documentPlainMaxBytes}`;
+      } else if (!this.#isClosed) {
         this.sent++;
         this.link.send(text, false);
       }

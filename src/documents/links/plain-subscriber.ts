@@ -1,9 +1,9 @@
 /**
- * Reads a plain peer's whole log, then its new transactions. Nothing is sent to it, not even a
- * ping. Garbage is counted and skipped, so one bad message does not cost the link.
+ * Reads a plain peer's entire log, then its new transactions. Nothing is sent to the peer, not even
+ * a ping. Invalid messages are counted and skipped, so one bad message does not close the link.
  *
- * A plain peer resends only on a new connection. So if this node refuses transactions, for example
- * on a full disk, the link ends and is dialed again.
+ * A plain peer resends only on a new connection. So if this node rejects transactions, for example
+ * because its disk is full, the link is closed and redialed.
  */
 import type { Clock } from "../../base/time/clock.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -33,8 +33,8 @@ export class PlainSubscriber implements MessageLinkEvents {
   #offence = "";
   #gap: Gap | undefined;
   #refusal = "";
-  #over = false;
-  /** This turn's transactions, and the length of their messages. */
+  #isClosed = false;
+  /** The transactions received in this turn, and the total length of their messages. */
   #gathered: WireTransaction[] = [];
   #gatheredWeight = 0;
 
@@ -48,7 +48,7 @@ export class PlainSubscriber implements MessageLinkEvents {
       link,
       taken: (_document, summary) => this.#taken(summary),
       refused: (_document, error) => {
-        this.#refusal = `what it sends of ${document} is not taken: ${refusalText(error)}`;
+        this.#refusal = `rejected the peer's transactions for ${document}: ${refusalText(error)}`;
         this.end(closeCodes.goingAway, error.code);
       },
     });
@@ -62,7 +62,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     return this.#inbox.received;
   }
 
-  /** The faults in the peer's messages. */
+  /** Describes the problems found in the peer's messages. */
   get trouble(): string {
     const gap = this.#gap;
     return [
@@ -70,41 +70,41 @@ export class PlainSubscriber implements MessageLinkEvents {
       this.#offence,
       gap === undefined
         ? ""
-        : `lacks ${gap.source}:${gap.from} to ${gap.source}:${gap.to}; what comes behind waits`,
+        : `transactions ${gap.source}:${gap.from} to ${gap.source}:${gap.to} are missing; later ones are held back`,
       this.#garbage === 0
         ? ""
-        : `sent ${this.#garbage} messages that are no transactions; of the last, ${this.#lastGarbage}`,
+        : `the peer sent ${this.#garbage} messages that are not transactions; last problem: ${this.#lastGarbage}`,
     ]
       .filter((text) => text !== "")
       .join("; ");
   }
 
   end(code: number, reason: string): void {
-    if (this.#over) return;
+    if (this.#isClosed) return;
     this.link.close(code, reason);
     this.closed("");
   }
 
   message(text: string): void {
-    if (this.#over) return;
+    if (this.#isClosed) return;
     const { transactions, problem } = decodePlain(text);
-    if (problem !== undefined) this.#wrong(problem);
+    if (problem !== undefined) this.#countInvalid(problem);
     if (transactions.length === 0) return;
-    // Each message has one transaction, so the messages of a turn are taken together.
+    // Each message has only one transaction, so the messages of one turn are batched.
     if (this.#gathered.length === 0) this.#parts.clock.soon(() => this.#flush());
     this.#gathered.push(...transactions);
     this.#gatheredWeight += text.length;
   }
 
   binary(byteCount: number): void {
-    this.#wrong(`a message of ${byteCount} bytes is not text`);
+    this.#countInvalid(`a message of ${byteCount} bytes is not text`);
   }
 
   drained(): void {}
 
   closed(reason: string): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#parts.ended(reason);
   }
 
@@ -116,7 +116,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     this.#inbox.take(this.#parts.document, transactions, weight, sender);
   }
 
-  #wrong(problem: string): void {
+  #countInvalid(problem: string): void {
     this.#garbage++;
     this.#lastGarbage = problem;
   }
@@ -124,9 +124,9 @@ export class PlainSubscriber implements MessageLinkEvents {
   #taken(summary: ReceivedSummary): void {
     this.#refusal = "";
     [this.#gap] = summary.missing;
-    const told = offence(summary, this.#parts.document);
-    if (told === undefined || told === this.#offence) return;
-    this.#offence = told;
-    this.#parts.logger.warn({ peer: this.link.remote }, told);
+    const problemText = offence(summary, this.#parts.document);
+    if (problemText === undefined || problemText === this.#offence) return;
+    this.#offence = problemText;
+    this.#parts.logger.warn({ peer: this.link.remote }, problemText);
   }
 }

@@ -5,13 +5,13 @@
 import { limits } from "../../base/limits.ts";
 import { type Random, randomBelow } from "../../base/random.ts";
 
-/** `late`: the peer broke the protocol or was refused. `rarely`: the peer is this node. */
+/** Use `late` if the peer violated the protocol or was refused, and `rarely` if it is this node. */
 export type Again = "soon" | "late" | "rarely";
 
 /** A link that lasts this long resets the backoff. */
 const healthyMs = 10_000;
 
-/** The least delay: it prevents a busy loop against a peer that refuses at once. */
+/** The minimum delay, which prevents a busy loop against a peer that refuses immediately. */
 const leastMs = 20;
 
 export class Redial {
@@ -26,7 +26,9 @@ export class Redial {
     this.#attempts = 0;
   }
 
-  /** Milliseconds until the next attempt, after a link that was up for `upMs` (0: it never was). */
+  /**
+   * Milliseconds until the next attempt. `upMs` is how long the last link was up, or 0 if never.
+   */
   delayMs(again: Again, upMs: number): number {
     const { documentRedialMinMs: firstMs, documentRedialMaxMs: lastMs } = limits;
     if (upMs >= healthyMs) this.#attempts = 0;

@@ -35,9 +35,9 @@ import {
 export interface TrubaLinkParts {
   readonly host: LinkHost<TrubaLink>;
   readonly link: MessageLink;
-  /** The address that was dialed; empty of a link that was accepted. */
+  /** The address that was dialed, or empty for an accepted link. */
   readonly via: string;
-  /** A member's address was dialed. A stranger there must not even learn this node's name. */
+  /** Set if a member's address was dialed. An unknown peer must not learn this node's name. */
   readonly expectsMember?: boolean;
 }
 
@@ -57,11 +57,11 @@ export class TrubaLink implements MessageLinkEvents {
   readonly #pump: LinkPump;
   readonly #haves: Haves;
   readonly #bases: BaseTransfer;
-  /** The peer's reports on documents that are not here yet. */
+  /** The peer's reports on documents that this node does not have yet. */
   readonly #early = new Map<string, DocumentHeld>();
   #state: "greeting" | "up" | "over" = "greeting";
   #hello: Hello | undefined;
-  /** The peer's first report of each document; `undefined` once it has reported all. */
+  /** The peer's first report on each document, or `undefined` once it has reported all of them. */
   #first: Map<string, VectorClock> | undefined = new Map();
   #silentBeats = 0;
 
@@ -92,23 +92,23 @@ export class TrubaLink implements MessageLinkEvents {
     this.#haves = new Haves({ exchange, cursors: this.#cursors, send, askedByOthers });
   }
 
-  /** Sends the hello before it binds the connection, which delivers buffered messages at once. */
+  /** Sends the hello first, because binding the connection delivers its buffered messages. */
   begin(): void {
     if (!this.expectsMember) this.#send(helloOf(this.#host, this.via));
     this.link.bind(this);
   }
 
-  /** The peer's hello was accepted. */
+  /** Whether the peer's hello was accepted and the link is still open. */
   get isUp(): boolean {
     return this.#state === "up";
   }
 
-  /** The peer has reported all its documents. */
+  /** Whether the peer has reported all of its documents. */
   get hasReported(): boolean {
     return this.#first === undefined;
   }
 
-  /** How many transactions of the source the peer has on its disk, by its own word. */
+  /** The number of the source's transactions that the peer has reported as durable. */
   reported(document: string, source: Source): number {
     return this.#cursors.reported(document, source);
   }
@@ -133,58 +133,58 @@ export class TrubaLink implements MessageLinkEvents {
     return this.hasReported ? this.#pump.backlog : 0;
   }
 
-  /** There is something new of the document. */
+  /** Called when the document has changed. */
   changed(document: string): void {
     if (!this.isUp) return;
     const early = this.#early.get(document);
-    if (early !== undefined) this.#guarded(document, () => this.#held(early));
+    if (early !== undefined) this.#guarded(document, () => this.#handleReport(early));
     this.#haves.restless(document);
     this.#pump.changed(document);
   }
 
-  /** Tells the peer at once how these documents stand. */
+  /** Immediately reports the state of these documents to the peer. */
   announce(documents: Iterable<string>): void {
     if (this.isUp) this.#haves.tell(documents);
   }
 
-  /** The sources to which we have links have changed. */
+  /** Called when the set of sources that this node is linked to has changed. */
   directChanged(): void {
     if (this.isUp) this.#send({ type: "direct", sources: this.#host.directSources() });
   }
 
-  /** We know other nodes than before. */
+  /** Called when the set of known nodes has changed. */
   knownChanged(): void {
     if (this.isUp) this.#send(knownOf(this.#host));
   }
 
-  /** How far the peer wants its question for the document to go; 0: it asks nothing. */
+  /** The hops left for the peer's report request for the document, or 0 if there is none. */
   askedFor(document: string): number {
     return this.isUp ? this.#haves.askedFor(document) : 0;
   }
 
-  /** Whether the peer has a link to the source itself, or is it. */
+  /** Whether the peer is this source or has a direct link to it. */
   readonly isDirect = (source: Source): boolean => this.#cursors.isDirect(source);
 
-  /** Queues a `have`, to relay a question or news from another link. */
+  /** Queues a `have`, to relay a request or report from another link. */
   passOn(document: string): void {
     this.#haves.restless(document);
   }
 
-  /** This link now carries the transactions for its node. */
+  /** Starts sending transactions, once this link is the one that carries them to its node. */
   carry(): void {
     if (!this.isUp) return;
     for (const document of this.#host.exchange.names()) this.#pump.changed(document);
   }
 
-  /** A heartbeat has passed. */
+  /** Called on each heartbeat. */
   beat(): void {
     if (this.#state === "over") return;
-    // Our own backpressure does not count as silence.
+    // Time during which this node has paused reading does not count as silence.
     if (this.#inbox.paused) this.#silentBeats = 0;
     else if (++this.#silentBeats > silentBeatsMaxCount) {
       const seconds = limits.documentLinkSilenceMs / 1_000;
       this.end(closeCodes.goingAway, "silence", {
-        trouble: `nothing was heard of it for ${seconds} s`,
+        trouble: `the peer sent nothing for ${seconds} s`,
         again: "soon",
       });
       return;
@@ -195,11 +195,11 @@ export class TrubaLink implements MessageLinkEvents {
     this.#pump.beat();
   }
 
-  /** Closes the connection; `reason` is told to the other side. */
+  /** Closes the connection and sends `reason` to the peer. */
   end(code: number, reason: string, ending: Ending): void {
     if (this.#state === "over") return;
     this.link.close(code, reason);
-    this.#over(ending);
+    this.#markClosed(ending);
   }
 
   message(text: string): void {
@@ -208,13 +208,13 @@ export class TrubaLink implements MessageLinkEvents {
     const decoded = decodeMessage(text);
     switch (decoded.kind) {
       case "broken":
-        return this.#break(decoded.problem);
+        return this.#protocolError(decoded.problem);
       case "unknown":
         return undefined;
       case "transactions":
         return this.isUp
           ? this.#transactions(decoded.transactions, text.length)
-          : this.#break("transactions came before a hello");
+          : this.#protocolError("received transactions before the hello");
       case "control":
         return this.#control(decoded.control);
       default:
@@ -223,7 +223,7 @@ export class TrubaLink implements MessageLinkEvents {
   }
 
   binary(byteCount: number): void {
-    this.#break(`a message of ${byteCount} bytes is not text`, closeCodes.notText);
+    this.#protocolError(`a message of ${byteCount} bytes is not text`, closeCodes.notText);
   }
 
   drained(): void {
@@ -231,17 +231,17 @@ export class TrubaLink implements MessageLinkEvents {
   }
 
   closed(reason: string): void {
-    this.#over({ trouble: reason, again: "soon" });
+    this.#markClosed({ trouble: reason, again: "soon" });
   }
 
-  #over(ending: Ending): void {
+  #markClosed(ending: Ending): void {
     if (this.#state === "over") return;
     this.#state = "over";
     this.#host.ended(this, ending);
   }
 
-  #break(problem: string, code: number = closeCodes.protocolError): void {
-    this.end(code, problem, { trouble: `broke the protocol: ${problem}`, again: "late" });
+  #protocolError(problem: string, code: number = closeCodes.protocolError): void {
+    this.end(code, problem, { trouble: `protocol violation: ${problem}`, again: "late" });
   }
 
   #send(control: Control): void {
@@ -251,7 +251,7 @@ export class TrubaLink implements MessageLinkEvents {
   #control(control: Control): void {
     const { clock } = this.#host;
     if (control.type === "hello") return this.#greeted(control);
-    if (!this.isUp) return this.#break(`${control.type} came before a hello`);
+    if (!this.isUp) return this.#protocolError(`received ${control.type} before the hello`);
     switch (control.type) {
       case "direct":
         this.#host.exchange.reached(control.sources);
@@ -260,7 +260,8 @@ export class TrubaLink implements MessageLinkEvents {
         this.#host.heardOfRemoved(must(this.#hello), control.removed ?? []);
         return this.#host.heardOf(control.sources);
       case "have":
-        for (const held of control.documents) this.#guarded(held.document, () => this.#held(held));
+        for (const held of control.documents)
+          this.#guarded(held.document, () => this.#handleReport(held));
         return undefined;
       case "ready":
         return this.#ready();
@@ -268,7 +269,7 @@ export class TrubaLink implements MessageLinkEvents {
         this.#cursors.wanted(control.document, control.from);
         return this.#pump.changed(control.document);
       case "refuse":
-        this.trouble = `does not take ${control.document}: ${control.code}: ${control.text}`;
+        this.trouble = `the peer rejects transactions for ${control.document}: ${control.code}: ${control.text}`;
         return this.#pump.hold(control.document, control.retryMs);
       case "base":
         return void this.#installBase(control);
@@ -282,7 +283,7 @@ export class TrubaLink implements MessageLinkEvents {
   }
 
   #greeted(hello: Hello): void {
-    if (this.#hello !== undefined) return this.#break("a second hello came");
+    if (this.#hello !== undefined) return this.#protocolError("received a second hello");
     this.#hello = hello;
     const refusal = versionRefusal(hello) ?? this.#host.greeted(this, hello);
     if (refusal !== undefined) return this.end(refusal.code, refusal.reason, refusal);
@@ -317,14 +318,14 @@ export class TrubaLink implements MessageLinkEvents {
 
   #taken(document: string, summary: ReceivedSummary): void {
     if (!this.isUp) return;
-    const told = offence(summary, document);
-    if (told !== undefined) this.#offended(told);
-    if (summary.missing.length > 0) this.#ask(document, summary);
+    const problemText = offence(summary, document);
+    if (problemText !== undefined) this.#reportOffence(problemText);
+    if (summary.missing.length > 0) this.#requestMissing(document, summary);
     else if (summary.accepted > 0) this.#haves.restless(document);
   }
 
   /** Requests everything after our count, for each source with a gap. */
-  #ask(document: string, { missing }: ReceivedSummary): void {
+  #requestMissing(document: string, { missing }: ReceivedSummary): void {
     const vclock = this.#host.exchange.head(document)?.vclock ?? {};
     const from = missing.map(({ source }) => [source, countIn(vclock, source)] as const);
     this.#send({ type: "want", document, from: Object.fromEntries(from) });
@@ -333,7 +334,7 @@ export class TrubaLink implements MessageLinkEvents {
   #refused(document: string, error: TrubaError): void {
     if (!this.isUp) return;
     const { code, message } = error;
-    this.trouble = `what it sends of ${document} is not taken: ${refusalText(error)}`;
+    this.trouble = `rejected the peer's transactions for ${document}: ${refusalText(error)}`;
     this.#send({ type: "refuse", document, code, text: message, retryMs: retryMsOf(error) });
   }
 
@@ -341,17 +342,17 @@ export class TrubaLink implements MessageLinkEvents {
     if (!this.isUp) return;
     if (error.code === "HISTORYTRIMMED" && !this.#cursors.holdsAny(document))
       void this.#bases.send(document);
-    else this.trouble = `cannot be sent ${document}: ${refusalText(error)}`;
+    else this.trouble = `cannot send ${document} to the peer: ${refusalText(error)}`;
   }
 
   async #installBase(part: Control & { type: "base" }): Promise<void> {
-    const told = await this.#bases.receive(part);
-    if (told === undefined) return;
-    if (told !== "") this.trouble = told;
+    const problemText = await this.#bases.receive(part);
+    if (problemText === undefined) return;
+    if (problemText !== "") this.trouble = problemText;
     else if (this.isUp) this.#haves.tell([part.document]);
   }
 
-  #held(held: DocumentHeld): void {
+  #handleReport(held: DocumentHeld): void {
     const { exchange, clock } = this.#host;
     const { document, vclock, clocks, open } = held;
     if (this.#first !== undefined && this.#first.size < limits.documentsMaxCount)
@@ -360,7 +361,7 @@ export class TrubaLink implements MessageLinkEvents {
     if (open > 1) this.#host.passOn(document, this);
     const heldNothing = !this.#cursors.holdsAny(document);
     this.#cursors.said(document, vclock, clock.monotonicMs());
-    // It has taken a base.
+    // The peer has installed a base, so sending can resume.
     if (heldNothing && this.#cursors.holdsAny(document)) this.#pump.release(document);
     this.#pump.changed(document);
     const head = exchange.head(document);
@@ -371,7 +372,7 @@ export class TrubaLink implements MessageLinkEvents {
     this.#early.delete(document);
     const source = held.source ?? must(this.#hello).source;
     if (held.source !== undefined) exchange.met(document, source);
-    // At rest everywhere clocks are of no use, and hearing them would wake the document.
+    // If the document is final everywhere, clocks are not needed and would only keep it active.
     if (open > 0 || head.tentative || this.#host.askedElsewhere(document, this) > 0) {
       const others = new Map(clocks);
       others.delete(exchange.sourceOf(document));
@@ -380,7 +381,7 @@ export class TrubaLink implements MessageLinkEvents {
     this.#host.alike(document, exchange.memberSaid(document, source, held), this);
   }
 
-  /** A document that cannot be used is no reason to lose the link. */
+  /** Runs `work`, recording any error instead of closing the link over one unusable document. */
   #guarded(document: string, work: () => void): void {
     try {
       work();
@@ -390,9 +391,9 @@ export class TrubaLink implements MessageLinkEvents {
     }
   }
 
-  #offended(told: string): void {
-    if (this.trouble === told) return;
-    this.trouble = told;
-    this.#host.logger.warn({ peer: this.link.remote, source: this.source }, told);
+  #reportOffence(problemText: string): void {
+    if (this.trouble === problemText) return;
+    this.trouble = problemText;
+    this.#host.logger.warn({ peer: this.link.remote, source: this.source }, problemText);
   }
 }

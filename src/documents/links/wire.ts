@@ -1,10 +1,10 @@
 /**
- * The text of all messages on links.
+ * Encodes and decodes all link messages.
  *
- *     to and from plain peers, one transaction a message:
+ *     to and from plain peers, one transaction per message:
  *       {"Source":"a","Id":1,"Payload":"[{\"op\":…}]"}
  *
- *     between Truba nodes, an array is transactions, an object is about them:
+ *     between Truba nodes, an array holds transactions and an object is a control message:
  *       [{"Source":"a","Id":1,"Payload":"…"},{"Document":"notes","Source":"b","Id":7,"Payload":"…"}]
  *       {"type":"hello","version":1,"source":"a","node":81,"run":"5f…","via":"10.0.0.2:8080",
  *         "cluster":"c4…","member":"a"}
@@ -18,7 +18,7 @@
  *       {"type":"base","document":"notes","part":1,"parts":2,"text":"…"}
  *       {"type":"ping","at":12.5}          {"type":"pong","at":12.5,"wallMs":1767225600000}
  *
- * A reader ignores unknown members and message types.
+ * A reader ignores unknown fields and message types.
  */
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -42,34 +42,35 @@ export interface Hello {
   readonly version: number;
   readonly source: Source;
   readonly node: number;
-  /** This run of the node: another run of it has other links. */
+  /** The id of this run of the node, which distinguishes its links from those of earlier runs. */
   readonly run: string;
   /** The dialed address as configured; empty from the accepting side. */
   readonly via: string;
-  /** The id of its cluster. Version 0.4.0 sends neither this nor `member`. */
+  /** The id of the sender's cluster. Version 0.4.0 sends neither this nor `member`. */
   readonly cluster?: string;
-  /** Its source in that cluster's list of members. */
+  /** The sender's source in that cluster's member list. */
   readonly member?: Source;
 }
 
-/** How one document stands at the speaker. */
+/** The sender's state of one document. */
 export interface DocumentHeld {
   readonly document: string;
-  /** Where it is not the node's own name. */
+  /** The sender's source name in this document, if it differs from the node's own name. */
   readonly source?: Source;
   readonly vclock: VectorClock;
   readonly clocks: PeerClocks;
   readonly hash: string | null;
-  /** Members that hold the same, as far as the speaker knows. */
+  /** The members that the sender knows to hold the same transactions. */
   readonly alike: readonly Source[];
   /**
-   * Above 0 the sender asks for a report in return, because it has tentative or unconfirmed
-   * transactions. The number is the hops left: only a third node may know a member's clock.
+   * If above 0, the sender requests a report in return, because it has tentative or unconfirmed
+   * transactions. The value is the number of hops left, since a member's clock may be known only to
+   * a third node.
    */
   readonly open: number;
 }
 
-/** The document's transactions were refused. */
+/** Reports that the document's transactions were rejected. */
 export interface RefuseMessage {
   readonly type: "refuse";
   readonly document: string;
@@ -78,11 +79,11 @@ export interface RefuseMessage {
   readonly retryMs: number;
 }
 
-/** A piece of the base of a document whose history was given up. */
+/** A piece of the base of a document whose history was trimmed. */
 export interface BasePart {
   readonly type: "base";
   readonly document: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly part: number;
   readonly parts: number;
   readonly text: string;
@@ -90,17 +91,17 @@ export interface BasePart {
 
 export type Control =
   | Hello
-  /** The sources to which the speaker has links itself. */
+  /** The sources that the sender has direct links to. */
   | { readonly type: "direct"; readonly sources: readonly Source[] }
-  /** The Truba nodes that the speaker knows: said before clocks that count without them. */
+  /** The Truba nodes that the sender knows. Must be sent before any clock that depends on them. */
   | {
       readonly type: "known";
       readonly sources: readonly Source[];
-      /** The sources that its cluster has removed. */
+      /** The sources that the sender's cluster has removed. */
       readonly removed?: readonly Source[];
     }
   | { readonly type: "have"; readonly documents: readonly DocumentHeld[] }
-  /** The speaker has told of all documents that it has. */
+  /** The sender has reported all of its documents. */
   | { readonly type: "ready" }
   /** Requests a resend of each source after the given count. */
   | { readonly type: "want"; readonly document: string; readonly from: VectorClock }
@@ -109,21 +110,21 @@ export type Control =
   | { readonly type: "ping"; readonly at: number }
   | { readonly type: "pong"; readonly at: number; readonly wallMs: number };
 
-/** A message of a Truba node. `unknown` may come from a later version. */
+/** A decoded message from a Truba node. An `unknown` message may come from a later version. */
 export type Decoded =
   | { readonly kind: "transactions"; readonly transactions: readonly PlacedOnWire[] }
   | { readonly kind: "control"; readonly control: Control }
   | { readonly kind: "unknown" }
   | { readonly kind: "broken"; readonly problem: string };
 
-/** A message of a plain peer. */
+/** A decoded message from a plain peer. */
 export interface PlainDecoded {
   readonly transactions: readonly WireTransaction[];
-  /** Why some of it, or all, is no transaction; absent: nothing is wrong. */
+  /** Why part or all of the message is not a valid transaction. Absent if it is all valid. */
   readonly problem?: string;
 }
 
-/** The three fields, and the document unless it is the default one. */
+/** Encodes Source, Id and Payload, plus Document unless it is the default document. */
 export function transactionText(
   { source, id, payload }: WireTransaction,
   document: string = defaultDocument,
@@ -156,7 +157,7 @@ function heldJson({ document, source, vclock, clocks, hash, alike, open }: Docum
   };
 }
 
-/** A plain peer's message: one transaction, or an array of them. Never throws. */
+/** Decodes a plain peer's message: one transaction, or an array of them. Never throws. */
 export function decodePlain(text: string): PlainDecoded {
   const parsed = parsedJson(text);
   if (parsed === undefined) return { transactions: [], problem: "a message is not JSON" };
@@ -170,7 +171,7 @@ export function decodePlain(text: string): PlainDecoded {
   return problem === undefined ? { transactions } : { transactions, problem };
 }
 
-/** A message of a Truba node. Never throws. */
+/** Decodes a message from a Truba node. Never throws. */
 export function decodeMessage(text: string): Decoded {
   const parsed = parsedJson(text);
   if (parsed === undefined) return broken("a message is not JSON");
@@ -188,18 +189,19 @@ export function decodeMessage(text: string): Decoded {
 
 function decodeControl(parsed: Members): Decoded {
   const { type } = parsed;
-  if (typeof type !== "string") return broken("a message is neither an array nor has it a type");
+  if (typeof type !== "string")
+    return broken("a message is neither an array nor an object with a type");
   const read = Object.hasOwn(readers, type) ? readers[type as Control["type"]] : undefined;
   if (read === undefined) return { kind: "unknown" };
   const control = read(parsed);
   return control === undefined
-    ? broken(`a message of type ${type} has not the form of one`)
+    ? broken(`a message of type ${type} is malformed`)
     : { kind: "control", control };
 }
 
 type Members = Readonly<Record<string, unknown>>;
 
-/** One for each type; `undefined`: it has not the form. */
+/** One decoder per message type. Each returns `undefined` for a malformed message. */
 const readers: { readonly [Type in Control["type"]]: (value: Members) => Control | undefined } = {
   hello({ version, source, node, run, via, cluster, member }) {
     if (!isCount(version) || !isSource(source) || !isCount(node)) return undefined;
@@ -257,17 +259,21 @@ function transactionOf(value: unknown): WireTransaction | string {
   if (!isSource(source)) return `Source is ${shown(source)}`;
   if (!isCount(id)) return `Id is ${shown(id)}`;
   if (typeof payload !== "string") return `Payload is ${shown(payload)}`;
-  // UTF-8 has no form for a lone surrogate, so memory and disk would differ.
-  return { source, id, payload: loneSurrogates.test(payload) ? mended(payload) : payload };
+  // UTF-8 cannot encode a lone surrogate, so memory and disk would otherwise differ.
+  return {
+    source,
+    id,
+    payload: loneSurrogates.test(payload) ? replaceLoneSurrogates(payload) : payload,
+  };
 }
 
 const loneSurrogates = /\p{Surrogate}/u;
 
-function mended(text: string): string {
+function replaceLoneSurrogates(text: string): string {
   return text.replaceAll(/\p{Surrogate}/gu, "\ufffd");
 }
 
-/** A count by source; `undefined`: it is none. */
+/** Parses a vector clock. Returns `undefined` if the value is not one. */
 export function vclockOf(value: unknown): VectorClock | undefined {
   if (!isPlainObject(value)) return undefined;
   const entries: [Source, number][] = [];
@@ -311,7 +317,7 @@ function membersOf(value: unknown): Members {
   return isPlainObject(value) ? (value as Members) : {};
 }
 
-/** `undefined`: the text is not JSON. */
+/** Returns `undefined` if the text is not JSON. */
 function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text) as unknown;

@@ -1,4 +1,6 @@
-/** Makes this node's transactions: users' patches, which must apply now, and records for peers. */
+/**
+ * Creates this node's transactions: user patches, which must apply cleanly, and records for peers.
+ */
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../base/json.ts";
 import { type Patch, decodePatch, operationJson } from "../../patch/patch.ts";
@@ -14,11 +16,13 @@ import { decodePayload, payloadText, recordText, refuseMetadata } from "./payloa
 import { rejectionOf } from "./rejection.ts";
 import type { IssueOptions } from "./replica-answers.ts";
 
-/** A payload of this length is read back, to prove that peers can. Shorter is within all limits. */
-const surelyReadable = 400;
+/**
+ * Longer payloads are decoded again to check that peers can read them. Shorter ones fit all limits.
+ */
+const verifyFromLength = 400;
 
 export class Author {
-  /** While set, only transactions of plain peers call for records. */
+  /** While set, only transactions from plain peers trigger records. */
   defersAnswers = false;
   readonly #clock: HybridClock;
   readonly #ledger: Ledger;
@@ -42,7 +46,9 @@ export class Author {
     return { patch: upsert, operations: upsert.map(operationJson) };
   }
 
-  /** `undefined`: the patch is empty. A rejection: nothing was made. */
+  /**
+   * Returns the new entry, a rejection if nothing was created, or `undefined` for an empty patch.
+   */
   issue(
     given: readonly Json[],
     options: IssueOptions,
@@ -52,13 +58,13 @@ export class Author {
     if (self.held.size > 0)
       throw new TrubaError(
         "SOURCECONFLICT",
-        `transactions that source ${JSON.stringify(self.source)} made before are still on their way from peers; try again`,
+        `earlier transactions of source ${JSON.stringify(self.source)} are still arriving from peers; try again`,
       );
     const { patch, operations } = this.decode(given, options);
     if (patch.length === 0) return undefined;
     const metadata = this.#metadata({});
     const payload = payloadText(operations, metadata);
-    if (payload.length >= surelyReadable) {
+    if (payload.length >= verifyFromLength) {
       const { malformed } = decodePayload(payload);
       if (malformed !== undefined)
         throw new TrubaError("TOOLARGE", `the patch cannot be sent: ${malformed}`);
@@ -72,7 +78,7 @@ export class Author {
     return entry;
   }
 
-  /** An own record, to be folded with the batch. */
+  /** Creates a record of this node, to be folded with the batch. */
   record(batch: Batch, parts: Omit<OrderMetadata, "stamp">, arrivedMs: number): void {
     const metadata = this.#metadata(parts);
     const payload = recordText(metadata);
@@ -82,7 +88,7 @@ export class Author {
     this.#ledger.conclude(batch);
   }
 
-  /** Issues the records that a batch calls for: adoptions, and answers to evictions. */
+  /** Issues the records that a batch requires: adoptions, and answers to evictions. */
   answer(batch: Batch, arrivedMs: number): void {
     const { evictions, self } = this.#ledger;
     if (evictions.cutOf(self.source) !== undefined || self.held.size > 0) return;

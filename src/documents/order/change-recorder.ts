@@ -1,4 +1,4 @@
-/** Records the effect of one call as a patch for watchers, unless that grows too long. */
+/** Records the effect of one call as a patch for watchers, unless the patch grows too long. */
 import { limits } from "../../base/limits.ts";
 import type { Json } from "../../base/json.ts";
 import { type ParsedOperation, type Patch, operationJson } from "../../patch/patch.ts";
@@ -10,17 +10,19 @@ import type { OrderEntry } from "./order-entry.ts";
 import { sameVerdict } from "./rejection.ts";
 
 export interface FoldChange {
-  /** Transactions that were undone, and done again, because something came to stand before them. */
+  /** The number of transactions undone and reapplied because another was inserted before them. */
   readonly undone: number;
-  /** All new transactions came to stand at the end. */
+  /** Whether all new transactions were appended at the end. */
   readonly appendedOnly: boolean;
-  /** A JSON Patch from the old document to the new; `undefined`: too many operations. */
+  /**
+   * A JSON Patch from the old document to the new, or `undefined` if it has too many operations.
+   */
   readonly operations: readonly Json[] | undefined;
   /** Verdicts that are new, have changed, or have become final. */
   readonly verdicts: readonly VerdictOf[];
 }
 
-/** Nothing happened. */
+/** A change with no effect. */
 export const noChange: FoldChange = {
   undone: 0,
   appendedOnly: true,
@@ -29,7 +31,7 @@ export const noChange: FoldChange = {
 };
 
 export class ChangeRecorder {
-  /** How many were undone, to be done again. */
+  /** The number of transactions that were undone in order to be reapplied. */
   undone = 0;
   #appendedOnly = true;
   #operations: ParsedOperation[] | undefined = [];
@@ -41,12 +43,14 @@ export class ChangeRecorder {
     if (operations > limits.documentChangeMaxOperations) this.#operations = undefined;
   }
 
-  /** Something new comes to stand before something old. */
+  /** Records that a new transaction was inserted before an existing one. */
   insert(): void {
     this.#appendedOnly = false;
   }
 
-  /** The strict form of a patch, taken before it is applied. `undefined`: recording has stopped. */
+  /**
+   * Returns a patch's strict form; call before applying it. `undefined` once recording has stopped.
+   */
   shown(patch: Patch, tree: Tree, lenient: boolean): Patch | undefined {
     if (this.#operations === undefined) return undefined;
     return lenient && patch.some(({ op }) => op === "replace") ? upsertPatch(tree, patch) : patch;
@@ -56,22 +60,22 @@ export class ChangeRecorder {
     this.#write(patch);
   }
 
-  /** About to be undone. */
+  /** Records an undo. Call before performing it. */
   undid(undo: Undo): void {
     if (this.#operations !== undefined) this.#write(undo.inverse());
   }
 
-  /** A new transaction is at its place. */
+  /** Records that a new transaction has been placed. */
   fresh(entry: OrderEntry): void {
     this.#verdicts.push(verdictOf(entry, false));
   }
 
-  /** A placed transaction is about to move. */
+  /** Records that a placed transaction is about to move. */
   moved(entry: OrderEntry): void {
     this.#moved.add(entry);
   }
 
-  /** A new or moved transaction is at its place. */
+  /** Records that a new or moved transaction has been placed. */
   arrived(entry: OrderEntry, before: Verdict): void {
     if (this.#moved.has(entry)) this.redid(entry, before);
     else this.fresh(entry);
@@ -94,7 +98,7 @@ export class ChangeRecorder {
     const operations = this.#operations;
     if (operations === undefined) return;
     for (const operation of patch) {
-      // A test tells nothing.
+      // A `test` operation changes nothing, so watchers do not need it.
       if (operation.op !== "test") operations.push(operation);
     }
     this.expect(operations.length);

@@ -4,8 +4,8 @@
  *
  *     rejected   a transaction failed; the winner last wrote the failing path, seen or not
  *     shadowed   a later, concurrent transaction wrote another value at or above the path
- *     drift      an earlier, concurrent transaction shifted the array, so an index means
- *                another element than its author saw
+ *     drift      an earlier, concurrent transaction shifted the array, so an index refers to
+ *                a different element than its author saw
  *
  * Plain peers send no vector clocks, so they count as concurrent with all others. Their overwrites
  * may have been intended.
@@ -21,16 +21,16 @@ import { countIn } from "../vector-clock.ts";
 import type { Conflict, PlacedTransaction, Rejection } from "../vocabulary.ts";
 import { type LostWrite, type Write, WriteMap, sameOrNothing, valueAt } from "./write-map.ts";
 
-/** Values of conflicts that are heavier are left out. */
+/** Larger values are omitted from a conflict report. */
 const shownMaxWeight = 1_024;
 
-/** Reference tokens that are gone through; transactions before these are left out. */
+/** The maximum number of JSON Pointer tokens examined. Earlier transactions are skipped. */
 const tokensMaxCount = 50_000;
 
-/** The same bound on the total weight of values. */
+/** A similar limit on the total size of the values examined. */
 const valuesMaxBytes = 33_554_432;
 
-/** Reasons for which a write may be to blame: of the others the patch itself is. */
+/** Rejection reasons that an earlier write can cause. Any other is a fault of the patch itself. */
 const blamed: ReadonlySet<string> = new Set([
   "missing",
   "not-container",
@@ -45,7 +45,8 @@ const blamed: ReadonlySet<string> = new Set([
  */
 export function findConflicts(transactions: readonly PlacedTransaction[], value: Json): Conflict[] {
   const search = new Search(value);
-  for (const { transaction, patch } of affordable(transactions)) search.take(transaction, patch);
+  for (const { transaction, patch } of latestWithinLimits(transactions))
+    search.take(transaction, patch);
   return search.found.slice(-limits.documentHistoryMaxCount);
 }
 
@@ -53,7 +54,7 @@ class Search {
   readonly found: Conflict[] = [];
   readonly #value: Json;
   readonly #map: WriteMap;
-  /** How many transactions were taken. */
+  /** The number of transactions processed so far. */
   #taken = 0;
 
   constructor(value: Json) {
@@ -79,11 +80,15 @@ class Search {
         return;
       case "replace":
         this.#drift(write, path, false, value);
-        this.#lose(this.#map.overwrite(path, { ...write, value }), { ...write, value }, path);
+        this.#reportShadowed(
+          this.#map.overwrite(path, { ...write, value }),
+          { ...write, value },
+          path,
+        );
         return;
       case "remove":
         this.#drift(write, path, false);
-        this.#lose(
+        this.#reportShadowed(
           this.#takeOut(path, { ...write, value: undefined }),
           { ...write, value: undefined },
           path,
@@ -109,12 +114,12 @@ class Search {
     }
   }
 
-  /** As `add` does: inserts into an array, or overwrites. */
+  /** Inserts into an array or overwrites a value, like the `add` operation. */
   #put(path: readonly string[], write: Write, value?: Json): void {
     const inserts = this.#map.isElement(path);
     this.#drift(write, path, inserts, value);
     if (inserts) this.#map.insert(path, write);
-    else this.#lose(this.#map.overwrite(path, write), write, path);
+    else this.#reportShadowed(this.#map.overwrite(path, write), write, path);
   }
 
   #takeOut(path: readonly string[], write: Write): readonly LostWrite[] {
@@ -123,8 +128,8 @@ class Search {
       : this.#map.overwrite(path, write);
   }
 
-  /** `write` has come over these. */
-  #lose(lost: readonly LostWrite[], write: Write, path: readonly string[]): void {
+  /** Reports conflicts for the earlier writes that `write` has overwritten. */
+  #reportShadowed(lost: readonly LostWrite[], write: Write, path: readonly string[]): void {
     for (const { write: earlier, rest } of lost) {
       if (!areConcurrent(earlier.transaction, write.transaction)) continue;
       if (
@@ -133,7 +138,7 @@ class Search {
         sameOrNothing(valueAt(write.value, rest), earlier.value)
       )
         continue;
-      const over = rest.length === 0 ? "" : `, with all of ${quoted(path)}`;
+      const over = rest.length === 0 ? "" : `, along with all of ${quoted(path)}`;
       this.found.push({
         kind: "shadowed",
         path: pointerText(earlier.path),
@@ -141,7 +146,7 @@ class Search {
         winner: nameOf(write.transaction),
         ...short("lost", earlier.value),
         ...short("kept", valueAt(this.#value, [...path, ...rest])),
-        text: `${idOf(write.transaction)} ${isRemoval(write) ? "removed" : "wrote over"} ${quoted(earlier.path)} of ${idOf(earlier.transaction)}${over}; ${ignorance(write.transaction)}`,
+        text: `${idOf(write.transaction)} ${isRemoval(write) ? "removed" : "overwrote"} ${quoted(earlier.path)} of ${idOf(earlier.transaction)}${over}; ${visibilityText(write.transaction)}`,
       });
     }
   }
@@ -160,7 +165,7 @@ class Search {
       winner: nameOf(earlier),
       ...short("lost", value),
       ...short("kept", valueAt(this.#value, path)),
-      text: `elements of ${quoted(path.slice(0, mover.depth))} had been moved by ${idOf(earlier)} when ${idOf(transaction)} spoke of number ${path[mover.depth]}; ${ignorance(transaction)}`,
+      text: `elements of ${quoted(path.slice(0, mover.depth))} had been moved by ${idOf(earlier)} when ${idOf(transaction)} referred to index ${path[mover.depth]}; ${visibilityText(transaction)}`,
     });
   }
 
@@ -178,17 +183,17 @@ class Search {
     }
     const earlier = write.transaction;
     const known = areConcurrent(earlier, transaction)
-      ? ignorance(transaction)
-      : "its author had seen that";
+      ? visibilityText(transaction)
+      : "its author had seen that change";
     this.found.push({
       ...common,
       winner: nameOf(earlier),
-      text: `${verdict.text}; ${idOf(earlier)} ${isRemoval(write) ? "removed" : "wrote"} ${quoted(write.path)} before; ${known}`,
+      text: `${verdict.text}; ${idOf(earlier)} ${isRemoval(write) ? "removed" : "wrote"} ${quoted(write.path)} earlier; ${known}`,
     });
   }
 }
 
-/** The authors differ, and neither had seen the other's transaction. */
+/** Whether the authors differ and neither had seen the other's transaction. */
 function areConcurrent(a: PlacedTransaction, b: PlacedTransaction): boolean {
   return a.source !== b.source && !hasSeen(a, b) && !hasSeen(b, a);
 }
@@ -197,8 +202,8 @@ function hasSeen({ seen }: PlacedTransaction, { source, id }: PlacedTransaction)
   return countIn(seen ?? null, source) >= id;
 }
 
-/** The last transactions, as far as going through them costs a bounded time. */
-function affordable(
+/** Returns the latest transactions that can be examined within the limits above. */
+function latestWithinLimits(
   transactions: readonly PlacedTransaction[],
 ): { readonly transaction: PlacedTransaction; readonly patch: Patch }[] {
   const taken: { readonly transaction: PlacedTransaction; readonly patch: Patch }[] = [];
@@ -217,7 +222,7 @@ function affordable(
   return taken.toReversed();
 }
 
-/** Empty for a malformed transaction. */
+/** Returns an empty patch for a malformed transaction. */
 function patchOf({ operations }: PlacedTransaction): Patch {
   try {
     return decodePatch(operations);
@@ -247,10 +252,10 @@ function isRemoval(write: Write): boolean {
   return "value" in write && write.value === undefined;
 }
 
-function ignorance({ seen }: PlacedTransaction): string {
+function visibilityText({ seen }: PlacedTransaction): string {
   return seen === undefined
-    ? "what its author had seen is not known"
-    : "its author had not seen that";
+    ? "it is not known which changes its author had seen"
+    : "its author had not seen that change";
 }
 
 function quoted(path: readonly string[]): string {

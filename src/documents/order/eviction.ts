@@ -1,14 +1,14 @@
 /**
- * Members that are gone for good, and up to where their transactions count.
+ * Tracks permanently evicted members, and the cut: the last of their transactions that counts.
  *
  *     asked ──(all named members have answered)──► cut known ──(all up to the cut are here)──► gone
  *
  * A request (record `e`) names the members that must answer. Each answers (record `f`) with its
- * count of the evicted member's transactions, and takes no more until the cut is known. A named
- * member that is itself gone need not answer: any answer of its would be here.
+ * count of the evicted member's transactions, and accepts no more until the cut is known. A named
+ * member that is itself gone need not answer: any answer that it gave has already arrived.
  *
  * The cut is the greatest answer over all fully answered requests. If A holds 5 and B holds 7, the
- * cut is 7: A fetches 6 and 7 from B, and both refuse 8.
+ * cut is 7: A fetches 6 and 7 from B, and both reject 8.
  *
  * Invariant: a known cut never decreases, so transactions accepted under it stay.
  */
@@ -37,18 +37,18 @@ export class Evictions {
     return this.#evictions.keys();
   }
 
-  /** The eviction was requested. */
+  /** Whether the source's eviction has been requested. */
   isAsked(source: Source): boolean {
     const eviction = this.#evictions.get(source);
     return eviction !== undefined && (eviction.asked.length > 0 || eviction.cut !== undefined);
   }
 
-  /** `undefined`: not known. */
+  /** Returns `undefined` if the cut is not known. */
   cutOf(source: Source): number | undefined {
     return this.#evictions.get(source)?.cut;
   }
 
-  /** A request that names these members, in any order, is there already. */
+  /** Whether a request that names these members, in any order, already exists. */
   isAskedOf(source: Source, members: readonly Source[]): boolean {
     const names = [...members].sort().join("\0");
     return (this.#evictions.get(source)?.asked ?? []).some(
@@ -56,7 +56,7 @@ export class Evictions {
     );
   }
 
-  /** A request names `self`, and all its members have answered or can do so. */
+  /** Whether a request names `self`, and all of its members have answered or still can. */
   isUnderWay(source: Source, self: Source, canAnswer: (member: Source) => boolean): boolean {
     const eviction = this.#evictions.get(source);
     return (eviction?.asked ?? []).some(
@@ -70,31 +70,31 @@ export class Evictions {
     this.#of(source).asked.push(members);
   }
 
-  /** `member` holds `count` transactions of `source`. Its first answer counts. */
+  /** Records that `member` holds `count` transactions of `source`. Only its first answer counts. */
   freeze(member: Source, source: Source, count: number): void {
     const { frozen } = this.#of(source);
     if (!frozen.has(member)) frozen.set(member, count);
   }
 
-  /** `member` has said how many of `source` it holds. */
+  /** Whether `member` has reported how many transactions of `source` it holds. */
   hasAnswered(member: Source, source: Source): boolean {
     return this.#evictions.get(source)?.frozen.has(member) === true;
   }
 
-  /** The cut as another replica of the same document had found it. */
+  /** Records a cut that a previous replica of the same document determined. */
   know(source: Source, cut: number): void {
     const eviction = this.#of(source);
     eviction.cut = Math.max(eviction.cut ?? 0, cut);
   }
 
-  /** How many transactions of `source` the node called `self` may take. */
+  /** The maximum number of transactions of `source` that the node named `self` may accept. */
   bound(source: Source, self: Source): number {
     const eviction = this.#evictions.get(source);
     if (eviction === undefined) return Infinity;
     return eviction.cut ?? eviction.frozen.get(self) ?? Infinity;
   }
 
-  /** Sources of which `self` still has to say how many it holds. */
+  /** The sources for which `self` has yet to report its transaction count. */
   unanswered(self: Source): Source[] {
     const sources: Source[] = [];
     for (const [source, { asked, frozen }] of this.#evictions) {
@@ -104,7 +104,7 @@ export class Evictions {
     return sources;
   }
 
-  /** Computes the cuts. `count` gives the number of a source's transactions here. */
+  /** Computes the cuts. `count` returns the number of a source's transactions held locally. */
   update(count: (source: Source) => number): void {
     for (let changed = true; changed;) {
       changed = false;
@@ -117,7 +117,7 @@ export class Evictions {
     }
   }
 
-  /** Its cut is known and reached. */
+  /** Whether the source's cut is known and all transactions up to it have arrived. */
   isGone(source: Source, count: number): boolean {
     const cut = this.cutOf(source);
     return cut !== undefined && count >= cut;

@@ -1,9 +1,10 @@
 /**
- * Folds transactions into the document, in place. Each keeps its undo until it is settled.
+ * Folds transactions into the document, in place. Each keeps its undo record until it is settled.
  *
- * A batch of any size costs one undo and one redo from its first place on. See Kleppmann et al., "A
- * highly-available move operation for replicated trees", 2021, §3.3, which redoes per operation. A
- * transaction that fails at its place changes nothing and stays (Bayou, SOSP 1995, §4.3).
+ * A batch of any size costs one undo and one redo, from its first position on. See Kleppmann et
+ * al., "A highly-available move operation for replicated trees", 2021, §3.3, which redoes per
+ * operation. A transaction that fails at its position changes nothing but stays in the order
+ * (Bayou, SOSP 1995, §4.3).
  */
 import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
@@ -27,7 +28,7 @@ import type { ReplicaBase } from "./replica-base.ts";
 
 /** The plan of one merge. */
 export interface FoldPlan {
-  /** The first place that changes, as index into the order. */
+  /** The first position that changes, as an index into the order. */
   readonly low: number;
   readonly fresh: readonly OrderEntry[];
   readonly moved: readonly Restamp[];
@@ -39,14 +40,14 @@ export class Fold {
   readonly #strict = { upsert: false, maxWeight: limits.documentMaxBytes };
   readonly #maxTail: number;
   readonly #onSettled: (entry: OrderEntry) => void;
-  /** In the order; those before have left memory. */
+  /** The entries in memory, in order. Earlier entries have been released. */
   #order: OrderEntry[] = [];
-  /** How many have left memory. */
+  /** The number of entries released from memory. */
   #before: number;
-  /** The length of the settled prefix of `#order`. `#lastSettled` may have left memory. */
+  /** The length of the settled prefix of `#order`. `#lastSettled` may have been released. */
   #settled = 0;
   #lastSettled: OrderKey | undefined;
-  /** The last transaction that has left memory. */
+  /** The last transaction that was released from memory. */
   lastBefore: OrderKey | undefined;
   #rejected: number;
   #settledRejected: number;
@@ -54,7 +55,7 @@ export class Fold {
   /** Changes whenever the document may have changed. */
   version = 0;
 
-  /** `onSettled` is told of each that is settled, in order. */
+  /** `onSettled` is called for each entry that becomes settled, in order. */
   constructor(options: {
     readonly lenient: boolean;
     readonly maxTail: number;
@@ -102,7 +103,7 @@ export class Fold {
     return this.#lastSettled;
   }
 
-  /** How many have left memory. */
+  /** The number of entries released from memory. */
   get before(): number {
     return this.#before;
   }
@@ -112,7 +113,7 @@ export class Fold {
     return this.#order;
   }
 
-  /** The entries without a stamp, all at the end. */
+  /** The entries without a stamp, which are all at the end of the order. */
   unadopted(): OrderEntry[] {
     const order = this.#order;
     let from = order.length;
@@ -120,7 +121,7 @@ export class Fold {
     return order.slice(from);
   }
 
-  /** Plans a merge without changing the fold. `undefined`: it reaches into the settled part. */
+  /** Plans a merge without changing the fold. Returns `undefined` if it affects settled entries. */
   plan(fresh: OrderEntry[], moved: readonly Restamp[]): FoldPlan | undefined {
     sortByKey(fresh);
     let low = this.#order.length;
@@ -145,7 +146,7 @@ export class Fold {
     return { low, fresh, moved };
   }
 
-  /** Carries out a plan. */
+  /** Executes a merge plan. */
   merge({ low, fresh, moved }: FoldPlan, change: ChangeRecorder): void {
     if (fresh.length === 0 && moved.length === 0) return;
     const order = this.#order;
@@ -168,9 +169,9 @@ export class Fold {
       }
       const tail = order.slice(low).filter(({ placed }) => placed);
       order.length = low;
-      const coming = moved.length === 0 ? fresh : [...fresh, ...moved.map(({ entry }) => entry)];
-      if (coming !== fresh) sortByKey(coming as OrderEntry[]);
-      this.#redo(tail, coming, change);
+      const incoming = moved.length === 0 ? fresh : [...fresh, ...moved.map(({ entry }) => entry)];
+      if (incoming !== fresh) sortByKey(incoming as OrderEntry[]);
+      this.#redo(tail, incoming, change);
     }
     this.version++;
     this.#boundTail();
@@ -207,13 +208,13 @@ export class Fold {
     return undefined;
   }
 
-  /** Says why a patch would fail now; changes nothing. */
+  /** Returns why a patch would currently fail, if it would. Changes nothing. */
   tryStrictly(patch: Patch): PatchFailure | undefined {
     const preview = this.preview(patch, () => undefined);
     return "failure" in preview ? preview.failure : undefined;
   }
 
-  /** Runs `look` on the document as it would be behind the patch; changes nothing. */
+  /** Runs `look` on the document as it would be after the patch. Changes nothing. */
   preview<T>(
     patch: Patch,
     look: () => T,
@@ -226,23 +227,23 @@ export class Fold {
     return { seen };
   }
 
-  /** Runs `look` on the document after its first `place` transactions, at least `settled`. */
+  /** Runs `look` on the document as of its first `place` transactions (at least `settled`). */
   lookAt<T>(place: number, look: () => T): T {
     const low = place - this.#before;
-    assert(low >= this.#settled, "what is settled cannot be undone");
+    assert(low >= this.#settled, "settled transactions cannot be undone");
     const order = this.#order;
     for (let at = order.length - 1; at >= low; at--) order[at]?.undo?.revert(this.tree);
     const seen = look();
-    for (let at = low; at < order.length; at++) this.#again(must(order[at]));
+    for (let at = low; at < order.length; at++) this.#reapply(must(order[at]));
     return seen;
   }
 
   /**
-   * Fills a fresh fold with entries, given in any order. Undo is kept for the last
-   * `maxTail`, and from `keep` on, where a merge is about to insert.
+   * Fills an empty fold with entries, given in any order. Undo records are kept for the last
+   * `maxTail` entries, and from `keep` on, where a merge is about to insert.
    */
   restore(entries: OrderEntry[], keep?: OrderKey): void {
-    assert(this.#order.length === 0, "only a fresh fold is restored");
+    assert(this.#order.length === 0, "only an empty fold can be restored");
     sortByKey(entries);
     this.#order = entries;
     const beyond = entries.length - this.#maxTail;
@@ -262,7 +263,7 @@ export class Fold {
   finalize(frontier: Stamp): readonly OrderEntry[] {
     const became: OrderEntry[] = [];
     if (this.#final < this.#before) {
-      // Left memory without being final, for there were too many. They become it all at once.
+      // Entries released before they were final, to bound memory, become final all at once.
       if (!isFinal(must(this.lastBefore), frontier)) return became;
       this.#final = this.#before;
     }
@@ -276,7 +277,9 @@ export class Fold {
     return became;
   }
 
-  /** Drops the first `places` entries, all settled, in one step: the rest must be copied. */
+  /**
+   * Drops the first `places` entries, all settled. Done in one step, because it copies the rest.
+   */
   trim(places: number): void {
     const gone = places - this.#before;
     if (gone <= 0) return;
@@ -286,10 +289,10 @@ export class Fold {
     this.#settled -= gone;
   }
 
-  /** Where the key stands or would stand among the first `high`. */
+  /** Returns the key's index or insertion point among the first `high` entries. */
   #placeFor(key: OrderKey, high: number): number {
     const order = this.#order;
-    // Most come behind all others.
+    // Fast path: most keys sort after all others.
     const last = order[high - 1];
     if (last === undefined || compareKeys(last, key) < 0) return high;
     return prefixLength(order, (entry) => compareKeys(entry, key) < 0);
@@ -308,14 +311,18 @@ export class Fold {
     change.undone += order.length - low;
   }
 
-  /** Two sorted runs, merged and done. */
-  #redo(tail: readonly OrderEntry[], coming: readonly OrderEntry[], change: ChangeRecorder): void {
+  /** Merges two sorted lists of entries and applies them. */
+  #redo(
+    tail: readonly OrderEntry[],
+    incoming: readonly OrderEntry[],
+    change: ChangeRecorder,
+  ): void {
     const order = this.#order;
     let old = 0;
     let fresh = 0;
-    while (old < tail.length || fresh < coming.length) {
+    while (old < tail.length || fresh < incoming.length) {
       const a = tail[old];
-      const b = coming[fresh];
+      const b = incoming[fresh];
       if (b === undefined || (a !== undefined && compareKeys(a, b) < 0)) {
         const entry = must(a);
         old++;
@@ -337,7 +344,7 @@ export class Fold {
     entry.placed = true;
     const { patch } = entry;
     if (patch === undefined) {
-      // A record, or malformed: the verdict stands.
+      // A record or a malformed transaction keeps its verdict.
       if (entry.verdict.kind === "rejected") this.#rejected++;
       return;
     }
@@ -355,12 +362,12 @@ export class Fold {
     }
   }
 
-  /** The same as before at the same place, only looked past. */
-  #again(entry: OrderEntry): void {
+  /** Reapplies an entry at the same position, after `lookAt` has temporarily undone it. */
+  #reapply(entry: OrderEntry): void {
     if (entry.undo === undefined || entry.patch === undefined) return;
     entry.undo = new Undo();
     const failure = this.tree.apply(entry.patch, entry.undo, this.#lenient);
-    assert(failure === undefined, "what was done at a place can be done there again");
+    assert(failure === undefined, "a patch must apply again at the same position");
   }
 
   #settleNext(): void {
@@ -376,7 +383,7 @@ export class Fold {
 
   #boundTail(): void {
     while (this.#order.length - this.#settled > this.#maxTail) {
-      // An unadopted transaction is going to move.
+      // An unadopted transaction will move, so it cannot be settled.
       if (this.#order[this.#settled]?.ms === Infinity) return;
       this.#settleNext();
     }

@@ -3,7 +3,7 @@
  * 5): wall time while that advances, otherwise a counter. All documents of a node share it.
  *
  * Invariant: `next()` is later than every stamp returned or observed before. A peer's fast clock
- * pulls ours forward; that is shown, never refused.
+ * pulls this one forward. The skew is reported, but the peer's stamps are never rejected.
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
@@ -15,7 +15,7 @@ export class HybridClock {
   #ms: number;
   #counter: number;
 
-  /** Nothing is issued at or before `floor`. */
+  /** No stamp is issued at or before `floor`. */
   constructor(clock: Clock, floor: Stamp = { ms: 0, counter: 0 }) {
     this.#clock = clock;
     this.#ms = floor.ms;
@@ -27,7 +27,7 @@ export class HybridClock {
     return { ms: this.#ms, counter: this.#counter };
   }
 
-  /** A stamp for a new transaction, behind all before. */
+  /** Returns a stamp for a new transaction, later than all previous stamps. */
   next(): Stamp {
     const wallMs = this.#clock.wallMs();
     if (wallMs > this.#ms) {
@@ -37,11 +37,11 @@ export class HybridClock {
       this.#ms++;
       this.#counter = 0;
     }
-    assert(this.#ms < stampMaxMs, "the hybrid clock has come to the end of its range, 2^48 ms");
+    assert(this.#ms < stampMaxMs, "the hybrid clock has exceeded its range of 2^48 ms");
     return { ms: this.#ms, counter: this.#counter };
   }
 
-  /** A promise, as late as the wall clock allows: nothing is issued at or before it. */
+  /** Advances to the wall clock and returns a promise: no stamp is issued at or before it. */
   now(): Stamp {
     const wallMs = this.#clock.wallMs();
     if (wallMs > this.#ms) {
@@ -51,7 +51,7 @@ export class HybridClock {
     return { ms: this.#ms, counter: this.#counter };
   }
 
-  /** All further stamps will be later than this. */
+  /** Ensures that all further stamps are later than `stamp`. */
   observe(stamp: Stamp): void {
     if (stamp.ms > this.#ms) {
       this.#ms = stamp.ms;

@@ -24,29 +24,29 @@ import type { ReplicaBase } from "./replica-base.ts";
 import { SourceLog } from "./source-log.ts";
 import { compareStamps } from "./stamp.ts";
 
-/** The intake of one call. */
+/** The transactions and side effects collected during one call. */
 export class Batch {
   /** New transactions to fold, in arrival order. */
   readonly fresh: OrderEntry[] = [];
-  /** The part of `fresh` that this node made. */
+  /** The subset of `fresh` that this node issued. */
   readonly issued: OrderEntry[] = [];
-  /** Placed transactions that got another stamp. */
+  /** Already placed transactions that received a new stamp. */
   readonly restamped = new Map<OrderEntry, Stamp>();
   readonly touched = new Set<SourceLog>();
-  /** Logs of plain peers that got something from a plain peer. */
+  /** The logs that received a transaction from a plain peer. */
   readonly plain = new Set<SourceLog>();
   duplicates = 0;
   readonly forged: { readonly source: Source; readonly id: number }[] = [];
   evicted = 0;
   malformed = 0;
-  /** Something must be taken out, or be taken in again: the replica must be built anew. */
+  /** Set if transactions must be removed or restored, which requires rebuilding the replica. */
   rebuild = false;
 
   get moved(): readonly Restamp[] {
     return [...this.restamped].map(([entry, stamp]) => ({ entry, stamp }));
   }
 
-  /** Where the first of it is to stand. */
+  /** The lowest order key that the batch inserts. */
   lowest(): OrderKey | undefined {
     const keys = this.moved.map(({ entry: { source, id }, stamp }) => ({ ...stamp, source, id }));
     return [...keys, ...this.fresh].sort(compareKeys)[0];
@@ -59,13 +59,13 @@ export class Ledger {
   readonly #clock: HybridClock;
   readonly #logs = new Map<Source, SourceLog>();
   /** Logs that have grown since this node's last transaction. */
-  readonly #unsaid = new Set<SourceLog>();
-  /** Sources of which stored transactions above the cut were passed over. */
-  readonly #passedOver = new Set<Source>();
+  readonly #unreported = new Set<SourceLog>();
+  /** Sources whose stored transactions above the cut were skipped. */
+  readonly #skipped = new Set<Source>();
   /** This node's transactions above the cut of its own eviction. */
   readonly voided: StoredTransaction[] = [];
   #self: SourceLog;
-  /** This node has made a transaction since the document was opened: Ids above are not its past. */
+  /** Set by this node's first transaction since opening. After that, unknown own Ids are forged. */
   issuedSinceOpen = false;
 
   constructor(source: Source, clock: HybridClock, base: ReplicaBase | undefined) {
@@ -101,7 +101,7 @@ export class Ledger {
     return this.#logs.get(source)?.count ?? 0;
   }
 
-  /** Takes a peer's transaction, and converts its wire Id to count from 1. */
+  /** Accepts a peer's transaction, and converts its wire Id to count from 1. */
   take(batch: Batch, transaction: WireTransaction, plain: boolean, arrivedMs: number): void {
     const { source, id: sentId, payload } = transaction;
     if (!isSource(source) || !isWireId(sentId) || typeof payload !== "string") {
@@ -130,13 +130,13 @@ export class Ledger {
     else this.#takeNext(batch, log, payload, plain, arrivedMs);
   }
 
-  /** Takes a stored transaction. Only an eviction can void it. */
+  /** Accepts a stored transaction. Only an eviction can void it. */
   takeStored(batch: Batch, stored: StoredTransaction): void {
     const { source, id, payload } = stored;
     const log = this.log(source);
     if (id <= log.count) return;
     if (id > (this.evictions.cutOf(source) ?? Infinity)) {
-      this.#passedOver.add(source);
+      this.#skipped.add(source);
       if (log === this.#self) this.voided.push(stored);
       return;
     }
@@ -144,7 +144,7 @@ export class Ledger {
     this.#append(batch, log, payload, stored.arrivedMs);
   }
 
-  /** A transaction of this node, which is not in its log yet. */
+  /** Creates this node's next transaction, without adding it to the log. */
   make(parts: {
     readonly payload: string;
     readonly patch: Patch | undefined;
@@ -168,19 +168,19 @@ export class Ledger {
 
   /** Adds the result of {@link make} to this node's log. */
   takeOwn(batch: Batch, entry: OrderEntry, metadata: OrderMetadata): void {
-    assert(entry.source === this.#self.source, "own transactions are of this node");
+    assert(entry.source === this.#self.source, "an own transaction must have this node's source");
     this.#self.append(entry);
-    this.#unsaid.clear();
+    this.#unreported.clear();
     this.issuedSinceOpen = true;
     batch.touched.add(this.#self);
     batch.issued.push(entry);
-    if (entry.record) this.#heed(batch, this.#self.source, metadata, metadata.stamp);
+    if (entry.record) this.#applyRecord(batch, this.#self.source, metadata, metadata.stamp);
   }
 
   /** Other sources' counts that have grown since this node's last transaction. */
   unsaid(): SourceCount[] {
     const seen: SourceCount[] = [];
-    for (const { source, count } of this.#unsaid) {
+    for (const { source, count } of this.#unreported) {
       if (source !== this.#self.source && count > (this.#self.seen.get(source) ?? 0))
         seen.push({ source, count });
     }
@@ -192,12 +192,13 @@ export class Ledger {
     const { members, evictions } = this;
     for (const { source, stamp, count } of batch.touched) {
       members.took(source, stamp, count);
-      // We issue after every stamp held here. Our clock is no bound: a crash may set it back.
+      // This node issues after every stamp it holds. Its clock is no bound, as a crash may reset
+      // it.
       if (stamp !== undefined) members.took(this.#self.source, stamp, this.#self.count);
     }
     if (evictions.size === 0) return;
     const cutsBefore = new Map(
-      [...this.#passedOver].map((source) => [source, evictions.cutOf(source)]),
+      [...this.#skipped].map((source) => [source, evictions.cutOf(source)]),
     );
     evictions.update((source) => this.countOf(source));
     for (const source of evictions.sources()) {
@@ -216,15 +217,15 @@ export class Ledger {
 
   /** The ranges to adopt: the unadopted transactions of sources that a plain peer just sent. */
   toAdopt(batch: Batch, unadopted: readonly OrderEntry[]): AdoptedRange[] {
-    // An evicted member may have left transactions unadopted.
-    const anybody = [...this.evictions.sources()].some(
+    // An evicted member may have left transactions unadopted, so then any source qualifies.
+    const hasEviction = [...this.evictions.sources()].some(
       (source) => this.evictions.cutOf(source) !== undefined,
     );
     const ranges: { source: Source; first: number; last: number }[] = [];
     for (const entry of [...unadopted, ...batch.fresh].sort(compareKeys)) {
       const { source, id } = entry;
       if (entry.ms !== Infinity || batch.restamped.has(entry)) continue;
-      if (!anybody && !batch.plain.has(this.log(source))) continue;
+      if (!hasEviction && !batch.plain.has(this.log(source))) continue;
       const range = ranges.at(-1);
       if (range?.source === source && range.last === id - 1) range.last = id;
       else ranges.push({ source, first: id, last: id });
@@ -243,15 +244,15 @@ export class Ledger {
     return missing;
   }
 
-  /** This node writes under a new name. */
+  /** Switches this node to a new source name. */
   rename(source: Source): void {
     const log = this.log(source);
-    assert(log.count === 0, "a name under which nobody has written");
+    assert(log.count === 0, "the new source name must be unused");
     this.members.remove(this.#self.source);
     this.members.add(source);
     this.#self = log;
     this.issuedSinceOpen = false;
-    for (const other of this.#logs.values()) if (other.count > 0) this.#unsaid.add(other);
+    for (const other of this.#logs.values()) if (other.count > 0) this.#unreported.add(other);
   }
 
   /** Takes over the members and cuts of the previous replica. */
@@ -264,12 +265,12 @@ export class Ledger {
     }
   }
 
-  /** Moves the frontier to the least member clock, but keeps it before any pending adoption. */
+  /** Moves the frontier to the earliest member clock, but keeps it before any pending adoption. */
   advance(): Stamp {
     return this.members.advance(this.#bound);
   }
 
-  /** Where the frontier could go if this node promised `clock`. */
+  /** Returns how far the frontier could advance if this node promised `clock`. */
   reach(clock: Stamp): Stamp {
     return this.members.reach(this.#bound, { source: this.#self.source, clock });
   }
@@ -286,7 +287,7 @@ export class Ledger {
     return bound;
   }
 
-  /** A member from now on, unless it was evicted. */
+  /** Makes the source a member, unless it was evicted. */
   join(source: Source): void {
     this.members.joined.add(source);
     this.#enter(source);
@@ -296,7 +297,7 @@ export class Ledger {
     for (const one of base.sources) {
       const log = new SourceLog(one.source, one);
       this.#logs.set(one.source, log);
-      this.#unsaid.add(log);
+      this.#unreported.add(log);
       if (log.stamp === undefined) continue;
       this.#clock.observe(log.stamp);
       this.#enter(one.source);
@@ -352,16 +353,16 @@ export class Ledger {
     if (log.ahead.has(id)) entry.settled = true;
     else batch.fresh.push(entry);
     batch.touched.add(log);
-    this.#unsaid.add(log);
+    this.#unreported.add(log);
     if (stamp === undefined) return;
     this.#clock.observe(stamp);
     if (metadata === undefined) return;
     this.#enter(log.source);
-    if (malformed === undefined && record) this.#heed(batch, log.source, metadata, stamp);
+    if (malformed === undefined && record) this.#applyRecord(batch, log.source, metadata, stamp);
   }
 
   /** Applies a record. */
-  #heed(batch: Batch, author: Source, metadata: OrderMetadata, stamp: Stamp): void {
+  #applyRecord(batch: Batch, author: Source, metadata: OrderMetadata, stamp: Stamp): void {
     const { adopted, eviction, frozen } = metadata;
     for (const range of adopted ?? []) this.#adopt(batch, range, stamp, author);
     if (eviction !== undefined && !this.evictions.isAskedOf(eviction.source, eviction.members))
@@ -375,7 +376,7 @@ export class Ledger {
     const { count } = log;
     for (let id = Math.max(first, log.before + 1); id <= Math.min(last, count); id++) {
       const entry = log.entry(id);
-      // A settled entry has a lesser stamp, or the record itself would be in the settled part.
+      // A settled entry has an earlier stamp; otherwise the record itself would be settled.
       if (entry === undefined || entry.stamped || entry.settled) continue;
       if (compareStamps(stamp, batch.restamped.get(entry) ?? entry) >= 0) continue;
       if (entry.placed) batch.restamped.set(entry, stamp);

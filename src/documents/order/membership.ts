@@ -1,20 +1,25 @@
 /**
- * The members of a document, and the frontier: the stamp up to which none of them issues any more.
+ * The members of a document, and its frontier: no member will issue a transaction at or before this
+ * stamp.
  *
- * A clock counts only with its transactions. "I issue nothing at or before C beyond my first N"
- * takes effect once those N are here. Plain peers are not members: members adopt their writes.
+ * A clock promise counts only together with its transactions. "I issue nothing at or before C
+ * beyond my first N" takes effect once those N have arrived. Plain peers are not members; members
+ * adopt their writes.
  *
- * Invariant (I6): the frontier only grows, also over a restart: it never passes its stored value.
+ * Invariant (I6): the frontier only grows, even across a restart, because it never passes its
+ * stored value.
  */
 import type { Source, Stamp, VectorClock } from "../vocabulary.ts";
 import { compareStamps, earlierStamp, firstStamp, laterStamp, stampBefore } from "./stamp.ts";
 
 interface Member {
-  /** It issues nothing at or before. */
+  /** The member will issue nothing at or before this stamp. */
   clock: Stamp | null;
-  /** Its latest promise, which counts once `count` of its transactions are here. */
+  /**
+   * The member's latest promise, which takes effect once `count` of its transactions have arrived.
+   */
   heard: { readonly clock: Stamp; readonly count: number } | null;
-  /** By its own report. */
+  /** The vector clock that the member last reported. */
   vclock: VectorClock | null;
 }
 
@@ -30,9 +35,9 @@ export class Membership {
   readonly #members = new Map<Source, Member>();
   /** Members that joined by name. A base must remember them. */
   readonly joined = new Set<Source>();
-  /** Evicted sources whose last transactions below the cut no member holds any more. */
+  /** Evicted sources whose last transactions below the cut are held by no member. */
   readonly lost = new Set<Source>();
-  /** Configured peers that are still unidentified. */
+  /** The number of configured peers that are still unidentified. */
   expected = 0;
   #frontier: Stamp = firstStamp;
   /** The journaled and the committed frontier; `endless` for a replica without storage. */
@@ -43,18 +48,18 @@ export class Membership {
     return this.#frontier;
   }
 
-  /** As it was before a restart. */
+  /** Raises the frontier, for example to its value before a restart. */
   raise(frontier: Stamp): void {
     this.#frontier = laterStamp(this.#frontier, frontier);
   }
 
-  /** From now on the frontier goes only as far as {@link durable} says. */
+  /** From this call on, the frontier advances only as far as {@link commitFrontier} allows. */
   requireCommits(): void {
     this.#written = this.#frontier;
     this.#durable = this.#frontier;
   }
 
-  /** How far the frontier is written down; `null`: nobody does that. */
+  /** The journaled frontier, or `null` for a replica without storage. */
   get written(): Stamp | null {
     return this.#written === endless ? null : this.#written;
   }
@@ -63,7 +68,7 @@ export class Membership {
     this.#written = laterStamp(this.#written, frontier);
   }
 
-  /** The journaled frontier is durable up to here. */
+  /** Records that the journaled frontier is durable up to this stamp. */
   commitFrontier(frontier: Stamp): void {
     this.#durable = laterStamp(this.#durable, frontier);
   }
@@ -93,7 +98,7 @@ export class Membership {
     this.#members.delete(source);
   }
 
-  /** Takes a member's promise. `count` of its transactions are here. */
+  /** Records a member's promise. `count` is the number of its transactions held locally. */
   heard(
     source: Source,
     said: { readonly clock: Stamp; readonly count: number },
@@ -103,15 +108,17 @@ export class Membership {
     if (member === undefined) return;
     if (member.heard === null || compareStamps(said.clock, member.heard.clock) > 0)
       member.heard = said;
-    this.#weigh(member, count);
+    this.#applyPromise(member, count);
   }
 
-  /** `count` of its transactions are here. Their last stamp counts as a promise. */
+  /**
+   * Records that `count` of a member's transactions have arrived. Their last stamp is a promise.
+   */
   took(source: Source, stamp: Stamp | undefined, count: number): void {
     const member = this.#members.get(source);
     if (member === undefined) return;
     if (stamp !== undefined) member.clock = laterStamp(member.clock ?? firstStamp, stamp);
-    this.#weigh(member, count);
+    this.#applyPromise(member, count);
   }
 
   holds(source: Source, vclock: VectorClock): void {
@@ -119,7 +126,7 @@ export class Membership {
     if (member !== undefined) member.vclock = vclock;
   }
 
-  /** The least member clock, counting `own` as promised; `null`: a member was never heard. */
+  /** The earliest member clock, treating `own` as promised. `null` if a member has no clock yet. */
   #least(own: OwnPromise | undefined): Stamp | null {
     let least: Stamp | null = null;
     for (const [source, member] of this.#members) {
@@ -131,7 +138,7 @@ export class Membership {
     return least;
   }
 
-  /** How far the frontier could go, and not to `bound`. */
+  /** Returns how far the frontier could advance while staying before `bound`. */
   reach(bound: Stamp | undefined, own?: OwnPromise): Stamp {
     const least = this.expected > 0 ? null : this.#least(own);
     if (least === null) return this.#frontier;
@@ -139,7 +146,7 @@ export class Membership {
     return laterStamp(this.#frontier, isFree ? least : stampBefore(bound));
   }
 
-  /** Moves the frontier as far as it may go, and not to `bound`. */
+  /** Advances the frontier as far as possible while staying before `bound`. */
   advance(bound: Stamp | undefined): Stamp {
     const reach = this.reach(bound);
     this.raise(earlierStamp(reach, this.#durable));
@@ -154,14 +161,14 @@ export class Membership {
     this.expected = previous.expected;
     for (const source of previous.joined) this.joined.add(source);
     for (const [source, { heard, vclock }] of previous.#members) {
-      // The clock is not inherited: its transactions are not here yet, and may never be.
+      // Do not inherit the clock: its transactions are not in this replica yet, and may never be.
       const member: Member = { clock: null, heard, vclock };
       this.#members.set(source, member);
-      this.#weigh(member, 0);
+      this.#applyPromise(member, 0);
     }
   }
 
-  #weigh(member: Member, count: number): void {
+  #applyPromise(member: Member, count: number): void {
     if (member.heard === null || member.heard.count > count) return;
     member.clock = laterStamp(member.clock ?? firstStamp, member.heard.clock);
   }

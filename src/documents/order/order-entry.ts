@@ -10,7 +10,7 @@ import type { Source, Stamp, Verdict } from "../vocabulary.ts";
 import type { SourceCount } from "./order-metadata.ts";
 import { okVerdict } from "./rejection.ts";
 
-/** A place in the order. `ms` is infinite without a stamp. */
+/** The sort key of a transaction. `ms` is Infinity if it has no stamp. */
 export interface OrderKey {
   readonly ms: number;
   readonly counter: number;
@@ -24,22 +24,24 @@ export class OrderEntry implements OrderKey {
   ms: number;
   counter: number;
   readonly payload: string;
-  /** Decoded; `undefined`: a record, or it is settled and need not be done again. */
+  /** The decoded patch; `undefined` for a record, or once settled, since it is never reapplied. */
   patch: Patch | undefined;
-  /** `undefined`: rejected, or settled. */
+  /** `undefined` if the transaction is rejected or settled. */
   undo: Undo | undefined = undefined;
-  /** At its present place. */
+  /** The verdict at the transaction's current position. */
   verdict: Verdict = okVerdict;
-  /** Has its own stamp, or that of an earlier one of its source; else adoption gives it one. */
+  /**
+   * Whether the stamp comes from the transaction or its predecessor, instead of from an adoption.
+   */
   readonly stamped: boolean;
   readonly record: boolean;
-  /** It cannot be undone any more. */
+  /** Whether the transaction is past the point where it can be undone. */
   settled = false;
-  /** It stands in the order. */
+  /** Whether the transaction is in the order. */
   placed = false;
-  /** The growth of its author's vector clock. */
+  /** The counts in the author's vector clock that grew since its previous transaction. */
   readonly seen: readonly SourceCount[] | undefined;
-  /** NaN: not known. */
+  /** NaN if unknown. */
   readonly arrivedMs: number;
 
   constructor(parts: Omit<OrderEntry, "undo" | "verdict" | "settled" | "placed">) {
@@ -56,22 +58,22 @@ export class OrderEntry implements OrderKey {
   }
 }
 
-/** A transaction that is to move to another place. */
+/** A transaction that must move to another position. */
 export interface Restamp {
   readonly entry: OrderEntry;
   readonly stamp: Stamp;
 }
 
-/** Negative: `a` stands before `b`. */
+/** Returns a negative number if `a` sorts before `b`. */
 export function compareKeys(a: OrderKey, b: OrderKey): number {
-  // Not by difference: of two without stamps that is not a number.
+  // Do not subtract: for two entries without stamps, Infinity - Infinity is NaN.
   if (a.ms !== b.ms) return a.ms < b.ms ? -1 : 1;
   if (a.counter !== b.counter) return a.counter < b.counter ? -1 : 1;
   if (a.source !== b.source) return a.source < b.source ? -1 : 1;
   return a.id - b.id;
 }
 
-/** Arrivals are sorted already, mostly. */
+/** Sorts in place, after checking for the common case that the entries are already sorted. */
 export function sortByKey(entries: OrderEntry[]): void {
   let before: OrderEntry | undefined;
   for (const entry of entries) {
@@ -83,7 +85,7 @@ export function sortByKey(entries: OrderEntry[]): void {
   }
 }
 
-/** Says whether nothing can come at or before it any more, with the frontier there. */
+/** Whether the key is at or before the frontier, so that no transaction can precede it later. */
 export function isFinal(key: OrderKey, frontier: Stamp): boolean {
   return key.ms < frontier.ms || (key.ms === frontier.ms && key.counter <= frontier.counter);
 }

@@ -1,6 +1,6 @@
 /**
- * Order metadata travels in the member `"~"` of a patch's first operation. RFC 6902 §4 has unknown
- * members ignored, so a plain peer applies the patch and relays the metadata. Users never see it.
+ * Order metadata travels in the member `"~"` of a patch's first operation. RFC 6902 §4 says to
+ * ignore unknown members, so a plain peer applies the patch and relays it. Users never see it.
  *
  *     {"t":[ms,counter]                  stamp of the author's hybrid logical clock
  *      "d":{source:count,…}?             counts that grew since the author's last transaction
@@ -15,7 +15,7 @@ import { isSource } from "../source-name.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
 import { decodeStamp } from "./stamp.ts";
 
-/** The member's name. */
+/** The name of the JSON member that holds the metadata. */
 export const metadataName = "~";
 
 /** Ids `first` to `last` of a plain peer. */
@@ -65,7 +65,7 @@ export function metadataJson(metadata: OrderMetadata): JsonObject {
   };
 }
 
-/** `undefined`: it is none. Members that are not known are passed over, for versions to come. */
+/** Returns `undefined` for invalid metadata. Ignores unknown members, for forward compatibility. */
 export function decodeMetadata(value: Json): OrderMetadata | undefined {
   if (!isObject(value)) return undefined;
   const stamp = decodeStamp(own(value, "t"));

@@ -15,9 +15,9 @@ import {
 export interface DecodedPayload {
   /** Empty for a record or a malformed payload. */
   readonly patch: Patch;
-  /** Absent: of a plain peer, or not readable. */
+  /** `undefined` if the payload is from a plain peer or its metadata is unreadable. */
   readonly metadata: OrderMetadata | undefined;
-  /** Why it is not a patch; it is rejected at its place. */
+  /** Why the payload is not a valid patch. This text is stored in the rejection's verdict. */
   readonly malformed: string | undefined;
 }
 
@@ -41,7 +41,7 @@ export function decodePayload(payload: string): DecodedPayload {
       if (isRecord(metadata)) return { patch: emptyPatch, metadata, malformed: undefined };
     }
     const patch = decodePatch(json);
-    // JSON.parse makes 1e400 infinite, which no JSON text can say.
+    // JSON.parse turns 1e400 into Infinity, which JSON cannot represent.
     if (!patch.every(({ value }) => value === undefined || isFinite(value)))
       return malformed(metadata, "a number is beyond what a double holds");
     return { patch, metadata, malformed: undefined };
@@ -57,7 +57,7 @@ export function payloadText(operations: readonly Json[], metadata: OrderMetadata
   return JSON.stringify([{ ...first, [metadataName]: metadataJson(metadata) }, ...rest]);
 }
 
-/** The payload of a record: to plain peers a patch that changes nothing. */
+/** The payload of a record. To plain peers it looks like a patch that changes nothing. */
 export function recordText(metadata: OrderMetadata): string {
   return payloadText(
     [
@@ -81,13 +81,13 @@ export function visibleOperations(payload: string): readonly Json[] {
   );
 }
 
-/** Throws BADPATCH if an operation has Truba's own member. */
+/** Throws BADPATCH if an operation contains the reserved metadata member. */
 export function refuseMetadata(operations: readonly Json[]): void {
   for (let at = 0; at < operations.length; at++) {
     if (memberOf(operations, at) === undefined) continue;
     throw new TrubaError(
       "BADPATCH",
-      `operation ${at} has a member "${metadataName}", which is for nodes to tell each other the order`,
+      `operation ${at} has a member "${metadataName}", which is reserved for Truba's ordering metadata`,
     );
   }
 }

@@ -1,4 +1,4 @@
-/** Makes and compares verdicts. */
+/** Creates and compares verdicts. */
 import { present } from "../../base/present.ts";
 import { jsonEqual } from "../../patch/canonical.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
@@ -6,7 +6,7 @@ import type { Rejection, Verdict } from "../vocabulary.ts";
 
 export const okVerdict: Verdict = { kind: "ok" };
 
-/** The verdict on a payload that is not a patch, at any place. */
+/** The verdict for a payload that is not a valid patch, regardless of its position. */
 export function malformedVerdict(reason: string): Rejection {
   return {
     kind: "rejected",
@@ -23,7 +23,7 @@ export function rejectionOf(failure: PatchFailure): Rejection {
   return { kind: "rejected", operation, op, path, reason, text, ...present({ expected, actual }) };
 }
 
-/** Says whether two verdicts say the same. */
+/** Whether two verdicts are equivalent. */
 export function sameVerdict(a: Verdict, b: Verdict): boolean {
   if (a === b) return true;
   if (a.kind === "ok" || b.kind === "ok") return a.kind === b.kind;
@@ -32,7 +32,7 @@ export function sameVerdict(a: Verdict, b: Verdict): boolean {
   return jsonEqual(a.actual, b.actual);
 }
 
-/** Tells a rejection from a transaction. */
+/** Distinguishes a rejection from a transaction. */
 export function isRejection(made: { readonly id: number } | Rejection): made is Rejection {
   return "kind" in made;
 }

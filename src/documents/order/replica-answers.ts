@@ -10,14 +10,16 @@ import type { ReplicaBase } from "./replica-base.ts";
 export interface ReplicaOptions {
   readonly name: string;
   readonly source: Source;
-  /** Fold a `replace` of a missing member as `add`: the document `default`. */
+  /** Whether to treat a `replace` of a missing member as `add`. Set for the document `default`. */
   readonly lenient: boolean;
   readonly clock: HybridClock;
-  /** Its value is the replica's from then on: it is changed in place. */
+  /** The replica takes ownership of the base's value and modifies it in place. */
   readonly base?: ReplicaBase;
-  /** The stored frontier, passed only after `commitFrontier`. Absent: there is no storage. */
+  /**
+   * The stored frontier, which only `commitFrontier` lets the replica pass. Omit without storage.
+   */
   readonly frontier?: Stamp;
-  /** How many transactions keep their undo. Default: `limits.documentTailMaxCount`. */
+  /** How many transactions keep their undo records. Default: `limits.documentTailMaxCount`. */
   readonly maxTail?: number;
 }
 
@@ -27,27 +29,28 @@ export interface Received {
   readonly accepted: readonly StoredTransaction[];
   /** This node's resulting adoptions and answers to evictions. Store them in the same batch. */
   readonly issued: readonly StoredTransaction[];
-  /** To be asked for again, as wire Ids. */
+  /** The gaps to request again, as wire Ids. */
   readonly missing: readonly Gap[];
   readonly duplicates: number;
-  /** Another payload under a known Id, or an Id of ours that we did not issue: refused. */
+  /** Rejected: a different payload under a known Id, or an own Id that this node did not issue. */
   readonly forged: readonly { readonly source: Source; readonly id: number }[];
-  /** Above an eviction's cut, or of a source whose eviction is under way: refused. */
+  /** The number rejected for being above an eviction's cut, or from a source being evicted. */
   readonly evicted: number;
-  /** No transactions at all (no source, Id not a whole number…): passed over. */
+  /** The number skipped as invalid, for example without a source or with a non-integer Id. */
   readonly malformed: number;
   /** New transactions at or before the frontier: their author was not a known member. */
   readonly late: number;
   /**
-   * The batch changes the settled part, or voids transactions. All other fields are empty, and the
-   * replica is read-only from now on. Restore all stored transactions into a `Replica.successor`,
-   * and give it the batch before `settle`. Repeat if needed: each successor knows more cuts.
+   * Set if the batch changes the settled part or voids transactions. All other fields are then
+   * empty, and the replica becomes read-only. Restore all stored transactions into a
+   * `Replica.successor`, and pass it the batch before calling `settle`. Repeat if needed: each
+   * successor knows more cuts.
    */
   readonly belowBase: boolean;
   readonly change: FoldChange;
 }
 
-/** Own transactions that a call made: to be stored. */
+/** The transactions that a call issued on this node. The caller must store them. */
 export interface Issued {
   readonly kind: "issued";
   readonly transactions: readonly StoredTransaction[];
@@ -62,7 +65,7 @@ export interface Preview {
 }
 
 export interface IssueOptions {
-  /** A `replace` of a missing member becomes an `add` before the transaction is made. */
+  /** Converts a `replace` of a missing member to an `add` before the transaction is created. */
   readonly lenient?: boolean;
 }
 

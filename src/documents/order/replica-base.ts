@@ -1,6 +1,7 @@
 /**
- * The base: a document at a settled place in its order, as JSON for a checkpoint. With the later
- * transactions it restores the replica. Sources are in lists, so no name is special.
+ * The base: a document at a settled position in its order, as JSON for a checkpoint. Together with
+ * the later transactions, it restores the replica. Sources are stored in arrays instead of as
+ * object keys, so no source name is special.
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -12,11 +13,11 @@ export type StampJson = readonly [number, number];
 
 export interface ReplicaBase {
   readonly version: 1;
-  /** The document behind the settled transactions. */
+  /** The document after the settled transactions. */
   readonly value: Json;
   /** The last settled transaction, if any: `[ms, counter, source, id]`. */
   readonly key: readonly [number, number, Source, number] | null;
-  /** How many are settled, how many of these were rejected, and how many of them are final. */
+  /** The number of settled transactions, and how many of those are rejected and final. */
   readonly transactions: number;
   readonly rejected: number;
   readonly final: number;
@@ -24,22 +25,22 @@ export interface ReplicaBase {
   readonly sources: readonly SourceBase[];
   /** Adoptions of unsettled transactions: `[source, first id, last id, ms, counter, adopter]`. */
   readonly adoptions: readonly (readonly [Source, number, number, number, number, Source])[];
-  /** Members that were named by others. */
+  /** Members that joined by name instead of by writing a transaction. */
   readonly joined: readonly Source[];
   readonly evictions: readonly EvictionBase[];
 }
 
 export interface SourceBase {
   readonly source: Source;
-  /** The length of its settled prefix. Higher Ids must be restored. */
+  /** The length of the source's settled prefix. Higher Ids must be restored. */
   readonly count: number;
-  /** Ids above `count` that are settled as well: only of a source whose stamps go back. */
+  /** Ids above `count` that are also settled. Occurs only if the source's stamps went backwards. */
   readonly ahead?: readonly number[];
-  /** Its last stamp among the first `count`; absent: a plain peer. */
+  /** The last stamp among the first `count` transactions. Absent for a plain peer. */
   readonly stamp?: StampJson;
-  /** It counts from 0: on the wire its Ids are one less. */
+  /** Set if the source counts from 0, so that its wire Ids are one less. */
   readonly zeroBased?: true;
-  /** Its counts of other sources. */
+  /** How many transactions of other sources this source had seen. */
   readonly seen?: readonly (readonly [Source, number])[];
 }
 
@@ -49,11 +50,11 @@ export interface EvictionBase {
   readonly asked: readonly (readonly Source[])[];
   /** The answers: each member's count of `source`. */
   readonly frozen: readonly (readonly [Source, number])[];
-  /** Once known it never gets less. */
+  /** Once known, the cut never decreases. */
   readonly cut?: number;
 }
 
-/** Longest base that a peer may send. */
+/** The maximum size of a base that a peer may send. */
 export const baseMaxBytes = limits.documentMaxBytes * 4;
 
 /** Parses a peer's base. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
@@ -70,7 +71,7 @@ export function decodeBase(text: string): ReplicaBase {
     throw new TrubaError("BADJSON", `a base is not JSON: ${errorText(error)}`);
   }
   if (isBase(base)) return base;
-  throw new TrubaError("BADVALUE", "a base of a document has not the form of one");
+  throw new TrubaError("BADVALUE", "the document base is malformed");
 }
 
 function isBase(value: unknown): value is ReplicaBase {

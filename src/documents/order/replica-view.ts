@@ -8,7 +8,7 @@ import type { Ledger } from "./ledger.ts";
 import { isFinal, type OrderEntry } from "./order-entry.ts";
 import { visibleOperations } from "./payload.ts";
 
-/** The document as it was. */
+/** The document at an earlier position. */
 export interface PastView {
   readonly text: string;
   readonly vclock: VectorClock;
@@ -17,13 +17,13 @@ export interface PastView {
   readonly rejected: number;
 }
 
-/** How a member stands, as far as a replica knows. */
+/** A member's state, as far as the replica knows it. */
 export interface MemberState {
   readonly source: Source;
   readonly kind: "self" | "truba" | "plain" | "evicted";
-  /** It issues nothing at or before this; `null`: it was never heard. */
+  /** The member will issue nothing at or before this stamp. `null` if it has never reported. */
   readonly clock: Stamp | null;
-  /** By its own report. */
+  /** The vector clock that the member last reported. */
   readonly vclock: VectorClock | null;
   /** Present once an eviction is requested; `null` until the cut is known. */
   readonly cut?: number | null;
@@ -67,9 +67,10 @@ export function answeringMembers({ members, evictions }: Ledger, source: Source)
 }
 
 /**
- * The sources without a cut for which this node has to make a request: those that have departed,
- * and those whose eviction lacks this node's count. A request is made again when all earlier ones
- * wait for a source that departs itself, because two such sources would wait for each other.
+ * Returns the sources without a cut whose eviction this node must request: those that have
+ * departed, and those whose eviction lacks this node's count. A request is repeated if all earlier
+ * ones are waiting for a source that is itself departing. Otherwise two such sources would wait for
+ * each other.
  */
 export function dueEvictions(ledger: Ledger, hasDeparted: (source: Source) => boolean): Source[] {
   const { members, evictions, self } = ledger;
@@ -82,7 +83,9 @@ export function dueEvictions(ledger: Ledger, hasDeparted: (source: Source) => bo
   });
 }
 
-/** Evicted sources whose cut is not reached here, nor at any other member by its report. */
+/**
+ * Evicted sources whose cut neither this node nor, by their reports, any other member has reached.
+ */
 export function lostSources(ledger: Ledger): Source[] {
   const { members, evictions, self } = ledger;
   const all = [...members.sources()];
@@ -98,7 +101,7 @@ export function lostSources(ledger: Ledger): Source[] {
   return evicted.filter((source) => others.every((member) => lacks(member, source)));
 }
 
-/** Sources that members report, and of which nothing is here. */
+/** Sources that members have reported but of which this replica holds no transaction. */
 export function reportedStrangers(ledger: Ledger): Source[] {
   const { members } = ledger;
   const strangers: Source[] = [];
@@ -109,7 +112,7 @@ export function reportedStrangers(ledger: Ledger): Source[] {
   return strangers;
 }
 
-/** The document after `place` transactions; `undefined`: that is inside the settled part. */
+/** The document after `place` transactions, or `undefined` if that is inside the settled part. */
 export function lookBack(fold: Fold, ledger: Ledger, place: number): PastView | undefined {
   if (place < fold.settled) return undefined;
   const counts = new Map<Source, number>();
@@ -132,7 +135,7 @@ export function lookBack(fold: Fold, ledger: Ledger, place: number): PastView | 
   };
 }
 
-/** Transactions in memory at places `from` on, at most `count`. */
+/** Returns up to `count` in-memory transactions, starting at position `from`. */
 export function placedTransactions(
   fold: Fold,
   ledger: Ledger,
@@ -143,7 +146,7 @@ export function placedTransactions(
   return entries.map((entry, at) => placedOf(entry, from + at, fold, seen.get(entry)));
 }
 
-/** Whether a transaction stands behind `from` and not behind `to`. */
+/** Whether any transaction has a stamp after `from` and at or before `to`. */
 export function isAnyBetween({ order, lastBefore }: Fold, from: Stamp, to: Stamp): boolean {
   if (lastBefore !== undefined && !isFinal(lastBefore, from)) return isFinal(lastBefore, to);
   const next = order[prefixLength(order, (entry) => isFinal(entry, from))];

@@ -59,24 +59,24 @@ import {
 
 export class Replica {
   readonly name: string;
-  /** Since the start. */
+  /** Counters since the replica was loaded. */
   readonly counts = { redone: 0, redoneLongest: 0, forged: 0, evicted: 0, malformed: 0 };
   readonly #options: ReplicaOptions;
   readonly #clock: HybridClock;
   readonly #ledger: Ledger;
   readonly #fold: Fold;
   readonly #author: Author;
-  /** `undefined`: stale. */
+  /** A cache; `undefined` when stale. */
   #vclock: VectorClock | undefined;
   #text: { readonly version: number; readonly text: string } | undefined;
   #hash: { readonly version: number; readonly hash: string } | undefined;
   #restoring: Batch | undefined = new Batch();
   #void = false;
-  /** The number of transactions that may leave memory, or have left it. */
+  /** The number of transactions that may be, or have been, dropped from memory. */
   #released = 0;
   /** The lowest key of the batch that caused `belowBase`. */
   #refused: OrderKey | undefined;
-  /** The previous replica's `#refused`. Undo is kept from there on. */
+  /** The previous replica's `#refused`. Undo records are kept from that key on. */
   #wanted: OrderKey | undefined;
 
   constructor(options: ReplicaOptions) {
@@ -112,7 +112,7 @@ export class Replica {
 
   // Reading
 
-  /** A peer's `replace` of a missing member is folded as `add`. */
+  /** Whether a peer's `replace` of a missing member is applied as `add`. */
   get lenient(): boolean {
     return this.#fold.lenient;
   }
@@ -122,13 +122,13 @@ export class Replica {
     return this.#ledger.self.source;
   }
 
-  /** How many transactions of each source are held. Another object whenever it is another. */
+  /** The transaction count of each source. Every change produces a new object. */
   get vclock(): VectorClock {
     this.#vclock ??= vclockOf(this.#ledger);
     return this.#vclock;
   }
 
-  /** Not to be kept: it changes in place. */
+  /** The current document. Do not keep a reference, because it is modified in place. */
   get value(): Json {
     return this.#fold.tree.value;
   }
@@ -147,7 +147,7 @@ export class Replica {
     return this.#hash.hash;
   }
 
-  /** How many are in the order. */
+  /** The number of transactions in the order. */
   get transactions(): number {
     return this.#fold.transactions;
   }
@@ -160,17 +160,17 @@ export class Replica {
     return this.#fold.final;
   }
 
-  /** How many cannot be undone any more; `base()` has these. */
+  /** The number of transactions that are past undoing. `base()` covers these. */
   get settled(): number {
     return this.#fold.settled;
   }
 
-  /** About the bytes of the canonical text. */
+  /** The approximate size of the canonical text, in bytes. */
   get weight(): number {
     return this.#fold.tree.weight;
   }
 
-  /** The last Id that counts; `undefined`: not evicted, or not agreed yet. */
+  /** The source's last Id that counts, or `undefined` if it is not evicted or has no agreed cut. */
   cutOf(source: Source): number | undefined {
     return this.#ledger.evictions.cutOf(source);
   }
@@ -182,7 +182,7 @@ export class Replica {
     return [...evictions.sources()].filter((source) => evictions.cutOf(source) !== undefined);
   }
 
-  /** Nothing comes at or before this; `null`: nothing is final yet. */
+  /** No new transaction can sort at or before this stamp. `null` if nothing is final yet. */
   get frontier(): Stamp | null {
     const { frontier } = this.#ledger.members;
     return frontier.ms === 0 ? null : frontier;
@@ -202,12 +202,12 @@ export class Replica {
     return dueEvictions(this.#ledger, hasDeparted);
   }
 
-  /** Sources that members report, and of which nothing is here. */
+  /** Sources that members have reported but of which this replica holds no transaction. */
   reportedStrangers(): readonly Source[] {
     return reportedStrangers(this.#ledger);
   }
 
-  /** An eviction names this node, which has not answered. The next `receive` does. */
+  /** Whether an eviction awaits this node's answer, which the next `receive` issues. */
   get owesAnswer(): boolean {
     const { evictions, self } = this.#ledger;
     if (evictions.size === 0 || self.held.size > 0) return false;
@@ -219,7 +219,7 @@ export class Replica {
     this.#author.defersAnswers = defers;
   }
 
-  /** The least of all members' reported vector clocks. */
+  /** The element-wise minimum of all members' reported vector clocks. */
   receivedEverywhere(): VectorClock {
     const { members } = this.#ledger;
     const others = [...members.sources()].filter((source) => source !== this.source);
@@ -236,12 +236,12 @@ export class Replica {
     return this.#ledger.missing();
   }
 
-  /** This node was evicted under its name: it needs a new one, then `reissue`. */
+  /** Whether this node's source was evicted. The caller must then call `rename` and `reissue`. */
   get isEvicted(): boolean {
     return this.#ledger.evictions.cutOf(this.source) !== undefined;
   }
 
-  /** `undefined`: not known, or no more in memory. */
+  /** Returns `undefined` if the transaction is unknown or has been released from memory. */
   verdictOf(
     source: Source,
     id: number,
@@ -257,20 +257,20 @@ export class Replica {
     return entry === undefined ? undefined : this.#stored(entry);
   }
 
-  /** First place that is still in memory, from 1: those from there on can be asked of `placed`. */
+  /** The first position still in memory, counted from 1. `placed` works from this position on. */
   get firstPlaced(): number {
     return this.#fold.before + 1;
   }
 
-  /** Transactions at places `from` (at least `firstPlaced`) on, at most `count`. */
+  /** Returns up to `count` transactions, starting at position `from` (at least `firstPlaced`). */
   placed(from: number, count: number): readonly PlacedTransaction[] {
     return placedTransactions(this.#fold, this.#ledger, { from, count });
   }
 
-  /** The document as it was at a moment; `undefined`: that cannot be undone any more. */
+  /** The document at an earlier moment, or `undefined` if that moment is in the settled part. */
   at(moment: HistoryPoint): PastView | undefined {
     const fold = this.#fold;
-    // Only the files can place a time among transactions that have left memory.
+    // Locating a time among released transactions requires the files.
     if ("timeMs" in moment && (fold.lastBefore?.ms ?? -Infinity) > moment.timeMs) return undefined;
     const place =
       "position" in moment
@@ -282,19 +282,23 @@ export class Replica {
   // Changing
 
   /**
-   * Makes a local transaction of RFC 6902 operations, which must not change afterwards. An empty or
-   * rejected patch makes none. Throws BADPATCH (also for a member "~"), TOOLARGE, or SOURCECONFLICT
-   * while this node's earlier transactions are still coming back from peers.
+   * Creates a local transaction from RFC 6902 operations, which must not be modified afterwards. An
+   * empty or rejected patch creates none. Throws BADPATCH (also for a member "~") or TOOLARGE.
+   * Throws SOURCECONFLICT while this node's earlier transactions are still arriving from peers.
    */
   issue(operations: readonly Json[], options: IssueOptions = {}): Issued | Rejection {
     this.#assertInUse();
-    assert(!this.isEvicted, "a node that was evicted takes a new name first");
+    assert(!this.isEvicted, "an evicted node must take a new name before issuing");
     const change = new ChangeRecorder();
     const made = this.#author.issue(operations, options, change);
     if (made === undefined) return issuedNothing;
     if (isRejection(made)) return made;
     this.#vclock = undefined;
-    return { kind: "issued", transactions: [this.#stored(made)], change: this.#told(change) };
+    return {
+      kind: "issued",
+      transactions: [this.#stored(made)],
+      change: this.#finishChange(change),
+    };
   }
 
   /** Previews `issue` without changing anything. */
@@ -338,7 +342,7 @@ export class Replica {
     this.counts.malformed += batch.malformed;
     const { duplicates, forged, evicted, malformed } = batch;
     const missing = this.#ledger.missing();
-    const change = this.#told(recorder);
+    const change = this.#finishChange(recorder);
     return {
       accepted,
       issued,
@@ -353,17 +357,19 @@ export class Replica {
     };
   }
 
-  /** Takes stored transactions, in order per source, skipping those in the base. Repeatable. */
+  /**
+   * Loads stored transactions, in order per source, skipping those in the base. May be repeated.
+   */
   restore(transactions: Iterable<StoredTransaction>): void {
     const batch = this.#restoring;
-    assert(batch !== undefined, "a replica is restored before it is used");
+    assert(batch !== undefined, "restore() must be called before restored()");
     for (const transaction of transactions) this.#ledger.takeStored(batch, transaction);
   }
 
-  /** Ends restoring, even of nothing, and folds. On `belowBase`, continue with a successor. */
+  /** Finishes restoring; required even with no data. On `belowBase`, continue with a successor. */
   restored(): { readonly belowBase: boolean } {
     const batch = this.#restoring;
-    assert(batch !== undefined, "a replica is restored once");
+    assert(batch !== undefined, "restored() must be called only once");
     this.#restoring = undefined;
     this.#ledger.conclude(batch);
     if (batch.rebuild || this.#fold.plan(batch.fresh, []) === undefined) {
@@ -377,21 +383,21 @@ export class Replica {
     return { belowBase: false };
   }
 
-  /** `member` issues nothing at or before `clock` beyond its first `count` transactions. */
+  /** Records that `member` issues nothing at or before `clock` beyond its first `count`. */
   heard(member: Source, clock: Stamp, count: number): void {
     this.#clock.observe(clock);
     if (member === this.source) return;
     this.#ledger.members.heard(member, { clock, count }, this.#ledger.countOf(member));
   }
 
-  /** We issue nothing at or before `clock`, also after a crash: it may be told to peers. */
+  /** Records this node's crash-safe promise to issue nothing at or before `clock`. */
   promised(clock: Stamp): void {
     this.#clock.observe(clock);
     const { count } = this.#ledger.self;
     this.#ledger.members.heard(this.source, { clock, count }, count);
   }
 
-  /** Takes a member's reported vector clock. */
+  /** Records a member's reported vector clock. */
   memberHas(member: Source, vclock: VectorClock): void {
     this.#ledger.members.holds(member, vclock);
   }
@@ -408,11 +414,11 @@ export class Replica {
     if (!members.has(source) && !evictions.isAsked(source)) this.#ledger.join(source);
   }
 
-  /** Asks that a member be evicted. No transactions: that was asked already. */
+  /** Requests a member's eviction. Issues no transaction if the same request already exists. */
   evict(source: Source): Issued {
     this.#assertInUse();
     const { evictions } = this.#ledger;
-    assert(source !== this.source, "a node does not evict itself");
+    assert(source !== this.source, "a node cannot evict itself");
     const answering = answeringMembers(this.#ledger, source);
     if (this.isEvicted || evictions.isAskedOf(source, answering)) return issuedNothing;
     const frozen = { source, count: this.#ledger.countOf(source) };
@@ -441,7 +447,7 @@ export class Replica {
     const others = [...this.#ledger.members.sources()].filter((member) => member !== self);
     const batch = new Batch();
     for (const source of [...others, self]) {
-      // Its own count includes the record of its eviction.
+      // This source's count includes the record of its own eviction.
       const count = this.#ledger.countOf(source) + (source === self ? 1 : 0);
       const record = { eviction: { source, members: [self] }, frozen: { source, count } };
       this.#author.record(batch, record, NaN);
@@ -457,7 +463,9 @@ export class Replica {
     return { ...noChange, verdicts: became.map((entry) => verdictOf(entry, true)) };
   }
 
-  /** The frontier to store, given the promise `clock`; `undefined`: it makes nothing more final. */
+  /**
+   * The frontier to store, given the promise `clock`, or `undefined` if it would finalize nothing.
+   */
   prepareFrontier(clock: Stamp): Stamp | undefined {
     const { members } = this.#ledger;
     if (members.written === null) return undefined;
@@ -467,7 +475,7 @@ export class Replica {
     return reach;
   }
 
-  /** The result of `prepareFrontier` is durable. */
+  /** Records that the result of `prepareFrontier` is durable. */
   commitFrontier(frontier: Stamp): void {
     this.#ledger.members.commitFrontier(frontier);
   }
@@ -494,7 +502,7 @@ export class Replica {
     return { ...this.#conclude(new Batch(), change, made), lost };
   }
 
-  /** The settled part, for a checkpoint. All that was taken must be durable before the base is. */
+  /** The settled part, for a checkpoint. All accepted transactions must be durable before it is. */
   base(): ReplicaBase {
     this.#assertInUse();
     const fold = this.#fold;
@@ -516,7 +524,9 @@ export class Replica {
     };
   }
 
-  /** The first `places` transactions are checkpointed and may leave memory. Incremental in cost. */
+  /**
+   * Lets the first `places` transactions, which are checkpointed, be dropped. Works incrementally.
+   */
   release(places: number): void {
     const { before, settled, order } = this.#fold;
     const until = Math.min(places, settled);
@@ -532,13 +542,13 @@ export class Replica {
     for (const log of this.#ledger.logs()) log.trim();
   }
 
-  /** Adds the records that are now due, and folds the batch. `made` is folded already. */
+  /** Adds the records that are due, and folds the batch. `made` has already been folded. */
   #conclude(batch: Batch, change: ChangeRecorder, made: readonly OrderEntry[]): Issued {
     this.#author.answer(batch, NaN);
     const merged = this.#merge(batch, change);
-    assert(merged, "own records stand behind what is settled");
+    assert(merged, "own records must sort after the settled transactions");
     const transactions = [...made, ...batch.issued].map((entry) => this.#stored(entry));
-    return { kind: "issued", transactions, change: this.#told(change) };
+    return { kind: "issued", transactions, change: this.#finishChange(change) };
   }
 
   /** Folds a batch. Returns false, and changes nothing, if it reaches into the settled part. */
@@ -550,7 +560,7 @@ export class Replica {
     return true;
   }
 
-  #told(change: ChangeRecorder): FoldChange {
+  #finishChange(change: ChangeRecorder): FoldChange {
     this.counts.redone += change.undone;
     this.counts.redoneLongest = Math.max(this.counts.redoneLongest, change.undone);
     return change.change();
@@ -561,7 +571,7 @@ export class Replica {
   }
 
   #assertInUse(): void {
-    assert(this.#restoring === undefined, "a replica is used after restored()");
-    assert(!this.#void, "a replica that answered belowBase takes nothing more");
+    assert(this.#restoring === undefined, "restored() must be called before the replica is used");
+    assert(!this.#void, "a replica must not be changed after it reported belowBase");
   }
 }

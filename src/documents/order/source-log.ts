@@ -12,7 +12,7 @@ import type { AdoptedRange, SourceCount } from "./order-metadata.ts";
 import type { ReplicaBase, SourceBase } from "./replica-base.ts";
 import { earlierStamp } from "./stamp.ts";
 
-/** Entries between two marks. */
+/** The number of entries between two snapshots of `seen`. */
 const markEvery = 1_024;
 
 /** A transaction that arrived ahead of a gap. */
@@ -21,7 +21,7 @@ export interface EarlyTransaction {
   readonly plain: boolean;
 }
 
-/** An adoption of transactions that are not here yet. */
+/** An adoption of transactions that have not arrived yet. */
 export interface PendingAdoption extends AdoptedRange {
   readonly stamp: Stamp;
   readonly adopter: Source;
@@ -29,26 +29,28 @@ export interface PendingAdoption extends AdoptedRange {
 
 export class SourceLog {
   readonly source: Source;
-  /** It counts from 0; known when its first transaction is here. */
+  /** Whether the source counts from 0. Known once its first transaction has arrived. */
   zeroBased = false;
-  /** Its last transactions have stamps, so it is a Truba node's; not before the first has. */
+  /**
+   * The source's latest stamp. `undefined` until a stamped transaction shows it is a Truba node.
+   */
   stamp: Stamp | undefined = undefined;
-  /** Its counts of other sources, as of its last transaction. */
+  /** How many transactions of other sources this source had seen, as of its last transaction. */
   readonly seen = new Map<Source, number>();
   adoptions: PendingAdoption[] = [];
-  /** By Id. */
+  /** The transactions that arrived early, by Id. */
   readonly held = new Map<number, EarlyTransaction>();
-  /** Settled without a gap from the first on, and settled above that. */
+  /** The length of the settled prefix. `ahead` holds the settled Ids above it. */
   settled = 0;
   readonly ahead = new Set<number>();
   #before = 0;
   #entries: OrderEntry[] = [];
-  /** The length of the prefix that may leave memory. */
+  /** The length of the prefix that may be dropped from memory. */
   #released = 0;
-  /** As of the last transaction that left memory. */
+  /** The stamp and `seen` as of the last transaction dropped from memory. */
   #beforeStamp: Stamp | undefined = undefined;
   #beforeSeen: ReadonlyMap<Source, number> = new Map();
-  /** By Id: `seen` before every `markEvery`-th transaction in memory. */
+  /** Snapshots of `seen` before every `markEvery`-th transaction in memory, by Id. */
   readonly #marks = new Map<number, ReadonlyMap<Source, number>>();
 
   constructor(source: Source, base?: SourceBase) {
@@ -66,35 +68,35 @@ export class SourceLog {
     this.#beforeSeen = new Map(this.seen);
   }
 
-  /** How many transactions are here or were, the Id of the last. */
+  /** The number of transactions received, including dropped ones. Equals the last Id. */
   get count(): number {
     return this.#before + this.#entries.length;
   }
 
-  /** How many have left memory. */
+  /** The number of transactions dropped from memory. */
   get before(): number {
     return this.#before;
   }
 
-  /** `undefined`: not here, or no more in memory. */
+  /** Returns `undefined` if the transaction has not arrived or was dropped from memory. */
   entry(id: number): OrderEntry | undefined {
     return this.#entries[id - this.#before - 1];
   }
 
   append(entry: OrderEntry): void {
-    assert(entry.id === this.count + 1, "the Ids of a source have no gaps");
+    assert(entry.id === this.count + 1, "the Ids of a source must be consecutive");
     if (entry.id % markEvery === 0) this.#marks.set(entry.id, new Map(this.seen));
     this.#entries.push(entry);
     if (entry.stamped) this.stamp = { ms: entry.ms, counter: entry.counter };
-    see(this.seen, entry.seen);
+    mergeSeen(this.seen, entry.seen);
   }
 
-  /** Buffers a transaction that came early, if there is room. */
+  /** Buffers a transaction that arrived early, unless the buffer is full. */
   hold(id: number, held: EarlyTransaction): void {
     if (this.held.size < limits.documentGapMaxCount) this.held.set(id, held);
   }
 
-  /** The next one, if it was held back. */
+  /** Removes and returns the next transaction, if it is buffered. */
   takeHeld(): EarlyTransaction | undefined {
     if (this.held.size === 0) return undefined;
     const held = this.held.get(this.count + 1);
@@ -121,19 +123,19 @@ export class SourceLog {
     return gaps;
   }
 
-  /** The least stamp that was given to a transaction that had not come yet. */
+  /** The earliest stamp that an adoption assigned to this Id before the transaction arrived. */
   adoptedStamp(id: number): Stamp | undefined {
     let least: Stamp | undefined;
     for (const { first, last, stamp } of this.adoptions) {
       if (id < first || id > last) continue;
       least = earlierStamp(least ?? stamp, stamp);
     }
-    // Nothing of these is still to come.
+    // Drop the adoptions whose transactions have all arrived.
     if (least !== undefined) this.adoptions = this.adoptions.filter(({ last }) => last > id);
     return least;
   }
 
-  /** The transaction will not be undone any more. */
+  /** Marks the transaction as settled: it will never be undone. */
   settle(id: number): void {
     if (id !== this.settled + 1) {
       this.ahead.add(id);
@@ -153,7 +155,7 @@ export class SourceLog {
     let id = mark === undefined ? this.#before + 1 : first - (first % markEvery);
     for (; id <= last; id++) {
       const entry = must(this.entry(id));
-      see(seen, entry.seen);
+      mergeSeen(seen, entry.seen);
       if (id >= first) yield { entry, seen };
     }
   }
@@ -189,7 +191,7 @@ export class SourceLog {
       open.push([source, first, last, stamp.ms, stamp.counter, adopter]);
     for (let at = Math.max(0, this.settled - this.#before); at < this.#entries.length; at++) {
       const { id, ms, counter, stamped, settled } = must(this.#entries[at]);
-      // Whose it was does not matter: it is here.
+      // The adopter is irrelevant here, because the transaction has already arrived.
       if (!stamped && !settled && ms !== Infinity) open.push([source, id, id, ms, counter, source]);
     }
     return open;
@@ -224,7 +226,7 @@ function stampOf({ stamped, ms, counter }: OrderEntry): Stamp | undefined {
   return stamped ? { ms, counter } : undefined;
 }
 
-function see(seen: Map<Source, number>, delta: readonly SourceCount[] | undefined): void {
+function mergeSeen(seen: Map<Source, number>, delta: readonly SourceCount[] | undefined): void {
   if (delta === undefined) return;
   for (const { source, count } of delta) {
     if (count > (seen.get(source) ?? 0)) seen.set(source, count);

@@ -11,21 +11,21 @@ import type { PlacedTransaction } from "../vocabulary.ts";
 
 export interface Write {
   readonly transaction: PlacedTransaction;
-  /** When it was done: the place in the order. */
+  /** The transaction's position in the order. */
   readonly at: number;
-  /** As its author called the place. */
+  /** The path as its author wrote it. */
   readonly path: readonly string[];
-  /** `undefined`: a removal. Absent: a copy or move. */
+  /** `undefined` for a removal, and absent for a copy or move. */
   readonly value?: Json | undefined;
 }
 
-/** A write that is gone, and where it stood below the place that was written over. */
+/** An overwritten write. `rest` is its path relative to the overwritten location. */
 export interface LostWrite {
   readonly write: Write;
   readonly rest: readonly string[];
 }
 
-/** Elements from `least` on stand elsewhere since. */
+/** A write that shifted the array elements from index `least` on. */
 interface Shift {
   readonly write: Write;
   least: number;
@@ -33,10 +33,10 @@ interface Shift {
 
 interface PathNode {
   write: Write | undefined;
-  /** The last one here or below. */
+  /** The last write at or below this node. */
   latest: Write | undefined;
   members: Map<string, PathNode> | undefined;
-  /** Instead of members: of an array whose elements were moved, sorted. */
+  /** Replaces `members` for an array whose elements have been shifted. Sorted by index. */
   elements: Element[] | undefined;
   /** For an array: one shift per transaction. */
   shifts: Shift[] | undefined;
@@ -52,14 +52,16 @@ const elementsMaxCount = 4_000;
 
 export class WriteMap {
   readonly #root: PathNode = newPlace();
-  /** The document behind all transactions; tells arrays from objects where no write does. */
+  /**
+   * The final document, used to distinguish arrays from objects where no write reveals the type.
+   */
   readonly #value: Json;
 
   constructor(value: Json) {
     this.#value = value;
   }
 
-  /** Says whether the path leads to an element of an array, or would. */
+  /** Whether the path refers to an array element, existing or not. */
   isElement(path: readonly string[]): boolean {
     const token = path.at(-1);
     if (token === undefined) return false;
@@ -85,11 +87,11 @@ export class WriteMap {
     return lost;
   }
 
-  /** An element is put into an array. */
+  /** Records the insertion of an element into an array. */
   insert(path: readonly string[], write: Write): void {
     const array = this.#reach(path, path.length - 1, write);
     const index = arrayIndex(path.at(-1) ?? "");
-    // Where "-" is, is not known; it moves nothing.
+    // The index that "-" refers to is unknown, but appending shifts no element.
     shift(array, index < 0 ? Infinity : index, 1, write);
     if (index < 0) return;
     const element = newPlace();
@@ -122,7 +124,9 @@ export class WriteMap {
     return later(last, place.latest);
   }
 
-  /** The last shift along the path that passes `isMeant`. `inserts`: the path ends in an insert. */
+  /**
+   * The last shift along the path that matches `isMeant`. Set `inserts` if the path is an insert.
+   */
   moverOf(
     path: readonly string[],
     inserts: boolean,
@@ -167,7 +171,7 @@ export function valueAt(value: Json | undefined, path: readonly string[]): Json 
   return found;
 }
 
-/** Says whether both are nothing, or the same. */
+/** Whether both values are `undefined` or both are equal. */
 export function sameOrNothing(a: Json | undefined, b: Json | undefined): boolean {
   return a === undefined || b === undefined ? a === b : jsonEqual(a, b);
 }
@@ -200,7 +204,7 @@ function gather(place: PathNode, rest: readonly string[], lost: LostWrite[]): vo
     gather(inner, [...rest, String(index)], lost);
 }
 
-/** Elements from `least` on move by `step`. */
+/** Shifts the elements from index `least` on by `step`. */
 function shift(array: PathNode, least: number, step: 1 | -1, write: Write): void {
   const shifts = (array.shifts ??= []);
   const last = shifts.at(-1);
@@ -233,7 +237,7 @@ function setInside(place: PathNode, token: string, inner: PathNode): void {
   if (elements.length > elementsMaxCount) elements.pop();
 }
 
-/** From the first change of its elements on a place is known to be an array. */
+/** Returns a node's elements, converting it to an array node on first use. */
 function elementsOf(array: PathNode): Element[] {
   if (array.elements !== undefined) return array.elements;
   const elements: Element[] = [];

@@ -13,8 +13,8 @@
  *     36      …      the head: JSON, {@link CheckpointHead}
  *     …       …      the base: JSON, `ReplicaBase`
  *
- * It is written under another name, synced, and renamed. The last two checkpoints are kept. A start
- * reads only heads.
+ * The file is written under a temporary name, synced, and renamed. The last two checkpoints are
+ * kept. Startup reads only the heads.
  */
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -31,21 +31,23 @@ const temporaryName = "checkpoint.new";
 
 export interface CheckpointHead {
   readonly name: string;
-  /** This node's name as an author of the document. Absent after a restore: the node's name. */
+  /**
+   * This node's source name in the document. Absent after a restore, meaning the node's default.
+   */
   readonly source?: Source;
-  /** All that the journal has of the document up to this entry is in its files. */
+  /** The document's files contain all of its journal records up to this entry. */
   readonly index: number;
-  /** Transactions in history, by source. */
+  /** The number of transactions in history, by source. */
   readonly counts: readonly (readonly [Source, number])[];
-  /** Evicted sources and how many of their transactions stand. */
+  /** The evicted sources and their cuts. */
   readonly cuts: readonly (readonly [Source, number])[];
   readonly history: readonly RecordSegment[];
   readonly order: readonly RecordSegment[];
   /** Number of the first history record that the base does not cover. */
   readonly restoreFrom: number;
-  /** The first history record and the first place: 1, unless a peer's base was installed. */
+  /** The first history record and first position: both 1, unless a peer's base was installed. */
   readonly begin: { readonly history: number; readonly order: number };
-  /** SHA-256 of the canonical text with all that history holds, if it was known. */
+  /** SHA-256 of the canonical text after all transactions in history, or `null` if unknown. */
   readonly hash: string | null;
 }
 
@@ -111,14 +113,14 @@ export function readCheckpointHead(files: FileSystem, path: string): CheckpointH
     const got = file.readSync(bytes, fixedBytes);
     if (got !== bytes.length || checksum(bytes) !== fixed.headChecksum)
       throw damagedAt(path, fixedBytes, "its head is damaged");
-    // Written by writeCheckpoint, and its checksum is right.
+    // The cast is safe: writeCheckpoint wrote these bytes, and their checksum matches.
     return JSON.parse(bytes.toString("utf8")) as CheckpointHead;
   } finally {
     file.closeSync();
   }
 }
 
-/** `undefined`: it has none. Throws TrubaError DOCUMENTDAMAGED or DATAVERSION. */
+/** Returns `undefined` if there is no base. Throws TrubaError DOCUMENTDAMAGED or DATAVERSION. */
 export async function readCheckpointBase(
   files: FileSystem,
   path: string,
@@ -147,7 +149,7 @@ function readFixed(
   if (got < fixedBytes || checksum(bytes.subarray(0, 32)) !== bytes.readUInt32LE(32))
     throw damagedAt(path, 0, "its header is damaged");
   if (!bytes.subarray(0, 8).equals(magic) || bytes.readUInt32LE(12) !== kind)
-    throw damagedAt(path, 0, "its header is that of another file");
+    throw damagedAt(path, 0, "its header belongs to a different kind of file");
   if (bytes.readUInt32LE(8) !== version) {
     throw new TrubaError(
       "DATAVERSION",
@@ -157,7 +159,7 @@ function readFixed(
   const headBytes = bytes.readUInt32LE(16);
   const baseBytes = bytes.readUInt32LE(20);
   if (file.sizeSync() < fixedBytes + headBytes + baseBytes)
-    throw damagedAt(path, file.sizeSync(), "it ends too early");
+    throw damagedAt(path, file.sizeSync(), "it is truncated");
   return {
     headBytes,
     baseBytes,

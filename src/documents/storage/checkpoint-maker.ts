@@ -1,6 +1,7 @@
 /**
- * Writes a document's checkpoint: the journal tail, the newly settled places, and the base. The
- * work yields in slices while the document goes on, because its inputs no longer change.
+ * Writes a document's checkpoint: the journal tail, the newly settled positions, and the base. The
+ * work yields to the event loop and the document stays in use, which is safe because the captured
+ * inputs are immutable.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
@@ -14,13 +15,13 @@ import type { JournalTail } from "./journal-tail.ts";
 import { withRetention } from "./retention.ts";
 import type { Unplaced } from "./unplaced.ts";
 
-/** Places that are asked of the replica at once: each is read from its text. */
+/** The number of positions read from the replica per call. Each requires parsing a payload. */
 const placesAtOnce = 64;
 
-/** Bytes encoded between looks at the clock. Even a slow machine must outpace new writes. */
-const bytesPerLook = 65_536;
+/** Bytes encoded between clock checks. Even a slow machine must outpace new writes. */
+const bytesPerClockCheck = 65_536;
 
-/** Places that are released at once, when they are in files. */
+/** The number of checkpointed positions released per call. */
 const releasedAtOnce = 1_024;
 
 /** The parts of `Document` that a checkpoint uses. */
@@ -46,7 +47,7 @@ export async function makeCheckpoint(
   const { replica, store, tail, unplaced, index, name } = document;
   const closed = journal.next - 1;
   const orderAnew = document.orderIsStale;
-  // More may come behind these while this works.
+  // Capture the length, because more transactions may be appended while this function runs.
   const { transactions, length } = tail;
   const before = tail.before;
   const counts = tail.lasts();
@@ -65,7 +66,7 @@ export async function makeCheckpoint(
     history.push(record);
     unplaced.add(transaction.source, transaction.id, before + n + 1);
     bytes += record.length;
-    if (bytes < bytesPerLook) continue;
+    if (bytes < bytesPerClockCheck) continue;
     bytes = 0;
     if (slice.isOver()) await slice.rest();
   }
@@ -95,7 +96,7 @@ export async function makeCheckpoint(
   await store.write(await withRetention(content, document, { days, nowMs: clock.wallMs() }));
   tail.moved(length);
   slice.restart();
-  // A rebuild may have noted some of these transactions before they were placed here.
+  // A rebuild may have registered some of these transactions before they were placed here.
   if (!document.isLoaded || document.replica !== replica || document.isRebuilding) {
     await unplaced.giveBack(slice);
     return;

@@ -34,32 +34,32 @@ export interface CheckpointContent {
   readonly base: ReplicaBase | undefined;
   readonly history: readonly Buffer[];
   readonly order: readonly Buffer[];
-  /** The order in files no longer holds: `order` is all of it. */
+  /** Set if the order files are outdated. `order` then holds the entire order. */
   readonly orderAnew: boolean;
-  /** Begin new files, so that the old files can be trimmed later. */
+  /** Whether to start new files, so that the old files can be trimmed later. */
   readonly inNewFiles: boolean;
   /** The history to trim, if any. */
   readonly giveUp?: GivenUp | undefined;
 }
 
-/** History that is given up: whole files from the beginning on. */
+/** The history to trim, which is always a prefix of complete files. */
 export interface GivenUp {
-  /** The first record of history that stays. */
+  /** The first history record that is kept. */
   readonly history: number;
-  /** The first place that stays. */
+  /** The first position that is kept. */
   readonly order: number;
-  /** The last place of a trimmed transaction. */
+  /** The last position of any trimmed transaction. */
   readonly lastPlace: number;
-  /** The highest Id of each source that goes. */
+  /** The highest trimmed Id of each source. */
   readonly ids: ReadonlyMap<Source, number>;
 }
 
 /** The starting point of a load. */
 export interface FoundBase {
   readonly base: ReplicaBase | undefined;
-  /** History goes on from this record. */
+  /** The first history record that the base does not cover. */
   readonly restoreFrom: number;
-  /** The base was damaged, and all history takes its place. */
+  /** Whether the base was damaged, so that the full history is used instead. */
   readonly healed: boolean;
 }
 
@@ -73,14 +73,14 @@ export class DocumentStore {
   #head: CheckpointHead | undefined;
   /** The number of the newest checkpoint. */
   #number: number;
-  /** The checkpoint whose base is good with the head; the newest, unless that is damaged. */
+  /** The number of the checkpoint that matches the head: the newest, unless that one is damaged. */
   #baseNumber: number;
   /** A sparse index: by source, the first history number of each run of `sourceMarkEvery` Ids. */
   readonly #sources = new Map<Source, number[]>();
-  /** How far history was looked through for `#sources`. */
+  /** The last history record that `#sources` covers. */
   #markedTo: number;
   #marking: Promise<void> | undefined;
-  /** This process has seen to it that the directory lasts. */
+  /** Whether this process has made the directory durable. */
   #made = false;
   #tidied = false;
   #isPinned = false;
@@ -113,7 +113,7 @@ export class DocumentStore {
     return this.#head;
   }
 
-  /** Number of the newest checkpoint; 0: there is none. */
+  /** The number of the newest checkpoint, or 0 if there is none. */
   get checkpoint(): number {
     return this.#number;
   }
@@ -123,9 +123,10 @@ export class DocumentStore {
   }
 
   /**
-   * Syncs the files found at the start, because the journal will be trimmed in reliance on them. A
-   * killed process may have left a checkpoint's name unsynced, or the end of history that replaces
-   * a damaged checkpoint. `checkpoint` is the newest number known to be durable.
+   * Syncs the files found at startup, because the journal will be trimmed on the assumption that
+   * they are durable. A killed process may have left a checkpoint's directory entry unsynced, or
+   * the end of the history that replaces a damaged checkpoint. `checkpoint` is the newest number
+   * known to be durable.
    */
   async makeDurable(checkpoint: number): Promise<void> {
     if (this.#baseNumber !== this.#number) await this.history.sync();
@@ -144,19 +145,21 @@ export class DocumentStore {
       if (!healed || this.history.first !== 1) throw error;
       this.#logger.warn(
         { path, error: error.message },
-        "a checkpoint is damaged; history makes up for it",
+        "a checkpoint is damaged; rebuilding it from history",
       );
       return { base: undefined, restoreFrom: 1, healed: true };
     }
   }
 
-  /** History from a record on, in pieces. Throws TrubaError DOCUMENTDAMAGED. */
+  /** Yields history in pieces, starting at record `from`. Throws TrubaError DOCUMENTDAMAGED. */
   async *scan(from: number): AsyncGenerator<readonly StoredTransaction[], void, void> {
     for await (const piece of this.history.scan(from))
       yield piece.map(({ body }) => decodeHistory(body));
   }
 
-  /** From a record of history on: as many as `maxBytes` of payloads allow, and at least one. */
+  /**
+   * Reads history from record `number` on: up to `maxBytes` of payloads, but at least one record.
+   */
   async from(number: number, maxBytes: number): Promise<StoredTransaction[]> {
     if (number < this.history.first) throw this.trimmed();
     const found: StoredTransaction[] = [];
@@ -172,7 +175,7 @@ export class DocumentStore {
     return found;
   }
 
-  /** A source's transactions from `id` on, which is in history: up to `maxBytes`, at least one. */
+  /** Reads a source's transactions from `id` on, which must be in history. Limits as in `from`. */
   async ofSource(source: Source, id: number, maxBytes: number): Promise<StoredTransaction[]> {
     const from = Math.max(await this.#numberOf(source, id), this.history.first);
     const last = must(this.#head?.counts.find(([name]) => name === source))[1];
@@ -191,7 +194,7 @@ export class DocumentStore {
     return found;
   }
 
-  /** The settled order from a place on, in pieces. */
+  /** Yields the settled order in pieces, starting at position `from`. */
   async *settled(
     from: number,
   ): AsyncGenerator<readonly { place: number; record: OrderRecord }[], void, void> {
@@ -241,7 +244,7 @@ export class DocumentStore {
     };
   }
 
-  /** Removes the files that the checkpoint does not name: a crash or a pin has left them. */
+  /** Removes files that the checkpoint does not refer to, left behind by a crash or a pin. */
   async #tidy(head: CheckpointHead): Promise<void> {
     this.#tidied = true;
     for (const kind of ["history", "order"] as const) {
@@ -260,7 +263,9 @@ export class DocumentStore {
     this.#rescued.commit(await this.#rescued.append(bodies, []));
   }
 
-  /** History files written before `beforeMs` that may go, if any. The newest always stay. */
+  /**
+   * Finds history files written before `beforeMs` that could be trimmed. The newest always stay.
+   */
   async oldHistory(beforeMs: number): Promise<GivenUp | undefined> {
     const { segments } = this.history;
     const young = segments.findIndex(({ lastMs }) => lastMs >= beforeMs);
@@ -279,7 +284,7 @@ export class DocumentStore {
     return order === undefined ? undefined : { history: first, order, lastPlace, ids };
   }
 
-  /** Begins a document with a base in place of history that nobody has any more. */
+  /** Initializes a document from a base, in place of history that has been trimmed. */
   async install(
     of: Pick<CheckpointHead, "name" | "source" | "index">,
     base: ReplicaBase,
@@ -303,11 +308,11 @@ export class DocumentStore {
   trimmed(): TrubaError {
     return new TrubaError(
       "HISTORYTRIMMED",
-      `the history of the document was given up below record ${this.history.first}, place ${this.order.first}`,
+      `the document's history was trimmed below record ${this.history.first}, position ${this.order.first}`,
     );
   }
 
-  /** A history record at or before the one of this transaction, near it. */
+  /** Returns the number of a history record at or shortly before this transaction's record. */
   async #numberOf(source: Source, id: number): Promise<number> {
     while (this.#markedTo < this.history.last) {
       this.#marking ??= this.#mark().finally(() => {
@@ -335,7 +340,7 @@ export class DocumentStore {
     }
   }
 
-  /** Makes the directory. Always syncs its parents: a killed process may not have done so. */
+  /** Creates the directory. Always syncs its parents, which a killed process may not have done. */
   #make(): void {
     if (this.#made) return;
     const files = this.#files;
@@ -358,10 +363,10 @@ export interface StoreParts {
   readonly directory: string;
 }
 
-/** A directory's contents at the start (store-opening.ts). */
+/** The contents of a document's directory at startup (store-opening.ts). */
 export interface FoundFiles {
   readonly head: CheckpointHead | undefined;
-  /** Number of the newest checkpoint, 0 = there is none. */
+  /** The number of the newest checkpoint, or 0 if there is none. */
   readonly newest: number;
   /** The number of the checkpoint that `head` comes from. */
   readonly base: number;

@@ -1,18 +1,18 @@
 /**
  * Bodies of history and order records, framed by record-format.ts. Numbers are little-endian.
  *
- *     history  offset  bytes      in the order in which this node took the transactions
+ *     history  offset  bytes      in order of arrival at this node
  *              0       1      flags: bit 0: its source counts from 0
  *              1       8      id, from 1
- *              9       8      when it came to this node, wall clock, ms
+ *              9       8      arrival time at this node, wall clock, ms
  *              17      2      length of the source's name
  *              19      …      the source's name, then the payload, both in UTF-8
  *
- *     order    offset  bytes      in the total order, as far as nothing can come before it any more
+ *     order    offset  bytes      the settled part of the total order
  *              0       8      number of its history record
- *              8       8      milliseconds of its stamp; 2^53 - 1: it has none
+ *              8       8      milliseconds of its stamp; 2^53 - 1 if it has none
  *              16      4      counter of its stamp
- *              20      1      flags: bit 0: a record of nodes, no patch; bit 1: rejected
+ *              20      1      flags: bit 0: a record instead of a patch; bit 1: rejected
  *              21      4      length of the JSON of its rejection, 0 if it has none
  *              25      …      the rejection, then its author's vector clock as JSON, if any
  */
@@ -51,7 +51,7 @@ export function decodeHistory(body: Buffer): StoredTransaction {
   };
 }
 
-/** A transaction at its final place. */
+/** A transaction at its settled position. */
 export interface OrderRecord {
   /** Number of its record in history. */
   readonly history: number;
@@ -81,7 +81,7 @@ export function decodeOrder(body: Buffer): OrderRecord {
   const ms = readU64(body, 8);
   const flags = body.readUInt8(20);
   const contextAt = orderHeadBytes + body.readUInt32LE(21);
-  // Written by encodeOrder, and its checksum is right.
+  // The cast is safe: encodeOrder wrote these bytes, and their checksum matches.
   const rejection =
     (flags & isRejected) === 0
       ? undefined

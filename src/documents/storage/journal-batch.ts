@@ -4,11 +4,11 @@
  * records.
  *
  *     offset  bytes
- *     0       1      version, 2; 1 has no records of the kinds 6 and 7
+ *     0       1      version, 2; version 1 has no records of kinds 6 and 7
  *     1       3      0
  *     4       4      records
  *     8       8      wall clock at sealing, ms since 1970: the arrival time of its transactions
- *     16      …      the records, one behind the other
+ *     16      …      the records, concatenated
  *
  *     record: kind u8, then by kind
  *     1 transaction  document, flags u8 (bit 0: its source counts from 0), source,
@@ -64,7 +64,7 @@ export function maxBytesOf(record: JournalRecord): number {
   return record.kind === "ceiling" ? 64 : 160;
 }
 
-/** One batch being gathered. */
+/** A batch that is being built. */
 export class JournalBatch {
   #bytes = Buffer.allocUnsafe(16_384);
   #length = batchHeaderBytes;
@@ -100,7 +100,7 @@ export class JournalBatch {
     }
   }
 
-  /** The batch; valid until {@link clear}. */
+  /** Returns the encoded batch, which is valid until {@link clear} is called. */
   seal(wallMs: number): Buffer {
     this.#bytes.writeUInt32LE(version, 0);
     this.#bytes.writeUInt32LE(this.#records, 4);
@@ -114,8 +114,8 @@ export class JournalBatch {
     if (this.#bytes.length > 4_194_304) this.#bytes = Buffer.allocUnsafe(16_384);
   }
 
-  #begin(kind: number, room: number): void {
-    const wanted = this.#length + room;
+  #begin(kind: number, maxBytes: number): void {
+    const wanted = this.#length + maxBytes;
     if (wanted > this.#bytes.length) {
       const larger = Buffer.allocUnsafe(Math.max(wanted, this.#bytes.length * 2));
       this.#bytes.copy(larger, 0, 0, this.#length);
@@ -144,7 +144,7 @@ export class JournalBatch {
   }
 
   #document(name: string): void {
-    assert(name.length < 256, "a document's name fits into its field");
+    assert(name.length < 256, "a document name must be shorter than 256 bytes");
     this.#length = this.#bytes.writeUInt8(name.length, this.#length);
     this.#length += this.#bytes.write(name, this.#length, "latin1");
   }
@@ -244,7 +244,7 @@ class BatchReader {
     return this.#body.toString("utf8", at, at + bytes);
   }
 
-  /** Where the next `bytes` stand. */
+  /** Consumes `bytes` bytes and returns their offset. */
   #take(bytes: number): number {
     const at = this.#at;
     this.#at += bytes;

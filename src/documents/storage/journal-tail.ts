@@ -5,9 +5,9 @@ import type { StoredTransaction } from "../transaction.ts";
 import type { Source } from "../vocabulary.ts";
 
 export class JournalTail {
-  /** The payloads of the transactions here. */
+  /** The total payload size of the transactions in the tail. */
   bytes = 0;
-  /** How many transactions came before: those in the history files. */
+  /** The number of earlier transactions, which are in the history files. */
   #before: number;
   #transactions: StoredTransaction[] = [];
   /** The journal entry of each transaction. */
@@ -24,34 +24,34 @@ export class JournalTail {
     this.#counts = new Map(counts);
   }
 
-  /** Durable transactions, by source. */
+  /** The number of durable transactions, by source. */
   get counts(): ReadonlyMap<Source, number> {
     return this.#counts;
   }
 
-  /** Transactions in history files. */
+  /** The number of transactions in history files. */
   get before(): number {
     return this.#before;
   }
 
-  /** Transactions here. */
+  /** The number of transactions in the tail. */
   get length(): number {
     return this.#transactions.length;
   }
 
-  /** Durable transactions, those in history files among them. */
+  /** The number of durable transactions, including those in history files. */
   get durable(): number {
     return this.#before + this.#durable;
   }
 
-  /** All that are here are durable. */
+  /** Whether every transaction in the tail is durable. */
   get isDurable(): boolean {
     return this.#durable === this.#transactions.length;
   }
 
   add(transaction: StoredTransaction, index: number): void {
     const { source, id } = transaction;
-    assert(id === this.lastOf(source) + 1, "the Ids of a source have no gaps");
+    assert(id === this.lastOf(source) + 1, "the Ids of a source must be consecutive");
     this.#transactions.push(transaction);
     this.#indexes.push(index);
     this.bytes += transaction.payload.length;
@@ -60,7 +60,9 @@ export class JournalTail {
     else numbers.push(this.#before + this.length);
   }
 
-  /** The journal is committed up to `index`. Returns whether any transaction became durable. */
+  /**
+   * Marks journal entries up to `index` as committed. Returns whether any transaction was in them.
+   */
   confirm(index: number): boolean {
     const before = this.#durable;
     for (; this.#durable < this.#transactions.length; this.#durable++) {
@@ -83,12 +85,12 @@ export class JournalTail {
     return lasts;
   }
 
-  /** The lowest Id of a source here; `undefined`: there is none. */
+  /** The lowest Id of a source in the tail, or `undefined` if there is none. */
   firstOf(source: Source): number | undefined {
     return this.#at(this.#bySource.get(source)?.[0])?.id;
   }
 
-  /** A source's durable transactions from `id` on, which is here: up to `maxBytes`, at least 1. */
+  /** A source's durable transactions from `id` (in the tail) on: up to `maxBytes`, at least one. */
   after(source: Source, id: number, maxBytes: number): StoredTransaction[] {
     const own = this.#bySource.get(source) ?? [];
     const found: StoredTransaction[] = [];
@@ -103,7 +105,7 @@ export class JournalTail {
     return found;
   }
 
-  /** Durable transactions from the history number `number` on, which is here. */
+  /** Returns durable transactions from history number `number` on, which must be in the tail. */
   from(number: number, maxBytes: number): StoredTransaction[] {
     const found: StoredTransaction[] = [];
     let bytes = 0;
@@ -116,7 +118,7 @@ export class JournalTail {
     return found;
   }
 
-  /** All that are here, in order. More come behind them; until {@link moved} none goes. */
+  /** The transactions in the tail, in order. The array is append-only until {@link moved}. */
   get transactions(): readonly StoredTransaction[] {
     return this.#transactions;
   }
@@ -126,9 +128,9 @@ export class JournalTail {
     return this.#indexes[0];
   }
 
-  /** The first `count` transactions are in history files now. */
+  /** Drops the first `count` transactions, which have been written to history files. */
   moved(count: number): void {
-    assert(count <= this.#durable, "only what is durable goes into history");
+    assert(count <= this.#durable, "only durable transactions can move into history");
     this.#transactions = this.#transactions.slice(count);
     this.#indexes = this.#indexes.slice(count);
     this.bytes = this.#transactions.reduce((sum, { payload }) => sum + payload.length, 0);

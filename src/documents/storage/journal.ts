@@ -18,7 +18,7 @@ import { decodeBatch, JournalBatch, type JournalRecord, maxBytesOf } from "./jou
 export const documentsGroup = 0xffff_ff00;
 /** There are no leaders, so there is one term. */
 const term = 1;
-/** How much of the log is read at once. */
+/** The number of log bytes read per call. */
 const readBytes = 1_048_576;
 
 interface CommitWaiter {
@@ -36,10 +36,10 @@ export class Journal {
   readonly #batches: JournalBatch[] = [new JournalBatch()];
   readonly #free: JournalBatch[] = [];
   #staged: number;
-  /** By index, none less than the one before it. */
+  /** Sorted by index, ascending. */
   readonly #waiters: CommitWaiter[] = [];
   #failed: Error | undefined;
-  /** Bytes gathered or staged that are not durable. */
+  /** The size of the staged batches that are not yet durable. */
   #openBytes = 0;
   readonly #stagedBytes: { readonly index: number; readonly bytes: number }[] = [];
 
@@ -51,7 +51,7 @@ export class Journal {
     this.#staged = parts.wal.group(documentsGroup).lastIndex;
   }
 
-  /** Why nothing of the group can be read; `undefined`: it is whole. */
+  /** Describes the journal's damage, or returns `undefined` if it is intact. */
   static damageOf(wal: Wal): string | undefined {
     wal.group(documentsGroup);
     return wal.damaged.get(documentsGroup);
@@ -69,20 +69,20 @@ export class Journal {
     let index = group.firstIndex;
     while (index <= group.lastIndex) {
       for (const entry of this.#wal.read(documentsGroup, index, readBytes)) {
-        const where = `entry ${entry.index} of the documents' journal`;
+        const where = `entry ${entry.index} of the document journal`;
         yield { index: entry.index, records: decodeBatch(entry.body, where) };
         index = entry.index + 1;
       }
     }
   }
 
-  /** The group goes on behind `index`: after {@link beginAnew}. */
+  /** Continues the journal after `index`. Call after {@link beginAnew}. */
   continueAt(index: number): void {
-    assert(index >= this.#staged, "the journal never goes back");
+    assert(index >= this.#staged, "the journal index must not decrease");
     this.#staged = index;
   }
 
-  /** Up to here all is durable. */
+  /** The index of the last durable entry. */
   get durable(): number {
     return this.#wal.group(documentsGroup).lastIndex;
   }
@@ -92,12 +92,12 @@ export class Journal {
     return this.#staged + this.#batches.length;
   }
 
-  /** There is something that {@link seal} would stage. */
+  /** Whether {@link seal} has anything to stage. */
   get gathered(): boolean {
     return this.#batches.length > 1 || this.#current.records > 0;
   }
 
-  /** Everything that was ever gathered is durable. */
+  /** Whether every appended record is durable. */
   get idle(): boolean {
     return !this.gathered && this.durable >= this.#staged;
   }
@@ -148,7 +148,7 @@ export class Journal {
   whenDurable(index: number): Promise<void> {
     if (index <= this.durable) return Promise.resolve();
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
-    assert(index <= this.next, "nothing waits for what nobody has gathered");
+    assert(index <= this.next, "cannot wait for an entry beyond the open batch");
     return new Promise((resolve, reject) => {
       const at = prefixLength(this.#waiters, (waiter) => waiter.index <= index);
       this.#waiters.splice(at, 0, { index, resolve, reject });
@@ -159,7 +159,7 @@ export class Journal {
     return this.#failed !== undefined;
   }
 
-  /** Rejects present and future waiters for uncommitted entries. */
+  /** Rejects current and future waiters for uncommitted entries. */
   fail(error: Error): void {
     if (this.#failed !== undefined) return;
     this.confirm();
@@ -167,9 +167,9 @@ export class Journal {
     for (const { reject } of this.#waiters.splice(0)) reject(error);
   }
 
-  /** Drops the committed entries up to `index`. The next turn writes that down. */
+  /** Drops the committed entries up to `index`. The next turn makes the trim durable. */
   trim(index: number): void {
-    assert(index <= this.durable, "only what is durable is trimmed");
+    assert(index <= this.durable, "only durable entries can be trimmed");
     if (index <= this.#wal.group(documentsGroup).trimmedTo.index) return;
     this.#wal.stageTrim(documentsGroup, index, term);
     this.#wake();

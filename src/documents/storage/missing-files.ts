@@ -3,7 +3,7 @@
  * so the document would show an old state and reuse Ids.
  *
  * An operator accepts the loss with an empty file `given-up`, alone in the document's directory.
- * The document then begins anew and is fetched from peers.
+ * The document then starts empty and is fetched from peers.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
@@ -13,14 +13,16 @@ import { recordFileName } from "./record-format.ts";
 
 const givenUpName = "given-up";
 
-/** Says that the document's directory stands for nothing. */
+/** Whether an operator has marked the document's files as lost. */
 export function isGivenUp(files: FileSystem, directory: string): boolean {
   if (!files.existsSync(directory)) return false;
   const names = files.listSync(directory);
   return names.length === 1 && names[0] === givenUpName;
 }
 
-/** The error if the journal's newest `checkpoint` is absent. `directory` holds all documents. */
+/**
+ * Returns an error if `checkpoint`, named by the journal, is missing from the documents directory.
+ */
 export function missingCheckpoint(
   files: FileSystem,
   directory: string,
@@ -34,7 +36,9 @@ export function missingCheckpoint(
   return missing(`${own}/${checkpointName(checkpoint)}`, document);
 }
 
-/** `names` lists the document's directory. */
+/**
+ * Returns an error for the first history file that is missing from `names`, the directory listing.
+ */
 export function missingHistory(
   names: readonly string[],
   directory: string,
@@ -49,6 +53,6 @@ export function missingHistory(
 function missing(path: string, document: string): TrubaError {
   return new TrubaError(
     "DATADAMAGED",
-    `${path} is missing, which has a part of document ${document}; put it back, or see "Missing files" in docs/inside/documents-format.md`,
+    `${path} is missing and holds part of document ${document}; restore it, or see "Missing files" in docs/inside/documents-format.md`,
   );
 }

@@ -20,13 +20,13 @@ import {
   recordHeaderBytes,
 } from "./record-format.ts";
 
-/** As a checkpoint names it. */
+/** One record file, as described in a checkpoint. */
 export interface RecordSegment {
   readonly file: number;
   /** Number of its first record. */
   readonly first: number;
   readonly records: number;
-  /** Up to here the file counts. */
+  /** The valid length of the file. Later bytes are ignored. */
   readonly bytes: number;
   /** When its first and its last record were written, wall clock, ms. */
   readonly firstMs: number;
@@ -36,15 +36,15 @@ export interface RecordSegment {
 /** A record that was read. */
 export interface HistoryRecord {
   readonly number: number;
-  /** The reader's own. */
+  /** Owned by the caller. */
   readonly body: Buffer;
 }
 
-/** A file takes no more records when it is so large. */
+/** A file is full once it reaches this size. */
 const fileMaxBytes = 16_777_216;
 const writeBytes = 262_144;
 const readBytes = 262_144;
-/** The place of every so-many-th record is remembered once it was passed. */
+/** The offset of one in this many records is cached when it is first read. */
 const markEvery = 128;
 
 export class RecordFiles {
@@ -52,13 +52,13 @@ export class RecordFiles {
   readonly #directory: string;
   readonly #kind: RecordKind;
   readonly #clock: Clock;
-  /** Number of the first record while there are none. */
+  /** The number that the first record gets, used while there are no records. */
   readonly #begin: number;
   #segments: readonly RecordSegment[];
-  /** By file: offsets of its records 0, `markEvery`, 2 `markEvery`, … as far as it was read. */
+  /** Per file, the offsets of records 0, `markEvery`, 2 × `markEvery`, … that have been read. */
   readonly #marks = new Map<number, number[]>();
-  /** The last file ends where its records end, as far as this process knows. */
-  #tidy: boolean;
+  /** Whether the last file is known to end exactly after its last record. */
+  #hasCleanEnd: boolean;
   #nextFile: number;
 
   /** `nextFile` is above all existing files. `begin` is the number of the very first record. */
@@ -78,14 +78,14 @@ export class RecordFiles {
     this.#kind = parts.kind;
     this.#segments = parts.segments;
     this.#nextFile = parts.nextFile;
-    this.#tidy = this.#endsTidily();
+    this.#hasCleanEnd = this.#checkCleanEnd();
   }
 
   get segments(): readonly RecordSegment[] {
     return this.#segments;
   }
 
-  /** The lowest record that is here; one above {@link last} when there is none. */
+  /** The number of the first stored record, or {@link last} + 1 if there is none. */
   get first(): number {
     return this.#segments[0]?.first ?? this.#begin;
   }
@@ -113,18 +113,18 @@ export class RecordFiles {
     inNewFile = false,
   ): Promise<readonly RecordSegment[]> {
     if (bodies.length === 0) return segments;
-    const goesOn = segments === this.#segments && this.#tidy && !inNewFile;
-    this.#tidy = false;
+    const extendsLastFile = segments === this.#segments && this.#hasCleanEnd && !inNewFile;
+    this.#hasCleanEnd = false;
     const made = [...segments];
-    let open = goesOn ? made.pop() : undefined;
+    let open = extendsLastFile ? made.pop() : undefined;
     for (let from = 0; from < bodies.length;) {
       if (open === undefined || open.bytes >= fileMaxBytes) {
         if (open !== undefined) made.push(open);
-        const behind = made.at(-1);
+        const previous = made.at(-1);
         const nowMs = this.#clock.wallMs();
         open = {
           file: this.#nextFile,
-          first: behind === undefined ? this.#begin : behind.first + behind.records,
+          first: previous === undefined ? this.#begin : previous.first + previous.records,
           records: 0,
           bytes: 0,
           firstMs: nowMs,
@@ -141,7 +141,7 @@ export class RecordFiles {
     return made;
   }
 
-  /** Syncs the files found at the start, to their ends. */
+  /** Syncs the entire contents of the files found at startup. */
   async sync(): Promise<void> {
     for (const { file } of this.#segments) {
       const handle = this.#files.openSync(this.pathOf(file), "write");
@@ -154,19 +154,19 @@ export class RecordFiles {
     await this.#files.syncDirectory(this.#directory);
   }
 
-  /** The checkpoint that names these segments is durable. */
+  /** Adopts these segments. Call once the checkpoint that refers to them is durable. */
   commit(segments: readonly RecordSegment[]): void {
     this.#segments = segments;
-    this.#tidy = true;
+    this.#hasCleanEnd = true;
     const named = new Set(segments.map(({ file }) => file));
     for (const file of this.#marks.keys()) if (!named.has(file)) this.#marks.delete(file);
   }
 
   /** Records from `number` on, one piece per read. Throws TrubaError DOCUMENTDAMAGED. */
   async *scan(number: number): AsyncGenerator<readonly HistoryRecord[], void, void> {
-    assert(number >= this.first, "records that were given up cannot be read");
+    assert(number >= this.first, "trimmed records cannot be read");
     let next = number;
-    // Others may be appended meanwhile.
+    // More records may be appended during the scan.
     while (next <= this.last) {
       const segment = must(this.#segments.findLast(({ first }) => first <= next));
       for await (const piece of this.#scanFile(segment, next)) {
@@ -176,14 +176,14 @@ export class RecordFiles {
     }
   }
 
-  /** Removes files that no longer count. */
+  /** Removes the files of these segments, except those that are still in use. */
   async remove(segments: readonly RecordSegment[]): Promise<void> {
     const named = new Set(this.#segments.map(({ file }) => file));
     for (const { file } of segments)
       if (!named.has(file)) await this.#files.unlink(this.pathOf(file));
   }
 
-  #endsTidily(): boolean {
+  #checkCleanEnd(): boolean {
     const last = this.#segments.at(-1);
     if (last === undefined || last.file >= this.#nextFile) return false;
     if (last.file !== this.#nextFile - 1) return false;
@@ -198,7 +198,7 @@ export class RecordFiles {
     }
   }
 
-  /** Writes records into a file, from the body `from` on, until it is full or there are no more. */
+  /** Writes bodies to a file, starting at index `from`, until the file is full or none are left. */
   async #write(
     segment: RecordSegment,
     bodies: readonly Uint8Array[],
@@ -307,12 +307,12 @@ export class RecordFiles {
     return damagedAt(
       this.pathOf(segment.file),
       offset,
-      `record ${number} is not there, or its checksum is wrong`,
+      `record ${number} is missing or has a wrong checksum`,
     );
   }
 }
 
-/** The end of as many bodies from `from` on as make `bytes`, at least one. */
+/** Returns the end index of the bodies from `from` on that fill `bytes`; takes at least one. */
 function takeUntil(bodies: readonly Uint8Array[], from: number, bytes: number): number {
   let until = from;
   for (let sum = 0; until < bodies.length && (until === from || sum < bytes); until++)

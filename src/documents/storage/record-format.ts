@@ -4,13 +4,13 @@
  *     header  offset  bytes
  *             0       8      `TrubaDoc`
  *             8       4      version, 1
- *             12      4      kind: 1 history, 2 order, 4 rescued (bodies as history has them)
+ *             12      4      kind: 1 history, 2 order, 4 rescued (with history bodies)
  *             16      8      number of the first record
  *             24      4      0
  *             28      4      checksum of the 28 bytes before
  *
  *     record  0       4      length of the body
- *             4       4      checksum of everything behind this field: number and body
+ *             4       4      checksum of everything after this field: number and body
  *             8       8      number: 1 for the first record of the document, one more for each
  *             16      …      body
  *
@@ -34,7 +34,7 @@ export function recordFileName(kind: RecordKind, file: number): string {
   return `${kind}-${file}`;
 }
 
-/** The number of a file of this kind; `undefined`: the name is of something else. */
+/** Parses the number from the name of a file of this kind. `undefined` for any other name. */
 export function recordFileNumber(kind: RecordKind, name: string): number | undefined {
   if (!name.startsWith(`${kind}-`)) return undefined;
   const text = name.slice(kind.length + 1);
@@ -52,7 +52,7 @@ export function encodeFileHeader(kind: RecordKind, first: number): Buffer {
   return bytes;
 }
 
-/** Throws TrubaError DOCUMENTDAMAGED or DATAVERSION unless `bytes` begin such a file. */
+/** Throws TrubaError DOCUMENTDAMAGED or DATAVERSION unless `bytes` are the expected header. */
 export function checkFileHeader(
   bytes: Buffer,
   path: string,
@@ -72,14 +72,14 @@ export function checkFileHeader(
     );
   }
   if (bytes.readUInt32LE(12) !== kindNumbers[wanted.kind] || readU64(bytes, 16) !== wanted.first)
-    throw damagedAt(path, 0, "its header is that of another file");
+    throw damagedAt(path, 0, "its header belongs to a different file");
 }
 
 export function recordBytes(body: Uint8Array): number {
   return recordHeaderBytes + body.length;
 }
 
-/** Writes a record to `target`; answers where the next one goes. */
+/** Writes a record to `target` and returns the offset of the next one. */
 export function encodeRecord(target: Buffer, at: number, number: number, body: Uint8Array): number {
   target.writeUInt32LE(body.length, at);
   writeU64(target, number, at + 8);
@@ -89,12 +89,12 @@ export function encodeRecord(target: Buffer, at: number, number: number, body: U
   return end;
 }
 
-/** The length of the body of the record whose header stands at `at`. */
+/** The body length of the record whose header is at offset `at`. */
 export function bodyBytesAt(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at);
 }
 
-/** The body of the record at `at`; `undefined`: it is damaged, or has another number. */
+/** The body of the record at `at`, or `undefined` if it is damaged or has a different number. */
 export function decodeRecord(bytes: Buffer, at: number, number: number): Buffer | undefined {
   const end = at + recordHeaderBytes + bytes.readUInt32LE(at);
   if (end > bytes.length || readU64(bytes, at + 8) !== number) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Random access to records through an LRU cache of pieces. The total order reads history from
- * several positions in turn: one for each node that wrote while it was cut off.
+ * Random access to records through an LRU cache of pieces. Reading in total order alternates
+ * between several positions in history: one for each node that wrote while it was disconnected.
  */
 import { must } from "../../base/assert.ts";
 import type { HistoryRecord, RecordFiles } from "./record-files.ts";
@@ -9,14 +9,14 @@ const piecesMaxCount = 16;
 
 export class RecordReader {
   readonly #files: RecordFiles;
-  /** The last used is the last. */
+  /** Ordered from least to most recently used. */
   #pieces: (readonly HistoryRecord[])[] = [];
 
   constructor(files: RecordFiles) {
     this.#files = files;
   }
 
-  /** The body of a record that is there. Throws TrubaError DOCUMENTDAMAGED. */
+  /** Returns the body of an existing record. Throws TrubaError DOCUMENTDAMAGED. */
   async read(number: number): Promise<Buffer> {
     for (let at = this.#pieces.length - 1; at >= 0; at--) {
       const piece = must(this.#pieces[at]);
@@ -33,6 +33,6 @@ export class RecordReader {
       this.#pieces.push(piece);
       return must(piece[0]).body;
     }
-    throw new Error("a record was asked for that is not there");
+    throw new Error("the requested record does not exist");
   }
 }

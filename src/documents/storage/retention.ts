@@ -1,9 +1,9 @@
 /**
  * Trims the oldest history and order files, if a retention time is configured.
  *
- * A transaction goes only if it is in the base, final, and held by every member. Nothing goes once
- * a plain peer was seen, because plain peers need all history. Afterwards the document cannot be
- * folded anew, and a new peer gets the base.
+ * A transaction is trimmed only if it is in the base, final, and held by every member. Nothing is
+ * trimmed once a plain peer has been seen, because plain peers need all history. After a trim, the
+ * document cannot be rebuilt from history, and a new peer receives the base.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Replica } from "../order/replica.ts";
@@ -12,10 +12,10 @@ import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store
 import type { RecordSegment } from "./record-files.ts";
 
 const dayMs = 86_400_000;
-/** Files per retention time. More files keep less surplus history. */
-const filesInTime = 8;
+/** The number of files per retention period. More files mean less surplus history. */
+const filesPerPeriod = 8;
 
-/** Adds file rotation and trimming to a checkpoint. Without `days` history is kept for ever. */
+/** Adds file rotation and trimming to a checkpoint. Without `days`, history is kept forever. */
 export async function withRetention(
   content: CheckpointContent,
   document: { readonly store: DocumentStore; readonly replica: Replica },
@@ -24,11 +24,11 @@ export async function withRetention(
   if (days === undefined || content.orderAnew) return content;
   const { store } = document;
   const keptMs = days * dayMs;
-  const isFull = ({ firstMs }: RecordSegment): boolean => nowMs - firstMs > keptMs / filesInTime;
+  const isFull = ({ firstMs }: RecordSegment): boolean => nowMs - firstMs > keptMs / filesPerPeriod;
   const last = store.history.segments.at(-1);
   const inNewFiles = last !== undefined && isFull(last);
   const old = await store.oldHistory(nowMs - keptMs).catch(nothingIfDamaged);
-  const giveUp = old !== undefined && mayGo(old, content, document.replica) ? old : undefined;
+  const giveUp = old !== undefined && mayTrim(old, content, document.replica) ? old : undefined;
   return { ...content, inNewFiles, giveUp };
 }
 
@@ -37,7 +37,7 @@ function nothingIfDamaged(error: unknown): undefined {
   if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED") throw error;
 }
 
-function mayGo(
+function mayTrim(
   { history, lastPlace, ids }: GivenUp,
   { head }: CheckpointContent,
   replica: Replica,

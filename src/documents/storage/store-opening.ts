@@ -2,12 +2,12 @@
  * Opens a document's directory without changing it. The newest good checkpoint decides:
  *
  *     newest     previous        result
- *     good       any             the newest counts
- *     damaged    good            the previous counts, with all later history; the order is redone
+ *     good       any             use the newest
+ *     damaged    good            use the previous, with all later history; rebuild the order
  *     damaged    damaged, none   DOCUMENTDAMAGED
  *     none       none            empty: other files are unfinished, and the journal has their data
  *
- * History is synced before its checkpoint is begun. So if it is intact to the ends of its files,
+ * History is synced before its checkpoint is written. So if it is intact to the ends of its files,
  * nothing is missing.
  */
 import { TrubaError } from "../../base/errors.ts";
@@ -36,9 +36,9 @@ import {
 
 export interface OpenedDocumentStore {
   readonly store: DocumentStore;
-  /** The store has nothing and may not be used. */
+  /** Set if the document is damaged, in which case the store must not be used. */
   readonly damage: TrubaError | undefined;
-  /** A file of history is not there (DATADAMAGED). */
+  /** A DATADAMAGED error, set if a history file is missing. */
   readonly missing?: TrubaError | undefined;
 }
 
@@ -47,7 +47,7 @@ function wasDamaged(directory: string, nextRescued: number): TrubaError | undefi
   if (nextRescued === 1) return undefined;
   return new TrubaError(
     "DOCUMENTDAMAGED",
-    `${directory}: the document was damaged before, and what the journal had of it then is in rescued-${nextRescued - 1}; move the directory away, put an empty file given-up in its place, and it comes back from peers`,
+    `${directory}: the document was damaged earlier, and its journaled transactions were saved in rescued-${nextRescued - 1}; to fetch it from peers, replace the directory with one that holds only an empty file named given-up`,
   );
 }
 
@@ -71,11 +71,12 @@ export function openStore(parts: StoreParts): OpenedDocumentStore {
     const path = `${directory}/${checkpointName(number)}`;
     try {
       const head = readCheckpointHead(files, path);
-      const whole = damage === undefined ? head : readOn(files, directory, head, nextFile.history);
+      const whole =
+        damage === undefined ? head : extendHead(files, directory, head, nextFile.history);
       if (damage !== undefined)
         logger.warn(
           { damage: damage.message, path },
-          "a checkpoint is damaged; the one before it and history make up for it",
+          "a checkpoint is damaged; recovering from the previous checkpoint and history",
         );
       const found: FoundFiles = { head: whole, newest, base: number, nextFile };
       return {
@@ -92,7 +93,7 @@ export function openStore(parts: StoreParts): OpenedDocumentStore {
 }
 
 /** Extends an older head over all history. Throws TrubaError DOCUMENTDAMAGED on a torn file. */
-function readOn(
+function extendHead(
   files: FileSystem,
   directory: string,
   head: CheckpointHead,
@@ -109,7 +110,7 @@ function readOn(
       file === last?.file
         ? last
         : { file, first: number, records: 0, bytes: fileHeaderBytes, firstMs: 0, lastMs: 0 };
-    const segment = readFileOn(files, path, begun, (body) => {
+    const segment = extendSegment(files, path, begun, (body) => {
       const { source, id } = decodeHistory(body);
       counts.set(source, Math.max(id, counts.get(source) ?? 0));
     });
@@ -119,7 +120,7 @@ function readOn(
   return { ...head, history, counts: [...counts], hash: null };
 }
 
-function readFileOn(
+function extendSegment(
   files: FileSystem,
   path: string,
   segment: RecordSegment,
@@ -140,7 +141,12 @@ function readFileOn(
       handle.readSync(record, bytes);
       const whole = got === recordHeaderBytes && record.length === length;
       const body = whole ? decodeRecord(record, 0, segment.first + records) : undefined;
-      if (body === undefined) throw damagedAt(path, bytes, "it is not known how much of it counts");
+      if (body === undefined)
+        throw damagedAt(
+          path,
+          bytes,
+          "a record is incomplete or corrupt, so the file's valid length is unknown",
+        );
       take(body);
       records++;
       bytes += length;

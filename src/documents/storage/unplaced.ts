@@ -1,7 +1,8 @@
 /**
- * Which history records hold the transactions that have no place in the order file yet.
+ * Maps the transactions that are not yet in the order file to their history records.
  *
- * There may be a million. They are paged by Id, because growing one such map would stall the node.
+ * There may be a million of them. They are paged by Id, because growing a single map of that size
+ * would stall the node.
  */
 import { must } from "../../base/assert.ts";
 import type { TimeSlice } from "../../state/time-slice.ts";
@@ -10,12 +11,12 @@ import type { Source } from "../vocabulary.ts";
 const pageIds = 1_024;
 
 interface NumberPage {
-  /** By Id; 0 = none. */
+  /** History record numbers, indexed by Id within the page; 0 means none. */
   readonly numbers: Float64Array;
   count: number;
 }
 
-/** Numbers of history records by the Ids of one source; both rise together. */
+/** Maps one source's Ids to history record numbers, which increase with the Ids. */
 class NumbersById {
   readonly #pages = new Map<number, NumberPage>();
 
@@ -43,7 +44,7 @@ class NumbersById {
     if (page.count === 0) this.#pages.delete(index);
   }
 
-  /** Infinity: there is none. */
+  /** The lowest record number, or Infinity if there is none. */
   get lowest(): number {
     let first = Infinity;
     for (const index of this.#pages.keys()) first = Math.min(first, index);
@@ -75,19 +76,19 @@ export class Unplaced {
     if (number === undefined)
       return must(
         this.#placed.get(source)?.get(id),
-        `transaction ${id} of ${source} is in history`,
+        `transaction ${id} of ${source} must be in history`,
       );
     own?.delete(id);
     addTo(this.#placed, source, id, number);
     return number;
   }
 
-  /** The places are in files. */
+  /** Forgets the placed transactions, once their positions are durable in the order files. */
   written(): void {
     this.#placed = new Map();
   }
 
-  /** All places are to be given anew. */
+  /** Marks all placed transactions as unplaced again. */
   async giveBack(slice: TimeSlice): Promise<void> {
     const placed = this.#placed;
     this.#placed = new Map();
@@ -104,13 +105,13 @@ export class Unplaced {
     this.#placed.clear();
   }
 
-  /** Transactions above the cut of an eviction never get a place. */
+  /** Removes the transactions above an eviction's cut, which never get a position. */
   removeAbove(source: Source, cut: number): void {
     const own = this.#numbers.get(source);
     for (const [id] of own ?? []) if (id > cut) own?.delete(id);
   }
 
-  /** The lowest; Infinity: there are none. */
+  /** The lowest history record number, or Infinity if there is none. */
   get lowest(): number {
     let lowest = Infinity;
     for (const own of this.#numbers.values()) lowest = Math.min(lowest, own.lowest);
