@@ -1,50 +1,50 @@
-/** The README, as a newcomer follows it: each block of commands and each program runs as it stands, in an empty folder beside a clone, and prints what the page says. */
+/** Follows the README as a new user would: installs the package, runs the programs, opens the console. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { byRound } from "../round.ts";
+import { pack } from "./fixtures/packed.ts";
 import { freePort, TemporaryDirectory } from "./fixtures/program.ts";
 
 const repository = join(import.meta.dirname, "..", "..");
 const page = readFileSync(join(repository, "README.md"), "utf8");
 const unreachable = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ENOTCACHED/;
-const commands = ["npm", "git", "curl"].filter(
+const commands = ["npm", "git"].filter(
   (name) =>
     !(process.env["PATH"] ?? "").split(":").some((folder) => existsSync(join(folder, name))),
 );
 
-/** A shell in the newcomer's folder. */
+function blocksOf(language: string): string[] {
+  const blocks = [...page.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)];
+  return blocks.filter(([, kind]) => kind === language).map(([, , text = ""]) => text);
+}
+
+/** A shell in the new user's project. */
 class Shell {
   readonly #children: ChildProcess[] = [];
   readonly #options: { cwd: string; env: NodeJS.ProcessEnv };
 
   constructor(cwd: string, environment: Readonly<Record<string, string>>) {
-    // What npm says to the scripts that it runs must not reach another npm.
+    // The variables that npm sets for its scripts must not reach the nested npm.
     const own = Object.entries(process.env).filter(([name]) => !/^(npm_|TRUBA_)/i.test(name));
     this.#options = { cwd, env: { ...Object.fromEntries(own), ...environment } };
   }
 
-  /** Runs to the end, or until it prints what is waited for. */
-  async run(
-    text: string,
-    until?: RegExp,
-  ): Promise<{ code: number | null; printed: string; all: string }> {
+  /** Runs a command until it exits, or until its output matches `until`. */
+  async run(text: string, until?: RegExp): Promise<{ code: number | null; all: string }> {
     const child = spawn("sh", ["-e", "-c", text], { ...this.#options, detached: true });
     this.#children.push(child);
-    let printed = "";
     let all = "";
-    child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
-      printed += chunk;
-      all += chunk;
-    });
+    child.stdout.setEncoding("utf8").on("data", (chunk: string) => (all += chunk));
     child.stderr.setEncoding("utf8").on("data", (chunk: string) => (all += chunk));
     const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
     const isOver = (): boolean => child.exitCode !== null || until?.test(all) === true;
     if (until === undefined) await ended;
     else while (!isOver()) await sleep(20);
-    return { code: child.exitCode, printed, all };
+    return { code: child.exitCode, all };
   }
 
   [Symbol.dispose](): void {
@@ -59,48 +59,40 @@ suite("the README", () => {
       ? `not installed: ${commands.join(", ")}`
       : !existsSync(join(repository, ".git")) && "this is not a clone";
 
-  test("its commands and its program do what it says, in their order", { skip }, async (t) => {
+  test("installs the package, runs the programs and serves the console", { skip }, async (t) => {
     using place = new TemporaryDirectory();
     const project = join(place.path, "project");
     mkdirSync(project);
     writeFileSync(join(project, "package.json"), "{}\n");
     symlinkSync(repository, join(place.path, "truba"));
-    const [port, http] = [String(await freePort()), String(await freePort())];
-    using shell = new Shell(project, {
-      TRUBA_LISTEN: `127.0.0.1:${port}`,
-      TRUBA_HTTP: `127.0.0.1:${http}`,
-    });
+    const http = `127.0.0.1:${await freePort()}`;
+    using shell = new Shell(project, { TRUBA_LISTEN: "127.0.0.1:0", TRUBA_HTTP: http });
 
-    let printed = "";
-    let compared = 0;
-    for (const [, kind = "", text = ""] of page.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)) {
-      // The well-known ports may be somebody's here.
-      const here = text.replaceAll("8765", port).replaceAll("8080", http);
-      if (kind === "text") {
-        assert.equal(printed.trimEnd(), text.trimEnd());
-        compared++;
-      } else if (kind === "js") {
-        const [, file = ""] = /Save this as `([\w.]+)`/.exec(page) ?? [];
-        writeFileSync(join(project, file), here);
-        const ran = await shell.run(`node ${file}`);
-        assert.equal(ran.code, 0, ran.all);
-        printed = ran.printed;
-      } else {
-        assert.equal(kind, "sh");
-        const serves = /^npx truba serve/m.test(here);
-        const ran = await shell.run(here, serves ? /ready on/ : undefined);
-        if (here.startsWith("npm install") && unreachable.test(ran.all)) {
-          t.skip("npm cannot reach a registry, which installing by a URL needs");
-          return;
-        }
-        assert.equal(ran.code, serves ? null : 0, ran.all);
-        printed = ran.printed;
-      }
+    // Installing from git builds the package again, so the short round installs the tarball.
+    const install = byRound({
+      short: () => `npm install --prefer-offline --no-audit ${pack(place.path).tarball}`,
+      long: () => blocksOf("sh").join(""),
+    });
+    const installed = await shell.run(install());
+    if (unreachable.test(installed.all)) return t.skip("npm cannot reach a registry");
+    assert.equal(installed.code, 0, installed.all);
+    assert.doesNotMatch(installed.all, /EBADENGINE/);
+
+    assert.equal(blocksOf("js").length, 2);
+    for (const program of blocksOf("js")) {
+      writeFileSync(join(project, "program.mjs"), program);
+      const { code, all } = await shell.run("node program.mjs");
+      assert.deepEqual([code, all], [0, /\/\/ → (.*\n)/.exec(program)?.[1]]);
     }
-    assert.equal(compared, 2);
+
+    const [, serve = ""] = /`(npx truba serve.*?)`/.exec(page) ?? [];
+    const served = await shell.run(serve, /ready on/);
+    assert.equal(served.code, null, served.all);
+    assert.match(await (await fetch(`http://${http}/`)).text(), /page\.js/);
+    assert.match(await (await fetch(`http://${http}/v1/queues`)).text(), /"emails"/);
   });
 
-  test("it fits on a screen or two, and its links lead somewhere", () => {
+  test("fits in 90 lines, and has no broken link", () => {
     const lines = page.split("\n");
     assert.ok(lines.length <= 90, `${lines.length} lines`);
     const links = [...page.matchAll(/\]\((?!https?:)([^)#]+)[^)]*\)/g)].map(
