@@ -11,8 +11,8 @@ import { PrepareError, root } from "./prepare.mjs";
  */
 
 /**
- * Reads `--only STEP,STEP` and `--list`, and gives the rest back. An unknown step, or words without
- * `--only`, end the process.
+ * Reads `--only STEP,STEP` and `--list`, and returns the other arguments. Exits on an unknown step,
+ * or on arguments without `--only`.
  * @param {string[]} given
  * @param {readonly string[]} names
  */
@@ -29,7 +29,9 @@ export function readSteps(given, names) {
     ...words.filter((word) => word.startsWith("-") || at < 0),
   ];
   if (wrong.length > 0) {
-    console.error(`Not known: ${wrong.join(" ")}. Use --only with some of ${names.join(",")}.`);
+    console.error(
+      `Unknown argument: ${wrong.join(" ")}. Use --only with any of ${names.join(",")}.`,
+    );
     process.exit(2);
   }
   return { names: names.filter((name) => asked.includes(name)), words };
@@ -85,7 +87,7 @@ export async function execute(
     stdio: ["ignore", "pipe", "pipe"],
     detached: true,
   });
-  const end = () => endGroup(child.pid);
+  const end = () => killGroup(child);
   process.on("exit", end).on("SIGINT", interrupt).on("SIGTERM", interrupt);
   child.stderr.setEncoding("utf8").on("data", print);
   let rest = "";
@@ -106,7 +108,9 @@ export async function execute(
   clearTimeout(timer);
   process.off("exit", end).off("SIGINT", interrupt).off("SIGTERM", interrupt);
   if (late) {
-    throw new PrepareError(`${title}: not done after ${limitMinutes} minutes, so it was ended.`);
+    throw new PrepareError(
+      `${title}: still running after ${limitMinutes} minutes, so it was killed.`,
+    );
   }
   if (result !== 0) {
     throw new PrepareError(`${title}: failed (${result}) after ${secondsSince(start)}.`);
@@ -118,13 +122,14 @@ function interrupt() {
   process.exit(130);
 }
 
-/** @param {number | undefined} group */
-function endGroup(group) {
-  if (group === undefined) return;
+/** @param {import("node:child_process").ChildProcess} child */
+function killGroup(child) {
+  if (child.pid === undefined) return;
   try {
-    process.kill(-group, "SIGKILL");
+    process.kill(-child.pid, "SIGKILL");
   } catch {
-    // The group is gone, as it should be.
+    // The group has exited already, or the system has no process groups.
+    child.kill("SIGKILL");
   }
 }
 

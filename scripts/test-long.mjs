@@ -16,6 +16,9 @@ const { execute, readSteps, secondsSince } = await import("./runs.mjs");
 /** `summary` finds the lines of its output that belong into the summary.
  * @typedef {import("./runs.mjs").Run & { summary: RegExp }} LongRun */
 
+// Every suite that a step runs inherits this: see test/round.ts.
+process.env["TRUBA_TEST_ROUND"] = "long";
+
 const given = process.argv.slice(2);
 const size = numberBehind("--size", 100, 10_000) / 100;
 /** By the second: seeds that nobody has played. */
@@ -115,6 +118,12 @@ const packageOn = (major) => ({
 
 /** @type {Record<string, () => LongRun>} */
 const steps = {
+  suites: () => ({
+    title: "The long round of every suite",
+    args: ["scripts/test.mjs", "--only", "unit,simulate,postgres,processes"],
+    limitMinutes: 90,
+    summary: /^All of |^Skipped |: failed /,
+  }),
   crash: () => ({
     title: `Kill -9 under load, ${rounds(200)} rounds`,
     args: [...source, "scripts/crash.ts", "--rounds", rounds(200), "--seed", String(seed)],

@@ -1,10 +1,12 @@
 /**
- * `npm test`: every check of the repository, two runs at a time, up to the first failure.
+ * `npm test`: every check of the repository, with the short round of each suite. It stops at the
+ * first failure.
  *
  *   npm test                                 all steps
  *   npm test -- --only types,unit            some steps
  *   npm test -- --only processes crash       process suites whose path has the word
  *   npm test -- --list                       the names of the steps
+ *   TRUBA_TEST_ROUND=long npm test           the long round of each suite
  */
 import "./node-version.mjs";
 
@@ -20,14 +22,19 @@ const { skipIn, skipReport } = await import("./skips.mjs");
 const simulation = ["--import", "tsx", "--enable-source-maps"];
 const tests = [...simulation, "--test-reporter=spec"];
 
-/** The unit suite runs in so many parts, so that neither processor waits long for the other. */
+const isLong = process.env["TRUBA_TEST_ROUND"] === "long";
+
+/** Short rounds mostly wait for processes and disks, so three of them share two cores well. */
+const concurrency = Math.min(isLong ? 2 : 3, availableParallelism() + Number(!isLong));
+
+/** The unit suite is split into this many processes. */
 const unitParts = 6;
 
-/** Process suites of half a minute or more start first, and the short ones fill the end. */
+/** The slowest process suites start first, and the quick ones fill the end. */
 const longSuites =
   /^(cluster|console.*|crash|damage|documents(-page.*)?|faults|package|readme|repl|sessions)\./;
 
-/** These steps are quick or make dist/, and pass before the others begin. */
+/** These steps are quick or build dist/, and must pass before the others start. */
 const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
 
 /** @type {Record<string, (words: string[]) => Run[]>} */
@@ -51,10 +58,9 @@ const steps = {
     })),
   simulate: () =>
     [
-      ["--seed", "1", "--seeds", "50"],
-      ["--seed", "51", "--seeds", "50"],
-      ["--members", "--seeds", "10"],
-      ["--placement", "--seeds", "6"],
+      ["--seeds", isLong ? "100" : "16"],
+      ["--members", "--seeds", isLong ? "10" : "3"],
+      ["--placement", "--seeds", isLong ? "6" : "2"],
     ].map((flags) => ({
       title: `Cluster simulation ${flags.join(" ")}`,
       args: [...simulation, "simulator/main.ts", ...flags],
@@ -84,7 +90,7 @@ try {
   for (const isFirst of [true, false]) {
     const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
     const runs = names.flatMap((name) => steps[name]?.(chosen.words) ?? []);
-    await executeAll(runs, Math.min(2, availableParallelism()), (line) => {
+    await executeAll(runs, concurrency, (line) => {
       const skip = skipIn(line);
       if (skip !== undefined) skips.push(skip);
     });

@@ -179,8 +179,9 @@ function play(mutant: Mutant, cwd: string, seeds: readonly string[]): Promise<Ve
 
 function runTests(mutant: Mutant, cwd: string, file: string): Promise<Verdict> {
   const args = ["--import", "tsx", "--test-reporter=tap", file];
+  const env = { ...process.env, TRUBA_TEST_ROUND: "long" };
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd }, (_error, output) => {
+    execFile(process.execPath, args, { cwd, env }, (_error, output) => {
       const failed = /not ok \d+ - (.*)/.exec(output)?.[1];
       if (failed !== undefined) resolve({ mutant, seed: 1, caughtBy: `test: ${failed}` });
       else

@@ -22,6 +22,13 @@ suite("skipped suites", () => {
     );
   });
 
+  test("tests of the long round are counted, not listed", () => {
+    assert.deepEqual(skipReport([{ name: "a", reason: "long round only" }], { isCi: true }), {
+      text: "Skipped suites and tests: 0\n1 more run only in npm run test:long.",
+      fails: false,
+    });
+  });
+
   test("are listed by name, and fail the run only with CI=true, and only for a missing program", () => {
     const needsRoot = { name: "b", reason: "needs root" };
     const reason = "not installed: nc";
