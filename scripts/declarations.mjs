@@ -1,18 +1,14 @@
 /**
- * The package ships only the declarations that its entry points reach. The compiler leaves the
- * sources' `.ts` in their imports, which only the newest compilers of users can follow; `.js` all
- * can.
+ * The package ships only the declarations that its entry points reach. Their imports are rewritten
+ * from `.ts` to `.js`, because older TypeScript versions cannot resolve `.ts` in declarations.
  */
 import fs from "node:fs";
 import path from "node:path";
 
-const doors = ["index.d.ts", "browser.d.ts"];
+const entryPoints = ["index.d.ts", "browser.d.ts"];
 const specifier = /((?:from |import\()")(\.{1,2}\/[^"\n]*)\.ts(?=")/g;
 
-/** Types imported from a package are shipped too, so that users need not install it. */
-const carried = { from: "@standard-schema/spec", as: "standard-schema" };
-
-/** `await using` is not yet in the libraries of types that projects name by themselves. */
+/** The default `lib` setting of most projects lacks the types for `await using`. */
 const disposable = `/// <reference lib="esnext.disposable" />\n`;
 
 /**
@@ -21,26 +17,22 @@ const disposable = `/// <reference lib="esnext.disposable" />\n`;
  */
 export function finishDeclarations(root) {
   const folder = path.join(root, "dist");
-  const source = path.join(root, "node_modules", carried.from, "dist", "index.d.ts");
-  fs.copyFileSync(source, path.join(folder, `${carried.as}.d.ts`));
   /** @type {Set<string>} */
   const reached = new Set();
-  const open = [...doors, `${carried.as}.d.ts`].map((door) => path.join(folder, door));
+  const open = entryPoints.map((name) => path.join(folder, name));
   for (let file = open.pop(); file !== undefined; file = open.pop()) {
     if (reached.has(file)) continue;
     reached.add(file);
     const text = fs.readFileSync(file, "utf8");
     for (const [, , target] of text.matchAll(specifier))
       open.push(path.join(path.dirname(file), `${target}.d.ts`));
-    const up = path.relative(path.dirname(file), folder) || ".";
     const changed = text
       .replaceAll(specifier, "$1$2.js")
       // Inferred types have this default spelled out, which compilers before 5.7 refuse.
-      .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array")
-      .replaceAll(`"${carried.from}"`, `"${up}/${carried.as}.js"`);
+      .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array");
     fs.writeFileSync(
       file,
-      doors.includes(path.relative(folder, file)) ? disposable + changed : changed,
+      entryPoints.includes(path.relative(folder, file)) ? disposable + changed : changed,
     );
   }
   for (const name of fs.readdirSync(folder, { recursive: true, encoding: "utf8" })) {

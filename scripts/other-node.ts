@@ -18,7 +18,12 @@ execFileSync("npm", install, { cwd: folder.path, stdio: "inherit" });
 const bin = join(folder.path, "node_modules", "node", "bin");
 const node = join(bin, "node");
 console.log(`Node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
-const suites = ["processes/package", "base/node-network", "base/node-tls", "base/direct-appender"];
+const suites = [
+  "processes/package",
+  "base/network/node-network",
+  "base/network/node-tls",
+  "base/files/direct-appender",
+];
 const files = suites.map((name) => `test/${name}.test.ts`);
 const { status } = spawnSync(node, ["--import", "tsx", "--test", ...files], {
   cwd: join(import.meta.dirname, ".."),

@@ -151,6 +151,7 @@ function ways() {
     "package-lock.json",
     "scripts/prepare.mjs",
     "scripts/bundle.mjs",
+    "scripts/bundled-packages.mjs",
     "scripts/declarations.mjs",
   ])
     hash.update(fs.readFileSync(path.join(root, name)));

@@ -115,7 +115,7 @@ export class Pages {
       recursive: true,
       encoding: "utf8",
     }).filter((name) => name.endsWith(".md"));
-    return [...own, ...docs.map((name) => `docs/${name}`)].map((path) => ({
+    return [...own, ...docs.map((name) => `docs/${name.replaceAll("\\", "/")}`)].map((path) => ({
       path,
       lines: this.text(path).split("\n"),
     }));

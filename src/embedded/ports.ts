@@ -1,5 +1,5 @@
 /** The ports of an embedded database. The server code is loaded on first use. */
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
@@ -33,7 +33,7 @@ interface PortsParts {
 
 export class Ports {
   readonly #parts: PortsParts;
-  /** Also those that are still being opened. */
+  /** Includes ports that are still opening. */
   readonly #open = new Set<Promise<OpenPorts>>();
   #closed = false;
 
@@ -66,26 +66,26 @@ export class Ports {
     };
   }
 
-  /** Needs no port, but is written by the same code. */
+  /** Needs no open port, but uses the server code. */
   async metrics(): Promise<string> {
-    const { metricsText } = await import("../server/embedded-ports.ts");
+    const { metricsText } = await loadServer();
     this.#mustBeOpen();
     return metricsText(this.#parts);
   }
 
-  /** Accepts no more. */
+  /** Stops accepting connections. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#each((ports) => ports.close());
   }
 
-  /** The node must be drained. */
+  /** Closes all connections. The node must be drained first. */
   async stop(): Promise<void> {
     await this.#each((ports) => ports.stop());
   }
 
   async #begin(options: ListenOptions): Promise<OpenPorts> {
-    const { EmbeddedPorts } = await import("../server/embedded-ports.ts");
+    const { EmbeddedPorts } = await loadServer();
     const { host = "127.0.0.1", port = 8_080, clientPort } = options;
     const { tokens = [], httpOrigins = [], insecure = false } = options;
     const reach = { host, port, clientPort, tokens, httpOrigins, insecure };
@@ -103,4 +103,12 @@ export class Ports {
   #mustBeOpen(): void {
     if (this.#closed) throw new TrubaError("CLOSED", "the database is closed");
   }
+}
+
+/** The server's CommonJS dependencies fail to load when they are bundled into an ES module. */
+function loadServer() {
+  return import("../server/embedded-ports.ts").catch((cause: unknown) => {
+    const text = `cannot load the server: ${errorText(cause)}; if this program is bundled, mark "truba" as external`;
+    throw new TrubaError("BADCONFIG", text, { cause });
+  });
 }

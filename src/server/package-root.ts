@@ -1,10 +1,21 @@
-/** The folder with package.json, dist/ and docs/: two levels above src/server/ and dist/cli/. */
-import { readFileSync } from "node:fs";
+/** Locates the files of the installed package: package.json, dist/ and docs/. */
+import { existsSync, readFileSync } from "node:fs";
+import { TrubaError } from "../base/errors.ts";
 
-export const packageRoot = new URL("../../", import.meta.url);
+/** The package's root is two levels above both src/server/ and dist/chunks/. */
+export function packageFile(path: string): URL {
+  return new URL(`../../${path}`, import.meta.url);
+}
 
+/** Throws TrubaError BADCONFIG if a bundler has separated this code from the package's files. */
 export function packageVersion(): string {
-  const text = readFileSync(new URL("package.json", packageRoot), "utf8");
-  const found = /"version":\s*"([^"]+)"/.exec(text);
-  return found?.[1] ?? "unknown";
+  // import.meta is empty in a CommonJS bundle.
+  const file = URL.canParse(import.meta.url) ? packageFile("package.json") : undefined;
+  const text = file !== undefined && existsSync(file) ? readFileSync(file, "utf8") : "";
+  const version = /"name":\s*"truba",\s*"version":\s*"([^"]+)"/.exec(text)?.[1];
+  if (version !== undefined) return version;
+  throw new TrubaError(
+    "BADCONFIG",
+    'the server cannot find the files of its package; if this program is bundled, mark "truba" as external',
+  );
 }

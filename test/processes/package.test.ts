@@ -6,10 +6,13 @@ import type { AddressInfo } from "node:net";
 import { dirname, join, normalize } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
 import { publint } from "publint";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
+import { longRoundOnly } from "../round.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
+import { browserUsage, bundlePage, page, usage } from "./fixtures/package-usage.ts";
 import {
   install,
   ofRepository,
@@ -20,104 +23,8 @@ import {
 } from "./fixtures/packed.ts";
 import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures/program.ts";
 
-/** With the packages that it stands on, which nobody has to install beside it. */
+/** Includes the bundled packages and the manual. */
 const tarballMaxBytes = 1_500_000;
-
-/** Uses values and types of the door, as a user under the strictest settings would. */
-const usage = `
-import { connect, open, queue, records, session, TrubaError, VirtualClock } from "truba";
-import type { ErrorCode, Queue, Session, Task } from "truba";
-
-const emails = queue("{shop}emails", { priorities: "any", lease: "1m", deadLetter: true });
-const checkout = session("checkout", { silence: "15s" });
-const clock = new VirtualClock();
-const db = await open({ memory: true, clock, sessions: [checkout] });
-const typed: Queue<Uint8Array | string, Uint8Array> = db.queue(emails);
-await typed.create();
-await typed.push("hello", { priority: 3n, delay: "1h" });
-await clock.advance(3_600_000);
-const task: Task<Uint8Array> | undefined = await typed.pop();
-if (task === undefined) throw new Error("no task");
-const owned: Session<Uint8Array | string, Uint8Array> = await db.sessions(checkout).new("first", { tag: "shop" });
-const key = "{shop}" + crypto.randomUUID();
-const done = await db.atomic((group) => {
-  group.ack(task);
-  group.session(owned).delete();
-  return group.records(records()).set(key, "written");
-});
-const version: number = done.value.version;
-// @ts-expect-error a number is no task
-await typed.push(1).catch(() => {});
-const code: ErrorCode = await db.queue("missing").push("x").then(
-  () => { throw new Error("there is such a queue"); },
-  (error: unknown) => { if (error instanceof TrubaError) return error.code; throw error; },
-);
-await db.close();
-console.log(code, version > 0, Buffer.from(task.value).toString(), typeof connect);
-`;
-
-const browserUsage = `
-import { connect, queue, TrubaError, type Task, type HttpConnectOptions } from "truba/browser";
-import { connect as same } from "truba";
-const options: HttpConnectOptions = { token: "secret", timeout: "5s" };
-export async function next(): Promise<Task<Uint8Array> | undefined> {
-  const db = await connect(new URL("https://node.example"), options);
-  try { return await db.queue(queue("q")).pop(); }
-  catch (error) { if (error instanceof TrubaError && error.retryable) return undefined; throw error; }
-  finally { await db.close(); }
-}
-same satisfies typeof connect;
-`;
-
-const page = `<!doctype html><meta charset="utf-8"><title>truba</title><script type="module">
-import { connect, queue, records, TrubaError } from "/truba/browser.js";
-const bytes = new TextDecoder();
-globalThis.outcome = (async () => {
-  const db = await connect(new URL(location.href).searchParams.get("node"));
-  const orders = db.queue(queue("{shop}orders", { priorities: "any" }));
-  await orders.create();
-  await Promise.all([3, 1, 2].map((priority) => orders.push("order " + priority, { priority })));
-  const seen = [];
-  for await (const task of orders.consume({ prefetch: 2 })) {
-    seen.push(bytes.decode(task.value));
-    await task.ack();
-    if (seen.length === 3) break;
-  }
-  const key = "{shop}" + crypto.randomUUID();
-  await db.atomic((group) => {
-    group.queue("{shop}orders").push("last", { priority: 9007199254740993n });
-    group.records(records()).set(key, "written");
-  });
-  const record = await db.records().get(key);
-  const last = await orders.pop({ wait: "5s" });
-  const refused = await db.queue("missing").push("x").catch((error) => error instanceof TrubaError && error.code);
-  await last.ack();
-  await db.close();
-  return { seen, record: bytes.decode(record.value), priority: String(last.priority), refused };
-})();
-</script>`;
-
-const bundlePage = `<!doctype html><meta charset="utf-8"><title>truba</title><script type="module">
-import { connect } from "/truba/truba.browser.js";
-globalThis.outcome = (async () => {
-  const node = new URL(location.href).searchParams.get("node");
-  const [db, other] = [await connect(node), await connect(node)];
-  const doc = db.document("default");
-  await doc.patch([{ op: "add", path: "/a", value: 1 }]);
-  const refused = await doc.patch([{ op: "remove", path: "/b" }]).catch(({ code, cause }) => [code, cause.path]);
-  const seen = [];
-  for await (const { kind, value, verdicts } of doc.subscribe()) {
-    seen.push([kind, JSON.stringify(value), verdicts.length]);
-    if (seen.length === 1) await other.document("default").patch([{ op: "add", path: "/b", value: ["é"] }]);
-    else if (seen.length === 2) await doc.put({ c: null }, { until: "final" });
-    else break;
-  }
-  const { value, hash, transactions } = await other.document("default").get();
-  await db.close();
-  await other.close();
-  return { seen, refused, value, hash: hash.length, transactions };
-})();
-</script>`;
 
 /** Strict TypeScript over one file, with nothing skipped. Returns the compiler's output. */
 function typeCheck(folder: string, text: string, settings: Readonly<Record<string, unknown>>) {
@@ -142,7 +49,7 @@ function typeCheck(folder: string, text: string, settings: Readonly<Record<strin
   return runNode(folder, ofRepository("typescript", "bin", "tsc"), "-p", ".");
 }
 
-/** Serves the page from another origin than the node's, and gives its `outcome`. */
+/** Serves the page from a different origin than the node's, and returns its `outcome`. */
 async function outcomeIn(html: string): Promise<unknown> {
   const dist = join(packageRoot, "dist");
   const server = createServer((request, response) => {
@@ -183,9 +90,9 @@ suite("the package", { skip: notBuilt }, () => {
   });
   after(() => place?.[Symbol.dispose]());
 
-  test("holds what runs, its types and its documents, and nothing else; it is small", (t) => {
+  test("the tarball holds only code, types and the manual, and stays under its size limit", (t) => {
     const wanted =
-      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.md|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/licences\.md)$/;
+      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.(?:md|png)|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/(?:licences\.md|sbom\.cdx\.json))$/;
     const paths = packed.files.map(({ path }) => path);
     assert.deepEqual(
       paths.filter((path) => !wanted.test(path) || /tsconfig|\.test\./.test(path)),
@@ -197,6 +104,7 @@ suite("the package", { skip: notBuilt }, () => {
       "dist/browser.js",
       "dist/truba.browser.js",
       "dist/licences.md",
+      "dist/sbom.cdx.json",
       "dist/console/index.html",
     ])
       assert.ok(paths.includes(path), `${path} is missing`);
@@ -205,29 +113,31 @@ suite("the package", { skip: notBuilt }, () => {
     assert.ok(packed.size < tarballMaxBytes, `${text}; it may have ${tarballMaxBytes}`);
   });
 
-  test("publint has nothing to say", async () => {
+  test("publint reports no problems", async () => {
     const bytes = readFileSync(packed.tarball);
     const tarball = bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + bytes.byteLength);
     const { messages } = await publint({ pack: { tarball }, strict: true });
     assert.deepEqual(messages, []);
   });
 
-  test("attw: types resolve as ECMAScript modules do", () => {
+  test("attw resolves the types as ES modules", { skip: longRoundOnly }, () => {
     const manifest = fileURLToPath(import.meta.resolve("@arethetypeswrong/cli/package.json"));
     const attw = join(dirname(manifest), "dist", "index.js");
     const { code, output } = runNode(packageRoot, attw, packed.tarball, "--profile", "esm-only");
     assert.equal(code, 0, output);
   });
 
-  /** Installed without the network: the package needs no other one. */
-  const installed = (title: string, run: () => void | Promise<void>): void =>
-    void test(title, async () => {
+  const installed = (title: string, run: () => void | Promise<void>, options = {}): void =>
+    void test(title, options, async () => {
       assert.equal(failed, undefined, failed);
       await run();
     });
 
+  const installedInLongRound = (title: string, run: () => void | Promise<void>): void =>
+    installed(title, run, { skip: longRoundOnly });
+
   suite("in an empty project", () => {
-    installed("is used from ECMAScript modules, with strict types, by `nodenext`", () => {
+    installed("runs from an ES module, and passes strict type checks with `nodenext`", () => {
       const checked = typeCheck(folder, usage, { module: "nodenext" });
       assert.equal(checked.code, 0, checked.output);
       const ran = runNode(
@@ -239,26 +149,26 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(ran.output, "NOQUEUE true hello function\n");
     });
 
-    installed("has the same types by `bundler`", () => {
+    installedInLongRound("passes the same type checks with `bundler` resolution", () => {
       const settings = { module: "preserve", moduleResolution: "bundler" };
       const checked = typeCheck(folder, usage, settings);
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installed("infers the types of workflows", () => {
+    installedInLongRound("infers the types of workflows", () => {
       const paths = { zod: [ofRepository("zod", "index.d.ts")] };
       const checked = typeCheck(folder, typedUsage, { module: "nodenext", paths });
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installed("a wrong use is an error of types", () => {
+    installedInLongRound("reports a wrong argument as a type error", () => {
       const wrong = usage.replace("// @ts-expect-error a number is no task", "");
       const { code, output } = typeCheck(folder, wrong, { module: "nodenext" });
       assert.equal(code, 1);
       assert.match(output, /usage\.ts\(\d+,\d+\): error TS2345: .*'number'/);
     });
 
-    installed("in browsers it is the door for browsers, whose types need no Node", () => {
+    installed("resolves to the browser entry point, whose types do not need Node's", () => {
       const checked = typeCheck(folder, browserUsage, {
         module: "preserve",
         moduleResolution: "bundler",
@@ -269,7 +179,7 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installed("is used from CommonJS by `require`", () => {
+    installed("loads from CommonJS with `require`", () => {
       const text = `const { open } = require("truba");
         open({ memory: true }).then(async (db) => {
           console.log((await db.queue("default").push("x")).task);
@@ -279,7 +189,7 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(output, "1\n");
     });
 
-    installed("an error is a TrubaError of both doors, as each is a file of its own", () => {
+    installed("`instanceof TrubaError` works across the Node and browser entry points", () => {
       const text = `import { connect, TrubaError } from "truba";
         import { TrubaError as OfBrowsers } from "truba/browser";
         const error = await connect("no address at all").catch((error) => error);
@@ -290,7 +200,7 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(output, "true true\nfalse false false\n");
     });
 
-    installed("brings the program `truba`", () => {
+    installed("installs the `truba` command", () => {
       const version = (
         JSON.parse(readFileSync(join(packageRoot, "package.json"), "utf8")) as { version: string }
       ).version;
@@ -298,7 +208,7 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(runNode(folder, program, "--version").output, `${version}\n`);
     });
 
-    installed("listens: the library's database behind the servers of the command line", () => {
+    installed("serves an embedded database over HTTP and RESP, with the console", () => {
       const text = `
         import { connect, open } from "truba";
         const db = await open({ memory: true });
@@ -307,35 +217,59 @@ suite("the package", { skip: notBuilt }, () => {
         const far = await connect(clientAddress);
         await far.queue("default").push("heard");
         await far.close();
+        for (const path of ["/", "/page.js", "/docs/errors.md"]) console.log((await fetch(url + path)).status);
         console.log(status, Buffer.from((await db.queue("default").pop()).value).toString());
         await db.close();`;
-      assert.equal(runNode(folder, "--input-type=module", "--eval", text).output, "404 heard\n");
+      assert.equal(
+        runNode(folder, "--input-type=module", "--eval", text).output,
+        "200\n200\n200\n404 heard\n",
+      );
     });
 
-    installed("can be told by its package.json", () => {
+    installed(
+      "opens inside a bundled program, where listen() asks to keep it external",
+      async () => {
+        const contents = `import { open } from "truba";
+        open({ memory: true }).then(async (db) => {
+          await db.listen({ port: 0 }).catch((error) => console.log(error.code, error.message));
+          await db.close();
+        });`;
+        for (const format of ["esm", "cjs"] as const) {
+          const outfile = join(
+            folder,
+            "bundled",
+            "app",
+            format === "esm" ? "main.mjs" : "main.cjs",
+          );
+          const stdin = { contents, resolveDir: folder };
+          const options = { bundle: true, external: ["pg"], outfile, format, stdin };
+          await build({ ...options, platform: "node", logLevel: "error" });
+          assert.match(runNode(folder, outfile).output, /^BADCONFIG .*mark "truba" as external\n$/);
+        }
+      },
+    );
+
+    installed("exports its package.json", () => {
       const text = `console.log((await import("truba/package.json", { with: { type: "json" } })).default.name)`;
       const { output } = runNode(folder, "--no-warnings", "--input-type=module", "--eval", text);
       assert.equal(output, "truba\n");
     });
   });
 
-  test("each door is one file, which loads only Node's modules, and on demand pg and the servers", (t) => {
+  test("entry points stay small, and the library loads the server and pg only on demand", (t) => {
     const sizes = { "index.js": 1_500_000, "browser.js": 250_000, "truba.browser.js": 120_000 };
-    for (const [door, maxBytes] of Object.entries(sizes)) {
-      const { files, others } = graphOf(join(packageRoot, "dist", door));
-      const foreign = others.filter(
-        (one) =>
-          door !== "index.js" ||
-          !/: (node:[\w/]+|import\("(pg|\.\/cli\/embedded-ports\.js)"\))$/.test(one),
-      );
-      assert.deepEqual([files.size, foreign], [1, []], door);
-      const bytes = readFileSync([...files][0] ?? "").length;
-      t.diagnostic(`${door}: ${bytes} bytes`);
-      assert.ok(bytes < maxBytes, `${door}: ${bytes} bytes`);
+    for (const [entry, maxBytes] of Object.entries(sizes)) {
+      const { files, packages } = graphOf(join(packageRoot, "dist", entry));
+      const loaded = [...packages].filter((name) => !name.startsWith("node:")).sort();
+      if (entry === "index.js") assert.deepEqual(loaded, ["croner", "sorted-btree"]);
+      else assert.deepEqual([files.size, packages.size], [1, 0], entry);
+      const bytes = [...files].reduce((sum, file) => sum + readFileSync(file).length, 0);
+      t.diagnostic(`${entry}: ${bytes} bytes`);
+      assert.ok(bytes < maxBytes, `${entry}: ${bytes} bytes`);
     }
   });
 
-  test("the file for browsers has every limit that it reads", () => {
+  test("the browser build contains every limit that it reads", () => {
     const code = readFileSync(join(packageRoot, "dist", "browser.js"), "utf8");
     const table = /^var limits = .*/m.exec(code)?.[0] ?? "";
     const read = [...code.matchAll(/(?<![/\w])limits\.(\w+)/g)].map(([, name]) => name);
@@ -346,32 +280,35 @@ suite("the package", { skip: notBuilt }, () => {
     );
   });
 
-  test("the licences of all packages in it come with it", () => {
-    const listed = readFileSync(join(packageRoot, "dist", "licences.md"), "utf8");
-    const inside = new Set<string>();
-    for (const { path } of packed.files.filter((file) => file.path.endsWith(".js")))
-      for (const [, name = ""] of readFileSync(join(packageRoot, path), "utf8").matchAll(
-        /^\/\/ node_modules\/(?:.*\/node_modules\/)?((?:@[^/\n]+\/)?[^/\n]+)/gm,
-      ))
-        inside.add(name);
-    assert.ok(inside.has("fastify") && inside.has("ws"), [...inside].join(" "));
+  test("the SBOM and the licence file list the bundled packages, and no dependency is bundled", () => {
+    const read = (path: string) => readFileSync(join(packageRoot, path), "utf8");
+    const { components } = JSON.parse(read("dist/sbom.cdx.json"));
+    const names: string[] = components.map(({ name }: { name: string }) => name);
+    for (const name of ["fastify", "ajv", "preact"]) assert.ok(names.includes(name), name);
+    for (const { name, version } of components)
+      assert.ok(read("dist/licences.md").includes(`\n## ${name} ${version} `), name);
+    const { dependencies } = JSON.parse(read("package.json"));
     assert.deepEqual(
-      [...inside].filter((name) => !listed.includes(`\n## ${name} `)),
+      names.filter((name) => name in dependencies),
       [],
     );
   });
 
-  test("a page loads it as it is, pushes, consumes and groups", { skip: noChromium }, async () => {
-    assert.deepEqual(await outcomeIn(page), {
-      seen: ["order 1", "order 2", "order 3"],
-      record: "written",
-      priority: "9007199254740993",
-      refused: "NOQUEUE",
-    });
-  });
+  test(
+    "a page imports the browser build, pushes, consumes and commits a group",
+    { skip: noChromium },
+    async () => {
+      assert.deepEqual(await outcomeIn(page), {
+        seen: ["order 1", "order 2", "order 3"],
+        record: "written",
+        priority: "9007199254740993",
+        refused: "NOQUEUE",
+      });
+    },
+  );
 
   test(
-    "a page with the bundled file patches a document and follows it",
+    "a page imports the minified build, patches a document and subscribes to it",
     { skip: noChromium },
     async () => {
       assert.deepEqual(await outcomeIn(bundlePage), {

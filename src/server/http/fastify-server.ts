@@ -34,7 +34,7 @@ import { type Answer, type Route, eventAnswers, streamAnswers, routesAt } from "
 import { countAnswer, roomForAnswer } from "./unread-answer.ts";
 import { toWire } from "./wire.ts";
 
-/** How many connections there may be, and how long they may take: in ms. */
+/** Limits on the number of connections, and their timeouts in milliseconds. */
 export type HttpBounds = Readonly<Record<keyof typeof httpBounds, number>>;
 
 export const httpBounds = {
@@ -52,11 +52,14 @@ export interface FastifyParts {
   readonly counters: HttpCounters;
   readonly tls: TlsFiles | undefined;
   readonly bounds: HttpBounds;
-  /** Requests under way that something else may end. */
+  /** Requests in flight, so that they can be aborted from outside. */
   readonly running: Set<FastifyCall>;
 }
 
-/** Of every answer. Nothing may embed the node's pages, and they load nothing from elsewhere. */
+/**
+ * Sent with every response. The node's pages cannot be embedded, and load nothing from other
+ * origins.
+ */
 const securityHeaders: Readonly<Record<string, string>> = {
   "content-security-policy":
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'",
@@ -87,7 +90,7 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
         keywords: ["x-code"],
       },
     },
-    // Fastify gets no schemas of answers, so the package leaves out its compiler for them.
+    // Routes have no response schemas in Fastify, so its serializer compiler need not be loaded.
     schemaController: { compilersFactory: { buildSerializer: () => () => JSON.stringify } },
     frameworkErrors: (error, _request, reply) => {
       void refuse(parts, reply, new TrubaError("ERR", error.message));
@@ -149,7 +152,8 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
       const startedMs = context.clock.monotonicMs();
       try {
         await call.read();
-        // Writes, which may be repeated by their key, have small answers.
+        // Writes skip this check: their responses are small, and they can be retried by idempotency
+        // key.
         if (route.role !== "public" && route.once !== true)
           await roomForAnswer(context.unread, request.raw);
         const answer = await route.handle(call);
@@ -163,12 +167,12 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
   });
 }
 
-/** A stream has no length that HEAD could report, and beginning one has effects. */
+/** Streams do not support HEAD: they have no length, and opening one has side effects. */
 function takesHead({ method, answers }: Route): boolean {
   return method === "GET" && answers !== eventAnswers && answers !== streamAnswers;
 }
 
-/** A token that is not known costs its client time, so that guessing is slow. */
+/** An unknown token is rejected after a delay, which slows down guessing. */
 async function grantOf(
   admittance: Admittance,
   request: FastifyRequest,
@@ -212,7 +216,7 @@ async function send(
         const headers = reply.getHeaders();
         for (const [name, value] of Object.entries(headers))
           if (value !== undefined) reply.raw.setHeader(name, value);
-        // nginx would gather events until they fill its buffer.
+        // Without this header nginx buffers events until its buffer is full.
         const streaming = { "content-type": "text/event-stream", "x-accel-buffering": "no" };
         reply.raw.writeHead(answer.status, streaming);
       });
@@ -224,7 +228,10 @@ async function send(
   }
 }
 
-/** CORS (Fetch standard §3.3): allows configured origins, or all where admittance says so. */
+/**
+ * CORS (Fetch standard §3.3): allows the configured origins, or any origin on routes that permit
+ * it.
+ */
 function allowOrigin(
   admittance: Admittance,
   request: FastifyRequest,
@@ -303,7 +310,7 @@ function missing(
   });
 }
 
-/** `undefined`: a bug. */
+/** Returns `undefined` for an unexpected error, which is a bug. */
 function asTrubaError(error: unknown): TrubaError | Error {
   if (error instanceof TrubaError) return error;
   const code = systemErrorCode(error);

@@ -1,19 +1,19 @@
-/** The console, and the error reference that problems link to. Each is read at its first use. */
+/** The console, and the error reference that problems link to. Files are read on first use. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import { packageRoot } from "../package-root.ts";
+import { packageFile } from "../package-root.ts";
 import { documentName } from "./document-schemas.ts";
 import { type Answer, type HttpCall, type Route, bytesAnswer } from "./route.ts";
 import { text } from "./wire-fields.ts";
 
 const served = [
   ["/", "dist/console/index.html", "The console"],
-  ["/page.css", "dist/console/page.css", "Its style"],
-  ["/page.js", "dist/console/page.js", "Its script"],
-  ["/icon.svg", "dist/console/icon.svg", "Its icon"],
+  ["/page.css", "dist/console/page.css", "Stylesheet of the console"],
+  ["/page.js", "dist/console/page.js", "Script of the console"],
+  ["/icon.svg", "dist/console/icon.svg", "Icon of the console"],
   ["/documents", "dist/console/index.html", "The console, opened at the documents"],
   ["/docs/errors.md", "docs/reference/errors.md", "All errors and what to do about them"],
 ] as const;
@@ -66,14 +66,14 @@ function fileRoute(path: string, file: string, summary: string): Route {
 
 function readPackageFile(file: string): Buffer {
   try {
-    return readFileSync(new URL(file, packageRoot));
+    return readFileSync(packageFile(file));
   } catch (error) {
     if (systemErrorCode(error) !== "ENOENT") throw error;
     throw new TrubaError("NOROUTE", `the package lacks ${file}; in a checkout, run npm run build`);
   }
 }
 
-/** An address whose answer is always the same. `read` is called for the first request. */
+/** A route with a constant response. `read` is called once, on the first request. */
 export function staticRoute(
   path: string,
   summary: string,
@@ -92,9 +92,9 @@ export function staticRoute(
       200: {
         description: summary,
         mediaType: type.replace(/;.*/, ""),
-        headers: { ETag: "of its bytes" },
+        headers: { ETag: "hash of the content" },
       },
-      304: { description: "the bytes are those of If-None-Match" },
+      304: { description: "the content matches If-None-Match" },
     },
     handle: (call) => (answer ??= answersWith(read(), type))(call),
   };
@@ -116,7 +116,7 @@ function answersWith(bytes: Buffer, type: string): (call: HttpCall) => Answer {
   };
 }
 
-/** Whether the client has the answer with this ETag already. */
+/** Whether the client has already cached the response with this ETag. */
 export function isKnown({ headers }: HttpCall, etag: string): boolean {
   const known = headers["if-none-match"];
   if (known === undefined) return false;
