@@ -11,6 +11,7 @@ import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 import { substitutes } from "../src/server/resp/unknown-command.ts";
 import { commandsTable } from "./docs-commands.ts";
+import { metricsTable, routesTable } from "./docs-http.ts";
 
 /** The documents that hold a generated table, and the source it comes from. */
 export const documents = [
@@ -25,6 +26,12 @@ export const documents = [
     path: "docs/guides/from-redis.md",
     source: "src/server/resp/unknown-command.ts",
     table: substitutesTable,
+  },
+  { path: "docs/reference/http.md", source: "src/server/http/http-port.ts", table: routesTable },
+  {
+    path: "docs/reference/metrics.md",
+    source: "src/server/http/node-metrics.ts",
+    table: metricsTable,
   },
 ] as const;
 

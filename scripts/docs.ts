@@ -8,7 +8,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 for (const { path, source, table } of documents) {
   const old = readFileSync(join(root, path), "utf8");
-  const made = withTable(old, table(readFileSync(join(root, source), "utf8")));
+  const made = withTable(old, await table(readFileSync(join(root, source), "utf8")));
   if (made !== old) writeFileSync(join(root, path), made);
   console.log(`${path}: ${made === old ? "unchanged" : "rewritten"}`);
 }

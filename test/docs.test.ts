@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { documents, withTable } from "../scripts/docs-tables.ts";
+import { readSources } from "../scripts/tidy/tidy.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 
@@ -48,15 +49,27 @@ suite("the reference pages", () => {
   });
 
   for (const { path, source, table } of documents) {
-    test(`${path} is what ${source} makes`, () => {
+    test(`${path} is what ${source} makes`, async () => {
       const page = read(path);
       assert.equal(
-        withTable(page, table(read(source))),
+        withTable(page, await table(read(source))),
         page,
         `${path} is out of date: npm run docs`,
       );
     });
   }
+
+  test("the metrics reference has every metric that the source or an alert names", () => {
+    const listed = rows("docs/reference/metrics.md").map(([name = ""]) => name);
+    const sources = readSources(root).filter(({ path }) => path.startsWith("src/server/"));
+    const text = sources.map((source) => source.text).join() + read("deploy/alerts.yaml");
+    const named = text.match(/\btruba_[a-z]+_\w+/g) ?? [];
+    assert.ok(named.length > 50);
+    assert.deepEqual(
+      named.filter((name) => !listed.some((one) => one.startsWith(name) || name.startsWith(one))),
+      [],
+    );
+  });
 
   test("every limit and every error says what it means", () => {
     const silent = [...rows("docs/reference/errors.md"), ...rows("docs/reference/limits.md")]

@@ -1,0 +1,50 @@
+/** The tables of the HTTP and metrics references, read from a node that runs in memory. */
+import type { ClusterView } from "../src/cluster/cluster-view.ts";
+import { connectionMetrics } from "../src/server/database-state.ts";
+import { jsonSchemaOf } from "../src/server/http/json-schema.ts";
+import { type Route, groups } from "../src/server/http/route.ts";
+import { inboxMetrics } from "../src/server/inbox-status.ts";
+import { HttpWorld } from "../test/server/http/http-world.ts";
+
+/** One table of routes for each group. */
+export async function routesTable(): Promise<string> {
+  await using world = await HttpWorld.start();
+  const sections = Object.entries(groups).map(([group, description]) => [
+    `## ${group.charAt(0).toUpperCase()}${group.slice(1)}`,
+    "",
+    description,
+    "",
+    "| Route | Role | Fields | Purpose |",
+    "| --- | --- | --- | --- |",
+    ...world.routes.filter((route) => route.group === group).map(routeRow),
+    "",
+  ]);
+  return sections.flat().join("\n");
+}
+
+function routeRow({ method, path, role, query, body, once, summary }: Route): string {
+  const namesOf = (schema: Route["query"] | NonNullable<Route["body"]>["json"]): string[] =>
+    schema === undefined ? [] : Object.keys(jsonSchemaOf(schema).properties ?? {});
+  const fields = [...namesOf(query).map((name) => `?${name}`), ...namesOf(body?.json)];
+  const route = `\`${method} ${path}\`${once === true ? " ¹" : ""}`;
+  return `| ${route} | ${role} | ${fields.join(", ")} | ${summary.replaceAll("|", "\\|")} |`;
+}
+
+/** Every `truba_` metric, sorted by name. */
+export async function metricsTable(): Promise<string> {
+  await using world = await HttpWorld.start();
+  const scrape = (await world.good({ method: "GET", path: "/metrics" })).bytes.toString();
+  const scraped = [...scrape.matchAll(/^# HELP (truba_\w+) (.*)\n# TYPE \w+ (\w+)$/gm)].map(
+    ([, name = "", help = "", type = ""]) => ({ name, help, type }),
+  );
+  // These metrics exist only on PostgreSQL. Listing them needs no connection.
+  const onPostgres = { database: {} } as ClusterView;
+  const others = [...connectionMetrics(onPostgres), ...inboxMetrics(onPostgres)].map((metric) => ({
+    ...metric,
+    type: metric.name.endsWith("_total") ? "counter" : "gauge",
+  }));
+  const rows = [...scraped, ...others].map(
+    ({ name, type, help }) => `| \`${name}\` | ${type} | ${help} |`,
+  );
+  return ["| Metric | Type | Meaning |", "| --- | --- | --- |", ...rows.sort(), ""].join("\n");
+}
