@@ -2,6 +2,7 @@
 import type { ClusterView } from "../src/cluster/cluster-view.ts";
 import { connectionMetrics } from "../src/server/database-state.ts";
 import { jsonSchemaOf } from "../src/server/http/json-schema.ts";
+import { databaseMetrics } from "../src/server/http/node-metrics.ts";
 import { type Route, groups } from "../src/server/http/route.ts";
 import { inboxMetrics } from "../src/server/inbox-status.ts";
 import { HttpWorld } from "../test/server/http/http-world.ts";
@@ -37,12 +38,15 @@ export async function metricsTable(): Promise<string> {
   const scraped = [...scrape.matchAll(/^# HELP (truba_\w+) (.*)\n# TYPE \w+ (\w+)$/gm)].map(
     ([, name = "", help = "", type = ""]) => ({ name, help, type }),
   );
-  // These metrics exist only on PostgreSQL. Listing them needs no connection.
+  // A node in memory lacks the metrics of the disk and of PostgreSQL.
   const onPostgres = { database: {} } as ClusterView;
-  const others = [...connectionMetrics(onPostgres), ...inboxMetrics(onPostgres)].map((metric) => ({
-    ...metric,
-    type: metric.name.endsWith("_total") ? "counter" : "gauge",
-  }));
+  const others = [
+    ...databaseMetrics(world.node, () => 0),
+    ...connectionMetrics(onPostgres),
+    ...inboxMetrics(onPostgres),
+  ]
+    .filter(({ name }) => !scraped.some((one) => one.name === name))
+    .map(({ name, help }) => ({ name, help, type: name.endsWith("_total") ? "counter" : "gauge" }));
   const rows = [...scraped, ...others].map(
     ({ name, type, help }) => `| \`${name}\` | ${type} | ${help} |`,
   );
