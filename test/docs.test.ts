@@ -1,6 +1,6 @@
 /** The tables of errors and limits agree with the code, in both directions. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -48,15 +48,29 @@ suite("the reference pages", () => {
   });
 
   for (const { path, source, table } of documents) {
-    test(`${path} is what ${source} makes`, () => {
+    test(`${path} is what ${source} makes`, async () => {
       const page = read(path);
       assert.equal(
-        withTable(page, table(read(source))),
+        withTable(page, await table(read(source))),
         page,
         `${path} is out of date: npm run docs`,
       );
     });
   }
+
+  test("the metrics reference has every metric that the source or an alert names", () => {
+    const listed = rows("docs/reference/metrics.md").map(([name = ""]) => name);
+    const sources = readdirSync(join(root, "src/server/http"))
+      .filter((name) => name.endsWith("-metrics.ts"))
+      .map((name) => `src/server/http/${name}`);
+    const text = [...sources, "deploy/alerts.yaml"].map(read).join();
+    const named = text.match(/\btruba_[a-z]+_\w+/g) ?? [];
+    assert.ok(named.length > 50);
+    assert.deepEqual(
+      named.filter((name) => !listed.some((one) => one.startsWith(name) || name.startsWith(one))),
+      [],
+    );
+  });
 
   test("every limit and every error says what it means", () => {
     const silent = [...rows("docs/reference/errors.md"), ...rows("docs/reference/limits.md")]
