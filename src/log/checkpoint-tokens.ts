@@ -1,6 +1,6 @@
 /**
- * Makes the tokens for a replica's checkpoints. Each carries on the terms of entries that are
- * trimmed, so that the receiver of a checkpoint can tell whether it continues its own log.
+ * Creates the tokens for a replica's checkpoints. Each token records the terms of trimmed entries,
+ * so that the receiver of a checkpoint can check that it continues the receiver's own log.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -10,9 +10,9 @@ import type { ConfigurationPoints } from "./configuration-points.ts";
 import { decodeToken, encodeToken } from "./log-token.ts";
 import type { Position } from "./shared-log.ts";
 
-/** A replica's log, before or after its start. */
+/** A replica's log, either as recovered or as held by the running core. */
 interface TermSource {
-  /** The first run begins at the log's base. */
+  /** The first term run begins at the log's base. */
   readonly termRuns: readonly TermRun[];
   termAt(position: Position): Term | undefined;
 }
@@ -26,13 +26,13 @@ export class CheckpointTokens {
     this.#replica = replica;
   }
 
-  /** The state now comes from the checkpoint with this token. */
+  /** Resets the recorded terms after the state was loaded from the checkpoint with this token. */
   restart(token: Uint8Array | undefined): void {
     this.#terms = token === undefined || token.length === 0 ? [] : (decodeToken(token).terms ?? []);
     this.#newest = undefined;
   }
 
-  /** The token for a checkpoint at a committed position; cached while it stays the same. */
+  /** Returns the token for a checkpoint at a committed position. An unchanged token is reused. */
   at(position: Position, log: TermSource, points: ConfigurationPoints): Buffer {
     const term = log.termAt(position) ?? 0;
     const { configuration, index: configurationIndex } = points.at(position);
@@ -54,7 +54,7 @@ export class CheckpointTokens {
   }
 }
 
-/** The term of an entry up to a checkpoint's position; `undefined` before the oldest run. */
+/** The term at `position` according to a token's term runs; `undefined` before the oldest run. */
 export function termIn(terms: readonly TermRun[], position: Position): Term | undefined {
   return terms.findLast(({ first }) => first <= position)?.term;
 }

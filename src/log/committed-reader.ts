@@ -1,7 +1,7 @@
 /**
- * Gives a started replica's committed entries in order, from the reader's position. Entries taken
- * before are read back from the WAL. New ones come from memory and count as applied when taken; a
- * configuration takes effect then.
+ * Returns a started replica's committed entries in order, from the reader's position. Entries that
+ * were taken before are reread from the WAL. New entries come from memory and count as applied when
+ * they are taken. That is also when a configuration change takes effect.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -32,14 +32,14 @@ export interface CommittedReaderParts {
   readonly replica: ReplicaId;
   readonly points: ConfigurationPoints;
   readonly changes: PendingEntries<Configuration>;
-  /** The last entry in the reader's state. */
+  /** The last entry that the reader has applied. */
   readonly applied: Position;
   readonly onRemoved: () => void;
 }
 
 export class CommittedReader {
   readonly #parts: CommittedReaderParts;
-  /** Given out by the core and not taken, contiguous. */
+  /** Contiguous committed entries from the core that the reader has not taken yet. */
   readonly #entries = new Fifo<RaftEntry>();
   #taken: Index;
   #last: Index;
@@ -52,29 +52,29 @@ export class CommittedReader {
     this.#read = read;
   }
 
-  /** The reader's position. */
+  /** The last position returned to the reader. */
   get read(): Position {
     return this.#read;
   }
 
-  /** Up to here entries were taken, and are applied. */
+  /** The highest position ever taken. Entries up to it count as applied. */
   get taken(): Position {
     return this.#taken;
   }
 
-  /** Up to here the core has given out entries. */
+  /** The last committed position received from the core. */
   get last(): Position {
     return this.#last;
   }
 
   push(entry: RaftEntry): void {
-    assert(entry.index === this.#last + 1, "committed entries come in order");
+    assert(entry.index === this.#last + 1, "committed entries must arrive in order");
     this.#entries.push(entry);
     this.#last = entry.index;
   }
 
   readFrom(position: Position): void {
-    assert(position <= this.#last, "a log is read from above what it has confirmed");
+    assert(position <= this.#last, "cannot read beyond the last committed entry");
     this.#read = position;
     if (position <= this.#taken) return;
     while (this.#taken < position) this.#apply(must(this.#next()));
@@ -104,19 +104,19 @@ export class CommittedReader {
     return entry;
   }
 
-  /** Returns the batch that the reader sees. */
+  /** Applies the entry if it changes the configuration. Returns the batch for the reader. */
   #apply({ index, term, kind, data }: RaftEntry): Buffer {
     const { raft, changes, points, replica, onRemoved } = this.#parts;
     const waiter = changes.count > 0 ? changes.committed(index, term) : undefined;
     if (kind === entryKinds.normal) {
-      waiter?.reject(new TrubaError("BADCHANGE", "another change of the configuration came first"));
+      waiter?.reject(new TrubaError("BADCHANGE", "another configuration change came first"));
       return data;
     }
     const before = points.newest.configuration;
     const configuration = raft.applyChange(index, decodeChange(data));
     waiter?.resolve(configuration);
-    const isNews = points.add({ index, configuration });
-    if (isNews && isMember(before, replica) && !isMember(configuration, replica)) onRemoved();
+    const isNew = points.add({ index, configuration });
+    if (isNew && isMember(before, replica) && !isMember(configuration, replica)) onRemoved();
     return emptyBatch;
   }
 
@@ -134,7 +134,7 @@ export class CommittedReader {
     if (last === undefined) {
       throw new TrubaError(
         "DATADAMAGED",
-        `entry ${next} of group ${group} was asked for and is not in the log`,
+        `entry ${next} of group ${group} is missing from the log`,
       );
     }
     this.#read = last.position;

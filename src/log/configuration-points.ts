@@ -1,4 +1,4 @@
-/** A group's configurations since its last checkpoint, so that a later one can name its members. */
+/** A group's configurations since its last checkpoint. The next checkpoint records one of them. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { Members } from "../raft/members.ts";
@@ -8,13 +8,13 @@ import type { Configuration, Index, ReplicaId } from "../raft/vocabulary.ts";
 import type { LogToken } from "./log-token.ts";
 
 export interface ConfigurationPoint {
-  /** The configuration is the one after this entry. */
+  /** The index of the entry as of which the configuration holds. */
   readonly index: Index;
   readonly configuration: Configuration;
 }
 
 export class ConfigurationPoints {
-  /** Oldest first; never empty. */
+  /** The configurations, oldest first. Never empty. */
   #points: ConfigurationPoint[];
 
   constructor(first: ConfigurationPoint) {
@@ -25,35 +25,37 @@ export class ConfigurationPoints {
     return must(this.#points.at(-1));
   }
 
-  /** Returns whether it is new: a replica may begin with a configuration later than its log. */
+  /**
+   * Returns whether the point is new. A replica may start with a configuration ahead of its log.
+   */
   add(point: ConfigurationPoint): boolean {
     if (point.index <= this.newest.index) return false;
     this.#points.push(point);
     return true;
   }
 
-  /** The configuration that holds at `position`, or the oldest that is known. */
+  /** The configuration in effect at `position`, or else the oldest known one. */
   at(position: Index): ConfigurationPoint {
     return this.#points.findLast(({ index }) => index <= position) ?? must(this.#points[0]);
   }
 
-  /** Forgets those that no position from `position` on needs. */
+  /** Drops the configurations that were superseded at or before `position`. */
   dropBelow(position: Index): void {
     const needed = this.at(position).index;
     this.#points = this.#points.filter(({ index }) => index >= needed);
   }
 }
 
-/** Begins with the configuration that a token names. */
+/** Creates a history that starts with the token's configuration. */
 export function pointsOf({ configuration, configurationIndex }: LogToken): ConfigurationPoints {
   return new ConfigurationPoints({ index: configurationIndex, configuration });
 }
 
-/** A placeholder: nothing is sent to these members. */
+/** Creates placeholder progress; no messages are sent to these members. */
 const noProgress = (): Progress =>
   new Progress({ next: 1, maxInflightMessages: 1, maxInflightBytes: 1 });
 
-/** Applies a change as the core does: an impossible change has no effect. */
+/** Applies a change as the core does: an invalid change has no effect. */
 export function configurationAfter(
   configuration: Configuration,
   change: ConfigurationChange,
@@ -71,7 +73,7 @@ export function isMember(configuration: Configuration, replica: ReplicaId): bool
   return [voters, outgoing, learners, learnersNext].some((members) => members.includes(replica));
 }
 
-/** Whether this replica alone decides. */
+/** Whether the replica is the only voter of the configuration. */
 export function isSoleVoter({ voters, outgoing }: Configuration, replica: ReplicaId): boolean {
   return voters.length === 1 && voters[0] === replica && outgoing.length === 0;
 }

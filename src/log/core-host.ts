@@ -1,15 +1,15 @@
 /**
- * Holds the core of a started replica, and carries out its Readies.
+ * Hosts the Raft core of a started replica, and carries out its Readies.
  *
- *     Ready: messages          at once, with the turn
+ *     Ready: messages          sent in the same turn
  *            entries, hard     staged in the WAL; the next flush makes them durable
- *            afterAppend, ack  when that flush, and every one before it, has ended
- *            committed         to the reader, which applies the entries that it takes
+ *            afterAppend, ack  handled once that flush and all earlier ones have completed
+ *            committed         passed to the reader, which applies entries as it takes them
  *
  * Records are staged in the core's order, so a Ready is durable when its flush is. A Ready with
- * nothing to stage waits for the disk only if an earlier one of this replica does.
+ * nothing to stage waits for the disk only if an earlier Ready of this replica is still waiting.
  *
- * `raft-log.ts` calls the host, which calls back only when the replica is no longer a member.
+ * `raft-log.ts` calls the host, which calls back only when the replica is removed from its group.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -46,25 +46,25 @@ export interface CoreHostParts {
   readonly group: number;
   readonly random: Random;
   readonly sender: PeerSender | undefined;
-  /** Place in the order in which the replicas of the group campaign, from 0. */
+  /** The replica's place in its group's campaign order, starting at 0. */
   readonly priority: number;
   readonly entryMaxBytes: number;
-  /** Whether entries that a member lacks stay in the log, although a checkpoint holds them. */
+  /** Whether to keep entries that a member still lacks, although a checkpoint covers them. */
   readonly keepsLog: () => boolean;
   readonly changes: PendingEntries<Configuration>;
-  /** This replica is no member of its group any more. */
+  /** Called when this replica is removed from its group. */
   readonly onRemoved: () => void;
 }
 
-/** A part of this replica that is not known to be durable. */
+/** A write of this replica that is not known to be durable yet. */
 interface Unsynced {
-  /** The number of the flush that it waits for: see `Wal.flushes`. */
+  /** The number of the flush that makes the write durable: see `Wal.flushes`. */
   readonly flush: number;
   /** The Ready to acknowledge to the core, if any. */
   readonly ready: Ready | undefined;
 }
 
-/** The same for all groups; other settings serve the published scenarios. */
+/** The core's options for all groups. Only etcd raft's test scenarios use other values. */
 const coreOptions = () =>
   ({
     electionTicks: limits.raftElectionTicks,
@@ -96,13 +96,13 @@ export class CoreHost {
   #points: ConfigurationPoints;
   #outbox: Message[] = [];
   readonly #unsynced = new Fifo<Unsynced>();
-  /** The flush that carries the newest staged record. */
+  /** The number of the flush that writes the newest staged record. */
   #flush = 0;
-  /** The Ready with this replica's newest vote, until that is durable. */
+  /** The Ready with this replica's newest vote, until that vote is durable. */
   #unsyncedVote: Ready | undefined;
   #votedTerm = 0;
 
-  /** Stages the records needed before the first message. A sole voter campaigns at once. */
+  /** Stages the records that must precede the first message. A sole voter campaigns immediately. */
   constructor(parts: CoreHostParts, recovered: RecoveredReplica) {
     const { wal, group } = parts;
     const { replica, points } = recovered;
@@ -135,15 +135,17 @@ export class CoreHost {
     return this.#trimming.checkpoint;
   }
 
-  /** Some writes may not be durable yet: call {@link durable} after the next flush. */
+  /**
+   * Whether some writes may not be durable yet. If so, call {@link durable} after the next flush.
+   */
   get waits(): boolean {
     return this.#unsynced.length > 0;
   }
 
   /**
-   * An election waits for this replica's vote to reach the disk. Meanwhile the replica neither
-   * times out nor answers pre-votes. With syncs longer than the election timeout, either would
-   * begin the next election before this one can end, for ever.
+   * Whether an election is waiting for this replica's vote to reach the disk. Meanwhile the replica
+   * neither times out nor responds to pre-votes. If syncs take longer than the election timeout,
+   * either would start a new election before this one finishes, and no leader would be elected.
    */
   get isVoting(): boolean {
     return this.#unsyncedVote !== undefined && this.#raft.leader === nobody;
@@ -151,7 +153,7 @@ export class CoreHost {
 
   /** Carries out a Ready, except for {@link send} and {@link fetch}. */
   carryOut(ready: Ready): void {
-    assert(ready.snapshot === undefined, "a checkpoint is installed, not carried out");
+    assert(ready.snapshot === undefined, "a Ready with a snapshot must go through install()");
     for (const message of ready.messages) this.#outbox.push(message);
     const staged = this.#staging.stage(ready);
     const answers = ready.afterAppend.length > 0 || ready.ack !== undefined;
@@ -162,7 +164,7 @@ export class CoreHost {
     for (const entry of ready.committed) this.#reader.push(entry);
   }
 
-  /** Gives the core entries that it has no longer in memory. */
+  /** Reads the entries that the core requested from the WAL, and delivers them to the core. */
   fetch({ fetches }: Ready): void {
     for (const wanted of fetches) this.#fetch(wanted);
   }
@@ -174,7 +176,7 @@ export class CoreHost {
     this.#parts.sender?.send(this.#parts.group, messages);
   }
 
-  /** A flush has ended: acknowledges its Readies to the core. */
+  /** Called after a flush. Acknowledges to the core the Readies that are now durable. */
   durable(): void {
     const { flushes } = this.#parts.wal;
     for (;;) {
@@ -186,7 +188,7 @@ export class CoreHost {
     }
   }
 
-  /** A checkpoint up to `position` is durable: peers may fetch it, and the log may be trimmed. */
+  /** Records a durable checkpoint at `position`: peers may fetch it, and the log may be trimmed. */
   checkpointed(position: Position): void {
     if (position > this.checkpoint.position)
       this.#trimming.checkpointed(this.#raft, position, this.#points);
@@ -195,14 +197,15 @@ export class CoreHost {
 
   tick(): void {
     this.#trim();
-    // Only committed entries are protected from a voter that has lost them (raft/divergence.ts). So
-    // its followers must still know the commit index after a restart.
+    // Only entries known to be committed are protected from a sole voter that has lost them
+    // (raft/divergence.ts). Its followers therefore persist the commit index, to know it after a
+    // restart.
     if (this.#raft.followsSoleVoter && this.#staging.stageCommit()) this.#staged();
   }
 
   /**
-   * Whether a leader's checkpoint holds the entries committed here, as far as its token tells.
-   * Throws as `Raft.agreesWithLeader`.
+   * Whether a leader's checkpoint contains the entries committed on this replica, judging by its
+   * token. Throws the same errors as `Raft.agreesWithLeader`.
    */
   isContinuedBy({ position, token }: CheckpointPoint, message: Message): boolean {
     const index = Math.min(position, this.#raft.committed);
@@ -213,7 +216,7 @@ export class CoreHost {
   /** Resets the log to the checkpoint in `ready`. Returns the flush that makes this durable. */
   install(position: Position, ready: Ready): number {
     const { index, term, configuration, configurationIndex } = must(ready.snapshot);
-    assert(position === index, "another checkpoint is installed than the one that was announced");
+    assert(position === index, "the installed checkpoint must be the announced one");
     if (ready.hard !== undefined) this.#staging.stageHard(ready.hard);
     const replica = this.#replica;
     this.#stageReset(index, { replica, term, configuration, configurationIndex });
@@ -223,8 +226,8 @@ export class CoreHost {
   }
 
   /**
-   * Like {@link install}, for a checkpoint that no leader sent. A new core begins after it, with
-   * the same term and vote unless the checkpoint's term is later.
+   * Like {@link install}, but for a checkpoint that no leader sent. A new core starts after the
+   * checkpoint, with the same term and vote unless the checkpoint's term is higher.
    */
   beginAnew(position: Position, token: Uint8Array): number {
     const found = { ...decodeToken(token), replica: this.#replica };
@@ -240,7 +243,7 @@ export class CoreHost {
     const range = { base: position, last: position, applied: position, runs };
     this.#raft = this.#newCore({ configuration, configurationIndex, hardState, ...range });
     this.#reader = this.#newReader(position, position);
-    // Drop the pending answers of the replaced core.
+    // Drop the pending responses of the replaced core.
     this.#unsynced.clear();
     this.#unsyncedVote = undefined;
     const flush = this.#staged();
@@ -248,7 +251,9 @@ export class CoreHost {
     return flush;
   }
 
-  /** After a failure: gives the reader the remaining committed entries, as far as readable. */
+  /**
+   * After a failure, passes the remaining committed entries to the reader, if they are readable.
+   */
   salvage(): void {
     const { reader, raft } = this;
     try {
@@ -262,16 +267,17 @@ export class CoreHost {
     }
   }
 
-  /** Trims as far as other replicas allow now. */
+  /** Trims the log up to the checkpoint, except for entries that are kept for other replicas. */
   #trim(): void {
     if (this.checkpoint.position <= this.#raft.baseIndex) return;
     this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
   }
 
   /**
-   * No other voter stops a sole voter from winning a term twice, when its folder is an old copy.
-   * Followers would take the entries of the one run for those of the other. So it skips terms at
-   * random. A copy from before it had followers needs no skip: the others refuse to link with it.
+   * Makes a sole voter with followers skip a random number of terms. If its data directory is an
+   * old copy, no other voter prevents it from winning the same term twice. Followers would then
+   * confuse the entries from before and after the restore. A copy made before it had followers
+   * needs no skip, because the other nodes refuse to connect to it.
    */
   #withUnusedTerm(start: RaftStart): RaftStart {
     const { configuration, hardState } = start;
@@ -306,7 +312,7 @@ export class CoreHost {
     this.#unsyncedVote = ready;
   }
 
-  /** Notes a staged write, to acknowledge `ready` when it is durable. Returns its flush. */
+  /** Records a staged write; `ready` is acknowledged once it is durable. Returns its flush. */
   #staged(ready?: Ready): number {
     this.#flush = this.#parts.wal.flushes + 1;
     this.#unsynced.push({ flush: this.#flush, ready });

@@ -6,64 +6,67 @@
  *                   ▲                    │
  *                   └────── refused ◄────┘
  *
- * A claim and a settlement act only if the store has the cursor of their log's `LogRequest`.
+ * A claim or settlement takes effect only if the store finds the cursor of its log's `LogRequest`.
  */
 import type { Position } from "./shared-log.ts";
 
-/** The content of a row. `node/store/inbox-row.ts` knows the forms of its fields. */
+/** The content of an inbox row. `node/store/inbox-row.ts` defines the formats of its fields. */
 export interface InboxPush {
   readonly id: string;
   readonly verb: string;
   /** The name of the queue, or `session KIND`. */
   readonly target: string;
-  /** JSON. */
+  /** The push's options, as JSON. */
   readonly options: string;
   readonly payload: Buffer | undefined;
 }
 
 export interface InboxRow extends InboxPush {
-  /** The order of insertion, not of commit. A failover may give it out again, with another id. */
+  /** Ascends in insertion order, not commit order. After a failover, another id may reuse it. */
   readonly number: number;
-  /** The store has an error for it from an earlier attempt. */
+  /** Whether the store holds an error from an earlier attempt to push this row. */
   readonly wasRefused: boolean;
 }
 
 /** Error texts by row number. Each begins with its code. */
 export type InboxErrors = readonly (readonly [number: number, error: string])[];
 
-/** Appends the batch and claims its rows in one step, unless any of them is gone or claimed. */
+/** Appends the batch and claims its rows atomically, unless a row is deleted or already claimed. */
 export interface InboxClaim {
   readonly log: number;
-  /** In rising order of `number`. */
+  /** In ascending order of `number`. */
   readonly rows: readonly Pick<InboxRow, "number" | "id">[];
   readonly batch: Buffer;
 }
 
-/** Rows that the entry at this position has claimed. */
+/** The rows claimed by the log entry at `position`. */
 export interface ClaimedRows {
   readonly log: number;
   readonly position: Position;
   readonly numbers: readonly number[];
 }
 
-/** Of the rows that still have this claim, those in `errors` become refused, and the others go. */
+/**
+ * Settles the rows that still have this claim: rows in `errors` become refused, and the others are
+ * deleted.
+ */
 export interface InboxSettlement extends ClaimedRows {
-  /** Their rows are among `numbers`. */
+  /** The errors of refused rows. Every row must be listed in `numbers`. */
   readonly errors: InboxErrors;
-  /** Appended in the same step, if none of the rows has the claim afterwards. */
+  /** A batch that is appended atomically with the settlement, if no row keeps the claim. */
   readonly batch: Buffer | undefined;
 }
 
 export interface InboxRead {
-  /** Waiting rows up to this number are left out. */
+  /** Only waiting rows with a higher number are read. */
   readonly after: number;
-  /** Waiting rows at most. With 0 the answer still names the first. */
+  /** The maximum number of waiting rows to read. With 0, the response still reports `first`. */
   readonly count: number;
-  /** So many refused rows of each target, those that were tried longest ago first. */
+  /** How many refused rows to read for each target, least recently tried first. */
   readonly retries: readonly (readonly [target: string, count: number])[];
 }
 
-/** The inbox's part of an exchange. The store reads after it has committed all else. */
+/** The inbox's part of an exchange. The store performs the read after committing the rest. */
 export interface InboxRequest {
   readonly settlements: readonly InboxSettlement[];
   /** Rows that cannot be encoded. They become refused, unless they are claimed. */
@@ -73,32 +76,32 @@ export interface InboxRequest {
 }
 
 export interface InboxAnswer {
-  /** For each claim, the position of its entry; 0: it was not appended. */
+  /** For each claim, the position of its entry, or 0 if it was not appended. */
   readonly positions: readonly Position[];
-  /** The number of the first waiting row above `after`; 0: there is none. */
+  /** The number of the first waiting row above `after`, or 0 if there is none. */
   readonly first: number;
-  /** Unclaimed, in rising order. They end with the row that reaches `limits.inboxReadBytes`. */
+  /** Unclaimed rows in ascending order, up to the row that reaches `limits.inboxReadBytes`. */
   readonly rows: readonly InboxRow[];
-  /** Pushes send no notifications for the next `limits.inboxQuietMs`, so the node must poll. */
+  /** If set, pushes send no notifications for `limits.inboxQuietMs`, so the node must poll. */
   readonly isQuiet: boolean;
 }
 
-/** The rows of one target that were refused. */
+/** The refused rows of one target. */
 export interface RefusedRows {
   readonly target: string;
   readonly count: number;
-  /** The error of one of them. */
+  /** The error of one of these rows. */
   readonly error: string;
 }
 
 /** The result of reading the whole inbox. */
 export interface InboxSummary {
   readonly waiting: number;
-  /** The lowest number of a waiting row; 0: there is none. */
+  /** The lowest number of a waiting row, or 0 if there is none. */
   readonly first: number;
-  /** Since the oldest waiting or refused row was inserted. */
+  /** The age of the oldest waiting or refused row. */
   readonly oldestMs: number;
-  /** The same for the waiting rows alone. */
+  /** The age of the oldest waiting row. */
   readonly oldestWaitingMs: number;
   readonly refused: readonly RefusedRows[];
   readonly claimed: readonly ClaimedRows[];
@@ -110,24 +113,25 @@ export interface StoredRow extends InboxPush, Partial<Pick<ClaimedRows, "log" | 
 }
 
 export interface InboxPage {
-  /** In rising order. Empty: there are no more. */
+  /** In ascending order. Empty if there are no more rows. */
   readonly rows: readonly StoredRow[];
-  /** The highest number in the inbox; 0: it is empty. */
+  /** The highest row number in the inbox, or 0 if it is empty. */
   readonly last: number;
 }
 
 export interface StoreInbox {
-  /** `false`: the schema has no inbox yet, or the role may not use it. */
+  /** False if the schema has no inbox yet, or the database role may not use it. */
   readonly isUsable: boolean;
-  /** The schema that holds it, for pushes. */
+  /** The schema that contains the inbox, for use by pushes. */
   readonly schema: string;
-  /** Called when a row may have been committed. News can be late or missing. One listener. */
+  /** Sets the listener for possibly committed rows. Notifications can be late or lost. */
   onNews(listener: () => void): void;
-  /** `undefined`: the schema has no inbox yet, or the role may not use it. */
+  /** Resolves with `undefined` if the schema has no inbox yet, or the role may not use it. */
   summary(): Promise<InboxSummary | undefined>;
   /**
-   * For backups: the next rows above this number. A schema without an inbox has none. Rejects with
-   * TrubaError BADCONFIG if the role may not read them, or TOOLARGE for a row that no entry holds.
+   * Reads the next rows above number `after`, for backups. A schema without an inbox has no rows.
+   * Rejects with TrubaError BADCONFIG if the role may not read them, or TOOLARGE if a row does not
+   * fit into a log entry.
    */
   page(after: number): Promise<InboxPage>;
 }

@@ -3,19 +3,19 @@
  * WAL's reset records carry it. All little-endian.
  *
  *     0   u8   format (1)
- *     1   u8   1 = the leader leaves the joint configuration by itself
+ *     1   u8   1 = the leader leaves the joint configuration automatically
  *     2   u16  zero
  *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next
  *     12  u16  further numbers   14 u16 term runs among them
- *     16  u64  replica: the replica that made the token
+ *     16  u64  replica: the replica that created the token
  *     24  u64  term of the entry at the position
- *     32  u64  the configuration is the one after this entry
+ *     32  u64  index of the entry as of which the configuration holds
  *     40  u64  … the members, in the order of the counts
  *         u64  … the further numbers: witnesses of earlier versions, then { first entry, term } …
  *
  * Version 0.4.0 skips the further numbers, so it reads tokens with term runs too.
  *
- * No checksum: a token stands in records and manifests that have their own.
+ * A token needs no checksum: the records and manifests that contain it have their own.
  */
 import { readU64, writeU64 } from "../base/bytes.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -27,7 +27,7 @@ export interface LogToken {
   readonly term: Term;
   readonly configuration: Configuration;
   readonly configurationIndex: Index;
-  /** The terms of the newest entries up to the position, oldest first; absent: not known. */
+  /** The terms of the newest entries up to the position, oldest first. Absent if unknown. */
   readonly terms?: readonly TermRun[];
 }
 
@@ -56,18 +56,18 @@ export function encodeToken(token: LogToken): Buffer {
   return bytes;
 }
 
-/** Throws TrubaError DATADAMAGED or DATAVERSION. */
+/** Throws TrubaError DATADAMAGED for a malformed token, or DATAVERSION for an unknown format. */
 export function decodeToken(token: Uint8Array): LogToken {
   const bytes = Buffer.from(token);
   if (bytes.length > 0 && bytes[0] !== format) {
     throw new TrubaError(
       "DATAVERSION",
-      `the token of a log has format ${bytes[0]}; this version knows format ${format}`,
+      `a log token has format ${bytes[0]}; this version supports format ${format}`,
     );
   }
   if (bytes.length < headerBytes) throw damaged(bytes);
   let at = headerBytes;
-  const taken = (list: number): ReplicaId[] => {
+  const readList = (list: number): ReplicaId[] => {
     const members: ReplicaId[] = [];
     for (let left = bytes.readUInt16LE(countsStart + 2 * list); left > 0; left--) {
       if (at + 8 > bytes.length) throw damaged(bytes);
@@ -77,14 +77,14 @@ export function decodeToken(token: Uint8Array): LogToken {
     return members;
   };
   const configuration: Configuration = {
-    voters: taken(0),
-    outgoing: taken(1),
-    learners: taken(2),
-    learnersNext: taken(3),
+    voters: readList(0),
+    outgoing: readList(1),
+    learners: readList(2),
+    learnersNext: readList(3),
     autoLeave: bytes[1] === 1,
   };
-  // Witnesses of earlier versions are also listed as voters, and count as such.
-  const further = taken(4);
+  // Witnesses written by earlier versions can be ignored: they are also listed as voters.
+  const further = readList(4);
   const runs = bytes.readUInt16LE(runsCountStart);
   if (at !== bytes.length || 2 * runs > further.length) throw damaged(bytes);
   const terms: TermRun[] = [];
@@ -101,5 +101,5 @@ export function decodeToken(token: Uint8Array): LogToken {
 }
 
 function damaged(bytes: Buffer): TrubaError {
-  return new TrubaError("DATADAMAGED", `${bytes.length} bytes are no token of a log`);
+  return new TrubaError("DATADAMAGED", `malformed log token (${bytes.length} bytes)`);
 }

@@ -1,8 +1,9 @@
 /**
- * Waiters for entries that this replica appended as leader, by position and term.
+ * Waiters for entries that this replica appended as leader, identified by position and term.
  *
  * Terms never decrease along a log. So when an entry of a later term commits at or below a pending
- * entry's position, the pending entry can never commit (thesis 3.6.2). Nothing else proves that.
+ * entry's position, the pending entry can never commit (thesis 3.6.2). This is the only proof that
+ * an entry has failed: losing leadership is not, since the next leader may still commit it.
  */
 import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
@@ -16,7 +17,7 @@ export interface PendingEntry<T> {
 }
 
 export class PendingEntries<T> {
-  /** In the order in which they were put into the log, so terms never fall. */
+  /** In the order in which they were appended, so their terms never decrease. */
   readonly #entries = new Fifo<PendingEntry<T>>();
 
   get count(): number {
@@ -30,8 +31,9 @@ export class PendingEntries<T> {
   }
 
   /**
-   * Called for committed entries, in order. Returns the entry's waiter. Waiters for replaced
-   * entries, here or later in the log, are rejected with TrubaError NOTLEADER (not done).
+   * Called for each committed entry, in order. Returns the entry's waiter, if any. Waiters whose
+   * entries were replaced, at this position or later, are rejected with TrubaError NOTLEADER: their
+   * change was not applied.
    */
   committed(position: Index, term: Term): PendingEntry<T> | undefined {
     const entries = this.#entries;
@@ -44,7 +46,7 @@ export class PendingEntries<T> {
       entry.reject(
         new TrubaError(
           "NOTLEADER",
-          `entry ${entry.position} of term ${entry.term} was replaced by a leader of term ${term}; it was not done`,
+          `entry ${entry.position} of term ${entry.term} was replaced by a leader of term ${term}; it was not applied`,
         ),
       );
     }

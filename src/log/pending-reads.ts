@@ -1,7 +1,7 @@
 /**
- * Waiters for linearizable reads (thesis 6.4). All reads of one turn share a round. An unanswered
- * read is retried with the current leader until it times out. Tokens count up from a random number,
- * so an answer matches only its own request in this run.
+ * Waiters for linearizable reads (thesis 6.4). All reads of one turn share a read index request. An
+ * unanswered request is retried with the current leader until it times out. Tokens count up from a
+ * random number, so a response meant for an earlier process matches no request.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -14,8 +14,8 @@ interface Reader {
   reject(error: Error): void;
 }
 
-/** An answer takes a round trip and a round of heartbeats. */
-const askAgainTicks = 5;
+/** The retry interval. A response needs a round trip to the leader and a round of heartbeats. */
+const retryTicks = 5;
 
 export class PendingReads {
   #lastToken: number;
@@ -31,14 +31,14 @@ export class PendingReads {
     return this.#asking.length > 0;
   }
 
-  /** Rejects with TrubaError NOQUORUM when nobody has answered for too long. */
+  /** Resolves with a read index. Rejects with TrubaError NOQUORUM if no leader responds in time. */
   ask(): Promise<Index> {
     return new Promise((resolve, reject) => {
       this.#asking.push({ sinceTick: this.#ticks, resolve, reject });
     });
   }
 
-  /** Assigns one token to all reads since the last call. */
+  /** Assigns one token to all reads queued since the last call, and returns it. */
   takeAsking(): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, this.#asking);
@@ -63,7 +63,7 @@ export class PendingReads {
 
   tick(): void {
     this.#ticks++;
-    if (this.#ticks % askAgainTicks > 0 || !this.askAgain()) return;
+    if (this.#ticks % retryTicks > 0 || !this.askAgain()) return;
     const isLate = ({ sinceTick }: Reader): boolean =>
       this.#ticks - sinceTick >= limits.raftUndecidedMaxTicks;
     const late = this.#asking.filter(isLate);
@@ -71,7 +71,7 @@ export class PendingReads {
     this.#asking = this.#asking.filter((reader) => !isLate(reader));
     const error = new TrubaError(
       "NOQUORUM",
-      "no leader has answered: a majority of the copies cannot be reached",
+      "no leader responded: a majority of the replicas cannot be reached",
       { retryAfterMs: limits.notLeaderRetryAfterMs },
     );
     for (const reader of late) reader.reject(error);

@@ -8,7 +8,7 @@ import type { Raft } from "../raft/raft.ts";
 import type { Configuration, Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { Position } from "./shared-log.ts";
 
-/** A replica's identity until its log records one. */
+/** The identity that a replica uses until its log records one. */
 export interface ReplicaIdentity {
   readonly replica: ReplicaId;
   readonly configuration: Configuration;
@@ -22,31 +22,35 @@ export interface CheckpointPoint {
 
 export interface RaftGroup {
   readonly replica: ReplicaId;
-  /** Whether there is a core: not while the replica is still being recovered or joins. */
+  /** Whether the Raft core exists. False while the replica is still recovering or joining. */
   readonly started: boolean;
-  /** The core, for inspection only: invariants in tests and in the simulator. */
+  /** The Raft core, only for checking invariants in tests and in the simulator. */
   readonly raft: Raft;
   /**
-   * Handles another replica's message; answers leave in the node's next turn. A `snapshot` goes to
-   * the listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages before the start
-   * or after the end are lost.
+   * Handles another replica's message; responses are sent in the node's next turn. A `snapshot`
+   * message goes to the listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages
+   * are dropped before the replica starts and after it stops.
    */
   step(message: Message): void;
   /**
-   * Changes the members. Resolves with the configuration once it is applied here; leaving a joint
-   * configuration takes a further entry. Rejects with TrubaError NOTLEADER, OVERLOADED, BADCHANGE
-   * or STOPPED (not done), or UNKNOWNOUTCOME.
+   * Proposes a membership change. Resolves with the configuration once the change is applied on
+   * this replica; leaving a joint configuration needs a further entry. Rejects with TrubaError
+   * NOTLEADER, OVERLOADED, BADCHANGE or STOPPED if the change was not applied, and with
+   * UNKNOWNOUTCOME if it may have been.
    */
   propose(change: ConfigurationChange): Promise<Configuration>;
-  /** Asks the leader, which may be this replica, to hand over. {@link status} shows the result. */
+  /** Asks the leader, local or remote, to transfer leadership. {@link status} shows the result. */
   transferLeadership(to: ReplicaId): void;
-  /** How a `snapshot` message ended: the checkpoint has arrived, or it has not. */
+  /** Reports whether the checkpoint announced in a `snapshot` message reached replica `to`. */
   snapshotSent(to: ReplicaId, ok: boolean): void;
-  /** A message to this replica was lost. */
+  /** Reports that a message to replica `to` was lost. */
   unreachable(to: ReplicaId): void;
-  /** The leader's process has ended. `rank`: this replica's place among the successors, from 0. */
+  /**
+   * Reports that the leader's process exited. `rank` is this replica's place among the successors,
+   * starting at 0.
+   */
   leaderEnded(rank: number): void;
-  /** This replica leads no more, if it did. */
+  /** Makes this replica step down if it is the leader. */
   stepDown(): void;
   status(): RaftStatus;
   /** The newest durable checkpoint; position 0 when there is none. */

@@ -1,13 +1,13 @@
 /**
- * One replica's Raft log over the node's WAL. The core decides (raft/), its host carries out
- * (core-host.ts), and this file keeps the waiters.
+ * One replica's Raft log on the node's WAL. The core makes the decisions (raft/), its host carries
+ * them out (core-host.ts), and this file tracks the callers that wait for results.
  *
- *     append    gives a batch to the core, which passes it on to the leader, and asks for a turn
- *     collect   the turn: the host carries out the Readies; readers hear of committed entries
- *     durable   a flush has ended: the core hears of it, and may commit more in the next turn
+ *     append    proposes a batch to the core, which forwards it to the leader; requests a turn
+ *     collect   in a turn: the host carries out Readies; the reader is notified of commits
+ *     durable   after a flush: the core is notified, and may commit more in the next turn
  *
  * A replica is first recovered (read-only, recovered-replica.ts), then started (it has a core), and
- * stopped by a failure. While a peer's checkpoint is being installed, no Ready is taken.
+ * is stopped by a failure. No Ready is taken while a peer's checkpoint is being installed.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
@@ -40,13 +40,13 @@ export interface RaftLogParts extends Pick<
 > {
   readonly bootstrap: ReplicaIdentity | undefined;
   readonly stamp: BatchStamper | undefined;
-  /** The log has work for the node's next turn. `soon`: that turn may not be scheduled yet. */
+  /** Reports work for the node's next turn. `soon` means that turn may not be scheduled yet. */
   readonly onWork: (soon: boolean) => void;
 }
 
 interface ResetWaiter {
   readonly position: Position;
-  /** It is over when this flush has ended. */
+  /** The number of the flush that makes the reset durable. */
   readonly flush: number;
   resolve(): void;
   reject(error: Error): void;
@@ -62,9 +62,9 @@ interface Leadership {
 const noEntries: readonly LogEntry[] = [];
 
 export class RaftLog implements SharedLog, GroupReplica {
-  /** Has something to do in the node's next turn; kept by `RaftLogs`. */
+  /** Whether this log has work for the node's next turn. Maintained by `RaftLogs`. */
   marked = false;
-  /** Is told of the end of the next flush; kept by `RaftLogs`. */
+  /** Whether this log is notified when the next flush completes. Maintained by `RaftLogs`. */
   awaitsFlush = false;
   /** The membership interface. */
   readonly group: RaftGroup;
@@ -73,22 +73,22 @@ export class RaftLog implements SharedLog, GroupReplica {
   readonly #recovered: RecoveredReplica;
   readonly #reads: PendingReads;
   readonly #tokens: CheckpointTokens;
-  /** From the start on. */
+  /** Undefined until the replica is started. */
   #host: CoreHost | undefined;
-  /** Ticks that undecided changes have waited without this replica leading. */
+  /** How many ticks pending configuration changes have waited while this replica was not leader. */
   #undecidedTicks = 0;
-  /** The checkpoint that the core has taken, until {@link resetTo}. */
+  /** The Ready with a checkpoint that the core has accepted. Cleared by {@link resetTo}. */
   #installing: Ready | undefined;
   #reset: ResetWaiter | undefined;
   #stopped: TrubaError | undefined;
   #listener: () => void = () => {};
   #onSnapshot: (message: Message) => void = () => {};
   #onRemoved: () => void = () => {};
-  /** The listener is to be told at the end of this turn. */
-  #news = false;
-  #told: Leadership = { role: roles.follower, leader: nobody, term: 0 };
+  /** Whether the listener must be notified at the end of this turn. */
+  #shouldNotify = false;
+  #reported: Leadership = { role: roles.follower, leader: nobody, term: 0 };
 
-  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
+  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unreadable. */
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#reads = new PendingReads(parts.random);
@@ -149,7 +149,7 @@ export class RaftLog implements SharedLog, GroupReplica {
 
   trim(upTo: Position): void {
     const { read } = this.#host?.reader ?? this.#recovered;
-    assert(upTo <= read, "a log is trimmed above what was read");
+    assert(upTo <= read, "cannot trim entries that were not read");
     if (this.#stopped !== undefined || this.#installing !== undefined) return;
     this.#host?.checkpointed(upTo);
     this.#parts.onWork(false);
@@ -157,8 +157,8 @@ export class RaftLog implements SharedLog, GroupReplica {
 
   async resetTo(position: Position, token: Uint8Array): Promise<void> {
     if (this.#stopped !== undefined) throw this.#stopped;
-    const host = must(this.#host, "a log is reset only after its start");
-    assert(this.#reset === undefined, "a log is reset twice at once");
+    const host = must(this.#host, "cannot reset a log before it starts");
+    assert(this.#reset === undefined, "a reset of the log is already in progress");
     const installing = this.#installing;
     this.#installing = undefined;
     if (installing === undefined) this.#carryOutAll(host);
@@ -167,7 +167,7 @@ export class RaftLog implements SharedLog, GroupReplica {
         ? host.beginAnew(position, token)
         : host.install(position, installing);
     this.#tokens.restart(token);
-    this.#rejectUndecided("the log was reset behind a checkpoint before it confirmed the change");
+    this.#rejectUndecided("the log was reset to a checkpoint before it confirmed the change");
     this.touch();
     await new Promise<void>((resolve, reject) => {
       this.#reset = { position, flush, resolve, reject };
@@ -221,22 +221,22 @@ export class RaftLog implements SharedLog, GroupReplica {
   // Installing a peer's checkpoint
 
   /**
-   * Told when a needed checkpoint is announced. The one listener fetches it, calls
-   * {@link installing}, durably replaces this replica's state, and calls {@link resetTo}.
+   * Sets the listener for the announcement of a needed checkpoint. It must fetch the checkpoint,
+   * call {@link installing}, durably replace the state, and then call {@link resetTo}.
    */
   onSnapshot(listener: (message: Message) => void): void {
     this.#onSnapshot = listener;
   }
 
   /**
-   * The checkpoint that `message` announced has arrived, or the later `checkpoint`. Returns whether
-   * the core accepted it. If so the replica pauses until {@link resetTo}, which must follow. Throws
-   * as `Raft.agreesWithLeader`.
+   * Reports that the checkpoint announced in `message`, or the later `checkpoint`, has arrived.
+   * Returns whether the core accepted it. If so, the replica pauses until {@link resetTo}, which
+   * must follow. Throws the same errors as `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
-    assert(this.#installing === undefined, "two checkpoints are installed at once");
+    assert(this.#installing === undefined, "a checkpoint is already being installed");
     const { raft } = host;
     this.#carryOutAll(host);
     if (checkpoint !== undefined && !host.isContinuedBy(checkpoint, message)) return false;
@@ -249,12 +249,12 @@ export class RaftLog implements SharedLog, GroupReplica {
     return this.#installing !== undefined;
   }
 
-  /** Told when this replica finds that it is no member of its group any more. One listener. */
+  /** Sets the listener that is called when this replica is removed from its group. */
   onRemoved(listener: () => void): void {
     this.#onRemoved = listener;
   }
 
-  // For the membership side
+  // Used by the membership interface
 
   get replica(): ReplicaId {
     return this.#recovered.replica;
@@ -284,17 +284,17 @@ export class RaftLog implements SharedLog, GroupReplica {
     this.#parts.onWork(true);
   }
 
-  // For the node's turn
+  // Used by the node's turn
 
-  /** From now on there is a core. */
+  /** Starts the replica by creating its Raft core. */
   start(): void {
-    assert(this.#host === undefined, "a log starts twice");
+    assert(this.#host === undefined, "the log has already started");
     const onRemoved = (): void => this.#onRemoved();
     const parts = { ...this.#parts, changes: this.changes, onRemoved };
     this.#host = new CoreHost(parts, this.#recovered);
   }
 
-  /** Carries out Readies, sends, tells the listener. Returns whether {@link durable} is awaited. */
+  /** Carries out Readies, sends messages, notifies the listener. True if it awaits a flush. */
   collect(): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
@@ -303,14 +303,14 @@ export class RaftLog implements SharedLog, GroupReplica {
     this.#carryOutAll(host);
     this.#noteLeadership(host.raft);
     host.send();
-    if (this.#news) {
-      this.#news = false;
+    if (this.#shouldNotify) {
+      this.#shouldNotify = false;
       this.#listener();
     }
     return host.waits;
   }
 
-  /** A flush has ended. */
+  /** Called when a flush has completed. */
   durable(): void {
     if (this.#stopped !== undefined) return;
     const host = must(this.#host);
@@ -322,26 +322,24 @@ export class RaftLog implements SharedLog, GroupReplica {
     reset.resolve();
   }
 
-  /** Returns whether there is something to do in the next turn. */
+  /** Advances timers by one tick. Returns whether there is work for the next turn. */
   tick(): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
     const { raft } = host;
     if (!host.isVoting) raft.tick();
-    // A learner never campaigns, and would pass batches on to a silent leader for ever.
+    // A learner never campaigns, so it would otherwise forward batches to a dead leader forever.
     if (raft.hasElectionTimedOut) raft.forgetLeader();
     if (raft.role === roles.leader || this.changes.count === 0) this.#undecidedTicks = 0;
     else if (++this.#undecidedTicks >= limits.raftUndecidedMaxTicks) {
-      this.#rejectUndecided(
-        "this copy does not lead any more, and nobody has said what became of the change",
-      );
+      this.#rejectUndecided("this replica lost leadership before the change was confirmed");
     }
     this.#reads.tick();
     if (this.#installing === undefined) host.tick();
     return raft.hasReady() || host.waits || this.#reads.isAsking;
   }
 
-  /** Commits nothing any more. */
+  /** Stops the log after a failure. Nothing more is committed. */
   fail(error: Error): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = new TrubaError("STOPPED", `the log has stopped: ${errorText(error)}`, {
@@ -358,10 +356,10 @@ export class RaftLog implements SharedLog, GroupReplica {
     while (host.raft.hasReady()) this.#carryOut(host, host.raft.ready());
   }
 
-  /** Has the host carry out a Ready, and answers its reads. */
+  /** Has the host carry out a Ready, and resolves the reads in it. */
   #carryOut(host: CoreHost, ready: Ready): void {
     host.carryOut(ready);
-    if (ready.committed.length > 0) this.#news = true;
+    if (ready.committed.length > 0) this.#shouldNotify = true;
     for (const { token, index } of ready.reads) this.#reads.answered(token, index);
     host.fetch(ready);
   }
@@ -373,17 +371,17 @@ export class RaftLog implements SharedLog, GroupReplica {
   #askReads(raft: Raft): void {
     if (raft.leader === nobody) return;
     const token = this.#reads.takeAsking();
-    // The read may be refused for now: the next tick retries.
+    // If the core rejects the read, a later tick retries it.
     if (raft.readIndex(token) !== undefined) this.#reads.askAgain();
   }
 
-  /** On a new role, leader or term: tells the listener, and retries pending reads. */
+  /** On a change of role, leader or term, notifies the listener and retries pending reads. */
   #noteLeadership(raft: Raft): void {
     const { role, leader, term } = raft;
-    const told = this.#told;
-    if (role === told.role && leader === told.leader && term === told.term) return;
-    this.#told = { role, leader, term };
-    this.#news = true;
+    const reported = this.#reported;
+    if (role === reported.role && leader === reported.leader && term === reported.term) return;
+    this.#reported = { role, leader, term };
+    this.#shouldNotify = true;
     if (!this.#reads.askAgain()) return;
     this.#askReads(raft);
     this.#carryOutAll(must(this.#host));

@@ -1,16 +1,16 @@
 /**
- * All Raft logs of a node, and the one write and sync that they share.
+ * All Raft logs of a node. They share one write and one sync.
  *
  *     turn   for each core with work: stage its records, queue its committed entries, and send
  *            the messages that need no sync (one send per group)
- *     flush  a turn, then one write for all, unless one is under way; when the write ends,
- *            acknowledge it and take another turn
+ *     flush  a turn, then one write for all logs, unless a write is in progress; when the write
+ *            completes, acknowledge it and run another turn
  *
- * A turn never waits for the disk. Messages, heartbeats and reads go on during a slow sync, and new
- * records are staged for the next one.
+ * A turn never waits for the disk. Messages, heartbeats and reads continue during a slow sync, and
+ * new records are staged for the next one.
  *
- * Calls go down: to a group's log (raft-log.ts), then to its core's host (core-host.ts). A log only
- * reports that it has work.
+ * Calls go downwards: to a group's log (raft-log.ts), then to its core's host (core-host.ts). A log
+ * calls back only to report that it has work.
  */
 import { assert, must } from "../base/assert.ts";
 import { Fifo } from "../base/fifo.ts";
@@ -25,27 +25,30 @@ import { RaftLog } from "./raft-log.ts";
 export interface RaftLogsOptions {
   readonly wal: Wal;
   readonly random: Random;
-  /** Absent on a node that is alone. */
+  /** Absent on a standalone node. */
   readonly sender?: PeerSender | undefined;
-  /** Asks for {@link RaftLogs.flush} soon: a flush ended, a message came, or a reader made room. */
+  /**
+   * Requests a call of {@link RaftLogs.flush}: a flush completed, a message arrived, or a reader
+   * freed capacity.
+   */
   readonly onFlushed?: (() => void) | undefined;
-  /** A replica's place in the order in which those of its group campaign, from 0; absent: 0. */
+  /** This node's place in a group's campaign order, starting at 0. Default: 0. */
   readonly priorityOf?: ((group: number) => number) | undefined;
-  /** Whether entries that a member lacks stay behind a checkpoint; absent: they do not. */
+  /** Whether to keep entries that a member lacks although a checkpoint covers them. Default: no. */
   readonly keepsLog?: (() => boolean) | undefined;
   readonly stamp?: BatchStamper | undefined;
-  /** Largest batch; it must fit a segment of this WAL. */
+  /** The maximum size of a batch. It must fit into a segment of this WAL. */
   readonly entryMaxBytes?: number | undefined;
 }
 
 export class RaftLogs {
   readonly #options: RaftLogsOptions;
   readonly #logs = new Map<number, RaftLog>();
-  /** Logs with something to do, each once. */
+  /** The logs that have work, without duplicates. */
   readonly #marked = new Fifo<RaftLog>();
-  /** Logs that wait for the end of a flush, each once. */
+  /** The logs that wait for a flush to complete, without duplicates. */
   readonly #waiting = new Fifo<RaftLog>();
-  /** True until a flush ends with nothing more staged: by then every sole voter leads. */
+  /** True until a flush completes with nothing more staged. By then every sole voter leads. */
   #starting = false;
   #failed = false;
   readonly #onDurable = (): void => this.#durable();
@@ -60,7 +63,7 @@ export class RaftLogs {
    * DATADAMAGED or DATAVERSION if its identity is unreadable.
    */
   open(group: number, bootstrap?: ReplicaIdentity): RaftLog {
-    assert(!this.#logs.has(group), "a log is opened twice");
+    assert(!this.#logs.has(group), "the group's log is already open");
     const { wal, random, sender, priorityOf, entryMaxBytes, stamp } = this.#options;
     const log: RaftLog = new RaftLog({
       wal,
@@ -82,8 +85,8 @@ export class RaftLogs {
   }
 
   /**
-   * Starts the logs opened and read since the last call; they write nothing before. A sole voter
-   * leads once the next {@link flush} has ended; other groups elect.
+   * Starts the logs that were opened and read since the last call. Until then they write nothing. A
+   * sole voter leads once the next {@link flush} completes; other groups hold an election.
    */
   start(): void {
     this.#starting = true;
@@ -96,14 +99,14 @@ export class RaftLogs {
 
   /** Stops the replica; the next flush records its removal. The group may reopen with a new id. */
   remove(group: number): void {
-    const log = must(this.#logs.get(group), "a log is removed that is not open");
+    const log = must(this.#logs.get(group), "cannot remove a log that is not open");
     const { term = 0, vote = 0 } = log.core ?? {};
-    log.fail(new Error("the copy was removed from this node"));
+    log.fail(new Error("the replica was removed from this node"));
     this.#logs.delete(group);
     this.#options.wal.stageRemoved(group, term, vote);
   }
 
-  /** One tick of all groups, to be called every `raftTickMs`. */
+  /** Advances all groups by one tick. Call it every `raftTickMs`. */
   tick(): void {
     for (const log of this.#logs.values()) if (log.tick()) this.#mark(log);
     if (this.ready) this.#wake();
@@ -115,14 +118,15 @@ export class RaftLogs {
     return this.#marked.length > 0 || (!this.busy && this.#options.wal.stagedRecords > 0);
   }
 
-  /** A write is under way. */
+  /** Whether a write is in progress. */
   get busy(): boolean {
     return this.#options.wal.busy;
   }
 
   /**
-   * Runs one turn of all logs and flushes their records, unless a flush is under way. May be called
-   * at any time. With a fast disk, listeners hear of committed entries before this returns.
+   * Runs one turn of all logs and flushes their records, unless a flush is in progress. May be
+   * called at any time. With a fast disk, listeners are notified of committed entries before this
+   * returns.
    */
   flush(): void {
     this.#turn();
@@ -130,7 +134,7 @@ export class RaftLogs {
     if (!wal.busy && wal.stagedRecords > 0) this.#write();
   }
 
-  /** The WAL cannot go on: writes under way may or may not be durable. */
+  /** Stops all logs after a WAL failure. Writes in progress may or may not be durable. */
   fail(error: Error): void {
     this.#failed = true;
     for (const log of this.#logs.values()) log.fail(error);

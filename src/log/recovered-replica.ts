@@ -1,10 +1,10 @@
 /**
- * A replica as found at the start, before its core exists: its identity, its log, and the entries
- * known to be committed. The state is rebuilt from these before anything is written.
+ * A replica as recovered at startup, before its Raft core exists: its identity, its log, and the
+ * entries known to be committed. The state is rebuilt from these before anything is written.
  *
- * The hard state gives the commit index. A sole voter's disk is a majority, so all its entries are
- * committed, until an entry adds voters. So a sole voter never campaigns on a configuration that
- * its own log has already changed.
+ * The commit index comes from the hard state. A sole voter's disk is a majority, so all its entries
+ * count as committed, up to an entry that adds voters. This ensures that a sole voter never
+ * campaigns with a configuration that its own log has already replaced.
  */
 import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -31,10 +31,10 @@ import type { LogEntry, Position } from "./shared-log.ts";
 import { fromStoredBody } from "./stored-entry.ts";
 
 const emptyBatch = Buffer.alloc(0);
-/** How much is looked through at once. */
+/** How many bytes of entries a scan reads at a time. */
 const scanBytes = 1_048_576;
 
-/** The replica id of a log that records none, as on a node that has always been alone. */
+/** The replica id of a log that records none, as on a node that has always been standalone. */
 const loneReplica: ReplicaId = 1;
 const loneConfiguration: Configuration = {
   voters: [loneReplica],
@@ -44,7 +44,7 @@ const loneConfiguration: Configuration = {
   autoLeave: false,
 };
 
-interface LogBeginning {
+interface ResetPoint {
   readonly index: Index;
   readonly term: Term;
 }
@@ -54,13 +54,13 @@ export class RecoveredReplica {
   points: ConfigurationPoints;
   readonly #wal: Wal;
   readonly #group: WalGroup;
-  /** The log must begin anew here before this replica says anything. */
-  #beginning: LogBeginning | undefined;
-  /** Position of the checkpoint that the state came from. */
+  /** If set, the log must be reset to this point before the replica sends any message. */
+  #resetPoint: ResetPoint | undefined;
+  /** The position of the checkpoint that the state was loaded from. */
   #checkpoint: Position = 0;
   #read: Position = 0;
 
-  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
+  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unreadable. */
   constructor(wal: Wal, group: number, bootstrap: ReplicaIdentity | undefined) {
     this.#wal = wal;
     this.#group = wal.group(group);
@@ -70,12 +70,12 @@ export class RecoveredReplica {
     else if (!isNew(this.#group) || bootstrap === undefined) found = loneToken;
     if (found === undefined) {
       found = { ...loneToken, ...bootstrap };
-      if (!isLone(found)) this.#beginning = { index: 0, term: 0 };
+      if (!isLone(found)) this.#resetPoint = { index: 0, term: 0 };
     }
     if (bootstrap !== undefined && bootstrap.replica !== found.replica) {
       throw new TrubaError(
         "BADCONFIG",
-        `the log of group ${group} belongs to copy ${found.replica}; it was opened as copy ${bootstrap.replica}`,
+        `the log of group ${group} belongs to replica ${found.replica}, but was opened as replica ${bootstrap.replica}`,
       );
     }
     this.replica = found.replica;
@@ -93,12 +93,12 @@ export class RecoveredReplica {
     const lacking =
       position > this.#group.lastIndex || (term !== undefined && term !== decoded.term);
     if (installed && lacking) {
-      // Entries that follow a conflicting entry were never committed.
-      this.#beginning = { index: position, term: decoded.term };
+      // Discarding the log is safe: entries that follow a conflicting entry were never committed.
+      this.#resetPoint = { index: position, term: decoded.term };
     } else if (term !== undefined && term !== decoded.term) {
       throw new TrubaError(
         "DATADAMAGED",
-        `entry ${position} of group ${id} is of term ${term}; the checkpoint was taken when it was of term ${decoded.term}`,
+        `entry ${position} of group ${id} has term ${term} in the log, but term ${decoded.term} in the checkpoint`,
       );
     }
     this.points = pointsOf(decoded);
@@ -109,21 +109,21 @@ export class RecoveredReplica {
   }
 
   get first(): Position {
-    return this.#beginning === undefined ? this.#group.firstIndex : this.#beginning.index + 1;
+    return this.#resetPoint === undefined ? this.#group.firstIndex : this.#resetPoint.index + 1;
   }
 
   get last(): Position {
-    return this.#beginning?.index ?? this.#group.lastIndex;
+    return this.#resetPoint?.index ?? this.#group.lastIndex;
   }
 
   get term(): Term {
     const { hardState, lastTerm } = this.#group;
-    return Math.max(hardState?.term ?? 0, this.#beginning?.term ?? lastTerm);
+    return Math.max(hardState?.term ?? 0, this.#resetPoint?.term ?? lastTerm);
   }
 
-  /** The last entry that is surely committed, as far as the log was read. */
+  /** The last entry known to be committed, judging by the part of the log read so far. */
   get committed(): Position {
-    if (this.#beginning !== undefined) return this.#beginning.index;
+    if (this.#resetPoint !== undefined) return this.#resetPoint.index;
     const { lastIndex, hardState } = this.#group;
     if (isSoleVoter(this.points.newest.configuration, this.replica)) return lastIndex;
     return Math.min(lastIndex, Math.max(hardState?.commit ?? 0, this.#read));
@@ -148,16 +148,16 @@ export class RecoveredReplica {
     return entries;
   }
 
-  /** The core's initial state. `staged`: a reset must be durable before the first message. */
+  /** Returns the core's initial state. If `staged`, a reset must be durable before any message. */
   start(): {
     readonly start: RaftStart;
     readonly staged: boolean;
     readonly checkpoint: Position;
   } {
     const { id, hardState, lastIndex } = this.#group;
-    const staged = this.#beginning !== undefined;
-    if (this.#beginning !== undefined) {
-      const { index, term } = this.#beginning;
+    const staged = this.#resetPoint !== undefined;
+    if (this.#resetPoint !== undefined) {
+      const { index, term } = this.#resetPoint;
       this.#wal.stageReset(id, index, term, this.#tokenOf(term));
     }
     const base = this.first - 1;
@@ -171,7 +171,7 @@ export class RecoveredReplica {
       hardState: {
         term: this.term,
         vote: hardState?.term === this.term ? hardState.votedFor : 0,
-        // The rest follows as soon as it leads.
+        // A sole voter commits the remaining entries as soon as it leads.
         commit: alone ? applied : Math.max(applied, Math.min(hardState?.commit ?? 0, lastIndex)),
       },
       base,
@@ -184,14 +184,13 @@ export class RecoveredReplica {
   }
 
   get termRuns(): readonly TermRun[] {
-    if (this.#beginning === undefined) return this.#group.terms.runs;
-    return [{ first: this.#beginning.index, term: this.#beginning.term }];
+    if (this.#resetPoint === undefined) return this.#group.terms.runs;
+    return [{ first: this.#resetPoint.index, term: this.#resetPoint.term }];
   }
 
-  /** The term of an entry of the log. */
   termAt(position: Position): Term | undefined {
-    if (this.#beginning === undefined) return this.#group.terms.termAt(position);
-    return position === this.#beginning.index ? this.#beginning.term : undefined;
+    if (this.#resetPoint === undefined) return this.#group.terms.termAt(position);
+    return position === this.#resetPoint.index ? this.#resetPoint.term : undefined;
   }
 
   #tokenOf(term: Term): Buffer {
@@ -211,13 +210,13 @@ export class RecoveredReplica {
     this.points.add({ index, configuration });
   }
 
-  /** An unread entry could show that this replica is no longer the sole voter. */
+  /** Asserts that no unread entry is a configuration change, which could have added voters. */
   #mustHaveSeenChanges(applied: Position): void {
     let next = applied + 1;
     while (next <= this.last) {
       for (const { index, body } of this.#wal.read(this.#group.id, next, scanBytes)) {
         const { kind } = fromStoredBody(body);
-        assert(kind === entryKinds.normal, "a log is read to its end before it starts");
+        assert(kind === entryKinds.normal, "a sole voter must read its log before it starts");
         next = index + 1;
       }
     }
@@ -234,7 +233,7 @@ const loneToken: LogToken = {
 export function trimmed(position: Position, group: number, first: Position): TrubaError {
   return new TrubaError(
     "DATADAMAGED",
-    `entry ${position} of group ${group} was asked for; the log begins at ${first}`,
+    `cannot read entry ${position} of group ${group}: the log begins at ${first}`,
   );
 }
 

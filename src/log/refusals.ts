@@ -1,4 +1,4 @@
-/** Why a replica does not take an entry or a read, in the words of the error table. */
+/** Converts the reasons why a replica rejects an entry or a read into coded errors. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { ProposalRefusal } from "../raft/options.ts";
@@ -6,10 +6,10 @@ import type { ProposalRefusal } from "../raft/options.ts";
 const { notLeaderRetryAfterMs, overloadedRetryAfterMs, raftUncommittedMaxBytes } = limits;
 
 const texts: Readonly<Record<Exclude<ProposalRefusal, "too much uncommitted">, string>> = {
-  "no leader": "this copy does not lead, and knows of no leader",
-  "not the leader": "this copy does not lead",
-  transferring: "this copy is handing leadership to another one",
-  "not a member": "this copy is no member of its group",
+  "no leader": "this replica is not the leader, and no leader is known",
+  "not the leader": "this replica is not the leader",
+  transferring: "this replica is transferring leadership to another replica",
+  "not a member": "this replica is not a member of its group",
 };
 
 export function refusedBy(refusal: ProposalRefusal): TrubaError {
@@ -17,7 +17,7 @@ export function refusedBy(refusal: ProposalRefusal): TrubaError {
     return new TrubaError("NOTLEADER", texts[refusal], { retryAfterMs: notLeaderRetryAfterMs });
   return new TrubaError(
     "OVERLOADED",
-    `the group has as much in hand as it may: ${raftUncommittedMaxBytes} bytes are proposed and not yet applied`,
+    `too many pending writes: unapplied proposals have reached the limit of ${raftUncommittedMaxBytes} bytes`,
     { retryAfterMs: overloadedRetryAfterMs },
   );
 }

@@ -1,4 +1,4 @@
-/** The membership side of a replica. Data goes through `raft-log.ts`, which owns the core. */
+/** A replica's membership interface. Data goes through `raft-log.ts`, which owns the core. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type ConfigurationChange, encodeChange } from "../raft/membership-change.ts";
@@ -18,23 +18,23 @@ import type { PendingEntries } from "./pending-entries.ts";
 import type { CheckpointPoint, RaftGroup } from "./raft-group.ts";
 import { notLeading, refusedBy } from "./refusals.ts";
 
-/** Sets a batch's time as it enters the log; this node's own batches may have it already. */
+/** Sets a batch's timestamp as it enters the log. This node's own batches may already have one. */
 export type BatchStamper = (batch: Buffer, isOwn: boolean) => void;
 
-/** The parts of a replica that its membership side uses. */
+/** The parts of a replica that its membership interface uses. */
 export interface GroupReplica {
   readonly replica: ReplicaId;
-  /** The core, from the start on; also after a failure. */
+  /** The Raft core; undefined before the start. It remains set after a failure. */
   readonly core: Raft | undefined;
   /** See `CoreHost.isVoting`. */
   readonly isVoting: boolean;
-  /** Why nothing is done any more. */
+  /** The error that stopped the replica, if any. */
   readonly stopped: TrubaError | undefined;
   readonly checkpoint: CheckpointPoint;
   /** Waiters for configuration changes to be applied. */
   readonly changes: PendingEntries<Configuration>;
   snapshotArrived(message: Message): void;
-  /** The core has something to do: asks for a turn. */
+  /** Requests a turn, because the core has work. */
   touch(): void;
 }
 
@@ -100,7 +100,7 @@ export class ReplicaGroup implements RaftGroup {
   }
 
   leaderEnded(rank: number): void {
-    // Two ticks, so that the other voters have seen the end too.
+    // Wait at least two ticks, so that the other voters have noticed the leader's exit too.
     this.#running()?.leaderEnded(2 + 3 * rank);
     this.#replica.touch();
   }
@@ -118,7 +118,7 @@ export class ReplicaGroup implements RaftGroup {
     return this.#replica.checkpoint;
   }
 
-  /** Stamps a clone of the bytes: the sender may send them again. */
+  /** Stamps a copy of the entry's bytes, because the sender may resend the original. */
   readonly #stamped = (entry: Entry): Entry => {
     const data = Buffer.from(entry.data);
     this.#stamp?.(data, false);

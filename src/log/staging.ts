@@ -13,11 +13,11 @@ import { storedBody } from "./stored-entry.ts";
 export class Staging {
   readonly #wal: Wal;
   readonly #group: number;
-  /** As staged last. */
+  /** The most recently staged term, vote and commit index. */
   #term: Term;
   #vote: ReplicaId;
   #commit: Index;
-  /** As the core said last. */
+  /** The commit index most recently reported by the core. */
   #committed: Index;
 
   constructor(wal: Wal, group: number) {
@@ -31,12 +31,12 @@ export class Staging {
   }
 
   /**
-   * Returns whether anything was staged.
+   * Stages a Ready's hard state and entries. Returns whether anything was staged.
    *
-   * A commit index alone is not worth a record: it is a hint, and the leader knows it. But it must
-   * be durable before a configuration entry, which implies that the previous change is committed. A
-   * replica that forgot this could campaign on a configuration two changes old, whose majority need
-   * not overlap the current one.
+   * A new commit index alone is not written: it is only a hint, and the leader resends it. But it
+   * must be durable before a configuration entry, which implies that the previous change is
+   * committed. A replica that forgot this could campaign with a configuration two changes old,
+   * whose majority need not overlap the current one.
    */
   stage({ hard, entries }: Ready): boolean {
     let staged = false;
@@ -47,14 +47,14 @@ export class Staging {
     return staged || entries.length > 0;
   }
 
-  /** Stages the commit index by itself. Returns whether it had grown. */
+  /** Stages the commit index if it has advanced. Returns whether it had. */
   stageCommit(): boolean {
     if (this.#committed <= this.#commit) return false;
     this.#stageHard({ term: this.#term, vote: this.#vote, commit: this.#committed });
     return true;
   }
 
-  /** Returns whether anything was staged: a term or a vote. */
+  /** Stages the hard state if the term or vote changed. Returns whether it did. */
   stageHard(hard: HardState): boolean {
     this.#committed = hard.commit;
     if (hard.term === this.#term && hard.vote === this.#vote) return false;

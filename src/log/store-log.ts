@@ -1,10 +1,10 @@
 /**
- * One partition's log in a {@link LogStore}, as one node sees it. It does no input or output: it
- * gives a request to each exchange of the node (store-logs.ts), and takes the answer.
+ * One node's view of a partition's log in a {@link LogStore}. It does no I/O: it contributes a
+ * request to each of the node's exchanges (store-logs.ts), and processes the response.
  *
- *     follows   it is disconnected, or has not read to where the log ended when it connected
- *     leads     it has; the logs of all nodes lead at the same time
- *     adrift    the store lacks its last entry: it waits for a checkpoint, and `resetTo`
+ *     follows   disconnected, or not yet caught up with the log as of the time it connected
+ *     leads     connected and caught up; the logs of all nodes lead at the same time
+ *     adrift    the store lacks this node's last entry; waits for a checkpoint and `resetTo`
  */
 import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -14,10 +14,10 @@ import type { Cursor, LogAnswer, LogRequest, StoreEntry } from "./log-store.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 import { markOfToken, tokenOfMark } from "./store-token.ts";
 
-/** The cost of an entry beside its batch, so that many small entries lead to a checkpoint too. */
+/** The overhead counted per entry, so that many small entries also trigger a checkpoint. */
 const entryExtraBytes = 256;
 
-/** All reads that one exchange serves. */
+/** The linearizable reads that one exchange serves. */
 class Barrier {
   resolve: (position: Position) => void = () => {};
   reject: (error: TrubaError) => void = () => {};
@@ -26,33 +26,33 @@ class Barrier {
     this.reject = reject;
   });
   isAsked = false;
-  /** The end of the log, once the store has named it. */
+  /** The last position of the log, once the store has reported it. */
   position: Position = Infinity;
-  looks = 0;
+  ticks = 0;
 }
 
 export interface StoreLogHost {
-  /** Asks for an exchange. */
+  /** Requests an exchange. */
   want(): void;
-  /** The reason why nothing can be written or read now. */
+  /** Explains why the log cannot be read or written at the moment. */
   outage(): string;
 }
 
 export class StoreLog implements SharedLog {
   readonly id: number;
   readonly #host: StoreLogHost;
-  /** Batches stay here until an exchange with them has succeeded. */
+  /** Batches stay here until an exchange that includes them has succeeded. */
   #unsent: Buffer[] = [];
-  /** Fetched entries that {@link committed} has not given out. */
+  /** Fetched entries that {@link committed} has not returned yet. */
   readonly #held = new Fifo<StoreEntry>();
   #heldBytes = 0;
-  #given: Cursor = { position: 0, mark: 0 };
-  #fetched = this.#given;
+  #returned: Cursor = { position: 0, mark: 0 };
+  #fetched = this.#returned;
   #last: Position = 0;
   #checkpointed: Position = 0;
   #grownBytes = 0;
   #term = 0;
-  /** The end of the log when the term began; Infinity between terms. */
+  /** The last position of the log when the term began; Infinity between terms. */
   #leadsFrom: Position = Infinity;
   #barriers: Barrier[] = [];
   #adrift: "trimmed" | "lost" | undefined;
@@ -78,8 +78,8 @@ export class StoreLog implements SharedLog {
 
   readFrom(position: Position, token?: Uint8Array): void {
     const mark = token === undefined || token.length === 0 ? undefined : markOfToken(token);
-    this.#given = { position, mark };
-    this.#fetched = this.#given;
+    this.#returned = { position, mark };
+    this.#fetched = this.#returned;
     this.#last = Math.max(this.#last, position);
     this.#held.clear();
     this.#heldBytes = 0;
@@ -87,7 +87,7 @@ export class StoreLog implements SharedLog {
   }
 
   committed(maxBytes: number): readonly LogEntry[] {
-    const from = this.#given.position;
+    const from = this.#returned.position;
     if (from < this.#checkpointed)
       throw new TrubaError("DATADAMAGED", `entry ${from + 1} of partition ${this.id} was trimmed`);
     const entries: StoreEntry[] = [];
@@ -97,11 +97,11 @@ export class StoreLog implements SharedLog {
       if (entry === undefined) break;
       entries.push(entry);
       bytes += entry.batch.length;
-      this.#given = entry;
+      this.#returned = entry;
     }
     this.#heldBytes -= bytes;
     this.#grownBytes += bytes + entries.length * entryExtraBytes;
-    if (bytes > 0) this.#maybeReadOn();
+    if (bytes > 0) this.#maybeFetchMore();
     if (from < this.#leadsFrom && this.leadingTerm > 0) this.#listener();
     return entries;
   }
@@ -109,7 +109,7 @@ export class StoreLog implements SharedLog {
   barrier(): Promise<Position> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     let barrier = this.#barriers.at(-1);
-    if (barrier === undefined || barrier.isAsked || barrier.looks > 0) {
+    if (barrier === undefined || barrier.isAsked || barrier.ticks > 0) {
       barrier = new Barrier();
       this.#barriers.push(barrier);
       this.#host.want();
@@ -120,12 +120,12 @@ export class StoreLog implements SharedLog {
   /** Deletes nothing: other nodes need the entries until a checkpoint in the store covers them. */
   trim(upTo: Position): void {
     if (this.#failure !== undefined || upTo <= this.#checkpointed) return;
-    assert(upTo <= this.#given.position, "only entries that were read are trimmed");
+    assert(upTo <= this.#returned.position, "cannot trim entries that were not read");
     this.#checkpointed = upTo;
     this.#grownBytes = 0;
   }
 
-  /** The position may be lower than before. */
+  /** Unlike in a Raft log, `position` may be lower than the current one. */
   async resetTo(position: Position, token: Uint8Array): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     this.#adrift = undefined;
@@ -146,12 +146,12 @@ export class StoreLog implements SharedLog {
       first: this.#checkpointed + 1,
       last: this.#last + this.#unsent.length,
       committed: this.#last,
-      token: tokenOfMark(this.#given.mark ?? 0),
+      token: tokenOfMark(this.#returned.mark ?? 0),
     };
   }
 
   get leadingTerm(): number {
-    return this.#given.position >= this.#leadsFrom ? this.#term : 0;
+    return this.#returned.position >= this.#leadsFrom ? this.#term : 0;
   }
 
   get reachedTerm(): number {
@@ -170,9 +170,9 @@ export class StoreLog implements SharedLog {
     return this.#adrift;
   }
 
-  /** Entries that are known to be in the store and were not given out. */
+  /** The number of entries known to be in the store that were not returned to the reader yet. */
   get lag(): number {
-    return this.#last - this.#given.position;
+    return this.#last - this.#returned.position;
   }
 
   /** The size of the entries since this node's last checkpoint. */
@@ -184,7 +184,9 @@ export class StoreLog implements SharedLog {
     return this.#barriers.length > 0;
   }
 
-  /** Its part of the next exchange: about `maxBytes` each way. Not asked while it is adrift. */
+  /**
+   * Builds this log's part of the next exchange, about `maxBytes` each way. Not called if adrift.
+   */
   request(maxBytes: number): LogRequest {
     for (const barrier of this.#barriers) barrier.isAsked = true;
     const batches: Buffer[] = [];
@@ -194,14 +196,14 @@ export class StoreLog implements SharedLog {
       batches.push(batch);
       bytes += batch.length;
     }
-    const room = Math.max(0, maxBytes - this.#heldBytes);
-    return { log: this.id, cursor: this.#fetched, batches, maxBytes: room };
+    const capacity = Math.max(0, maxBytes - this.#heldBytes);
+    return { log: this.id, cursor: this.#fetched, batches, maxBytes: capacity };
   }
 
-  /** Takes the store's answer to {@link request}. */
+  /** Processes the store's response to {@link request}. */
   answered(request: LogRequest, { cursor, last, entries }: LogAnswer): void {
     this.#unsent.splice(0, request.batches.length);
-    // The reader has moved meanwhile.
+    // The reader's position changed during the exchange, so the response is stale.
     if (request.cursor !== this.#fetched) return;
     if (cursor !== "found") {
       this.#adrift = cursor;
@@ -210,7 +212,7 @@ export class StoreLog implements SharedLog {
       return;
     }
     for (const entry of entries) {
-      // The next exchange finds the cursor trimmed.
+      // A gap means a concurrent trim. The next exchange reports the cursor as trimmed.
       if (entry.position !== this.#fetched.position + 1) break;
       this.#held.push(entry);
       this.#heldBytes += entry.batch.length;
@@ -222,23 +224,23 @@ export class StoreLog implements SharedLog {
       this.#term++;
       this.#leadsFrom = last;
     }
-    this.#passBarriers();
+    this.#resolveBarriers();
     if (this.#unsent.length > 0) this.#host.want();
-    if (this.#heldBytes === 0) this.#maybeReadOn();
+    if (this.#heldBytes === 0) this.#maybeFetchMore();
     if (beginsTerm || entries.length > 0) this.#listener();
   }
 
-  /** The connection is lost, or leads to another server. The next answer begins a term. */
+  /** Called when the connection is lost or the server changed. The next response starts a term. */
   endTerm(): void {
     this.#leadsFrom = Infinity;
     this.#listener();
   }
 
-  /** Called every second: refuses reads that have waited too long. */
+  /** Called every second. Rejects reads that have waited too long. */
   look(): void {
-    for (const barrier of this.#barriers) barrier.looks++;
+    for (const barrier of this.#barriers) barrier.ticks++;
     const retryAfterMs = limits.notLeaderRetryAfterMs;
-    while ((this.#barriers[0]?.looks ?? 0) > limits.leaderlessMaxLooks)
+    while ((this.#barriers[0]?.ticks ?? 0) > limits.leaderlessMaxLooks)
       this.#barriers.shift()?.reject(new TrubaError("NOQUORUM", this.outage, { retryAfterMs }));
   }
 
@@ -248,12 +250,14 @@ export class StoreLog implements SharedLog {
     this.endTerm();
   }
 
-  #maybeReadOn(): void {
+  #maybeFetchMore(): void {
     if (this.#fetched.position < this.#last) this.#host.want();
   }
 
-  /** A barrier passes when its entries are here, so that no read depends on the store after it. */
-  #passBarriers(): void {
+  /**
+   * A barrier resolves only once its entries are fetched, so its reads need no further exchange.
+   */
+  #resolveBarriers(): void {
     if (this.#barriers.length === 0) return;
     this.#barriers = this.#barriers.filter((barrier) => {
       if (barrier.isAsked) barrier.position = Math.min(barrier.position, this.#last);

@@ -1,9 +1,10 @@
 /**
- * All logs of a node in a {@link LogStore}, and the one round trip that serves them.
+ * All logs of a node in a {@link LogStore}. One round trip, called an exchange, serves them all.
  *
- * An exchange appends the sealed batches, fetches the entries of other nodes, answers barriers, and
- * checks that the store still has each log's last entry. One is under way at a time; meanwhile
- * operations gather. A failed exchange is repeated, for the state applies a doubled batch once.
+ * An exchange appends the sealed batches, fetches the entries of other nodes, resolves barriers,
+ * and checks that the store still has each log's last entry. Only one runs at a time, and new
+ * operations accumulate meanwhile. Retrying a failed exchange is safe, because the state applies a
+ * duplicated batch only once.
  */
 import { must } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
@@ -22,19 +23,19 @@ export interface StoreLogsParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Log time as this node knows it. */
+  /** This node's estimate of log time. */
   now(): number;
-  /** Told the store's clock with each answer. */
+  /** Receives the store's clock from each response. */
   onTime(wallMs: number): void;
-  /** Sees each entry before its log does. `isOwn`: this very exchange has appended it. */
+  /** Receives each entry before its log does. `isOwn` means that this exchange appended it. */
   onEntry(log: number, entry: StoreEntry, isOwn: boolean): void;
   readonly inbox: {
     request(): InboxRequest | undefined;
     answered(request: InboxRequest, answer: InboxAnswer): void;
   };
-  /** Asks for a call of {@link StoreLogs.flush} soon. */
+  /** Requests a call of {@link StoreLogs.flush} soon. */
   wake(): void;
-  /** The node cannot go on. */
+  /** Called with an error that the node cannot recover from. */
   onFatal(error: unknown): void;
 }
 
@@ -42,7 +43,7 @@ export class StoreLogs {
   readonly logs: readonly StoreLog[];
   readonly #parts: StoreLogsParts;
   #isWanted = true;
-  /** An exchange, or the pause after a failed one, is under way. */
+  /** Whether an exchange, or the backoff after a failed one, is in progress. */
   #busy = false;
   #server: string | undefined;
   #trouble: string | undefined;
@@ -66,7 +67,7 @@ export class StoreLogs {
     return this.#trouble;
   }
 
-  /** Begins an exchange, if there is a reason for one and none is under way. */
+  /** Starts an exchange if one was requested and none is in progress. */
   flush(): void {
     if (this.#busy || !this.#isWanted || this.#stopped) return;
     const { store, node, random } = this.#parts;
@@ -91,20 +92,22 @@ export class StoreLogs {
       .catch((error: unknown) => this.#parts.onFatal(error));
   }
 
-  /** Called every second. Its exchange finds a dead connection, and entries that came untold. */
+  /**
+   * Called every second. The exchange it requests detects a dead connection or a lost notification.
+   */
   look(): void {
     for (const log of this.logs) log.look();
     this.want();
   }
 
-  /** An exchange under way may or may not commit. */
+  /** Stops all logs. An exchange in progress may or may not commit. */
   fail(error: Error): void {
     this.#stopped = true;
     this.#poll?.cancel();
     for (const log of this.logs) log.fail(error);
   }
 
-  /** Asks for an exchange. */
+  /** Requests an exchange. */
   want(): void {
     this.#isWanted = true;
     if (!this.#busy) this.#parts.wake();
@@ -113,10 +116,10 @@ export class StoreLogs {
   #answered(exchange: Exchange, answer: ExchangeAnswer): void {
     if (this.#stopped) return;
     const { store, logger, clock } = this.#parts;
-    if (this.#trouble !== undefined) logger.info({}, `${store.name} answers again`);
+    if (this.#trouble !== undefined) logger.info({}, `${store.name} is available again`);
     this.#trouble = undefined;
     this.#failures = 0;
-    // Batches that were appended and not read back may be gone: a new term sends them again.
+    // A new server may have lost batches that were not read back yet. A new term resends them.
     if (answer.server !== this.#server) for (const log of this.logs) log.endTerm();
     this.#server = answer.server;
     this.#parts.onTime(answer.wallMs);
@@ -144,7 +147,7 @@ export class StoreLogs {
     const { logger, clock } = this.#parts;
     const isNew = this.#trouble !== errorText(error);
     this.#trouble = errorText(error);
-    if (isNew) logger.warn({}, `${this.#outage()}; trying again`);
+    if (isNew) logger.warn({}, `${this.#outage()}; retrying`);
     for (const log of this.logs) log.endTerm();
     clock.after(Math.min(this.#failures++ * limits.storePollMs, limits.storeRetryMaxMs), () => {
       this.#busy = false;
@@ -154,7 +157,7 @@ export class StoreLogs {
 
   #outage(): string {
     const { name } = this.#parts.store;
-    if (this.#trouble === undefined) return `this node waits for the log in ${name}`;
+    if (this.#trouble === undefined) return `this node is waiting for the log in ${name}`;
     return `${name} is unavailable: ${this.#trouble}`;
   }
 }

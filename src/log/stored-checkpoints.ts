@@ -1,4 +1,6 @@
-/** The checkpoints of a `LogStore`, one for each log. Calls may reject as the store's do. */
+/**
+ * The checkpoints of a `LogStore`, one per log. Calls may reject like those of the store itself.
+ */
 import type { Position } from "./shared-log.ts";
 
 export interface StoredCheckpoint {
@@ -17,17 +19,17 @@ export interface PiecePlace {
 
 export interface StoredCheckpoints {
   checkpoint(log: number): Promise<StoredCheckpoint | undefined>;
-  /** `undefined` once a newer checkpoint has dropped the file. */
+  /** Resolves with `undefined` once a newer checkpoint has dropped the file. */
   readPiece(place: PiecePlace): Promise<Buffer | undefined>;
   writePiece(place: PiecePlace, bytes: Buffer): Promise<void>;
-  /** The pieces of all files of a log, also of those that no checkpoint names. */
+  /** Lists the pieces of all files of a log, including files that no checkpoint refers to. */
   pieces(log: number): Promise<readonly PiecePlace[]>;
-  /** Drops these files, except those that the log's checkpoint names at that moment. */
+  /** Deletes these files, except those that the log's current checkpoint refers to. */
   dropFiles(log: number, keys: readonly string[]): Promise<void>;
   /**
-   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries
-   * below the replaced checkpoint. Resolves with `false`, and changes nothing, unless the
-   * checkpoint is newer, its entry is in the log, and its files are whole.
+   * Atomically replaces the log's checkpoint, drops all other files, and deletes the entries below
+   * the replaced checkpoint. Resolves with `false`, and changes nothing, unless the checkpoint is
+   * newer, its entry is in the log, and its files are complete.
    *
    * It then deletes entry 0, so that new nodes start from the checkpoint and share its files.
    */

@@ -1,5 +1,5 @@
 /**
- * How an entry is stored in the WAL, whose entry records have no kinds. A batch is stored as it is;
+ * How an entry is stored in the WAL, whose records lack an entry kind. A batch is stored unchanged;
  * an entry of another kind is wrapped:
  *
  *     u8[8] marker "\xfeTRUBAE\x01"   u8 kind   data
@@ -13,7 +13,7 @@ const marker = Buffer.from("fe54525542414501", "hex");
 const markerFirst = 0xfe;
 const wrapBytes = marker.length + 1;
 
-/** The body of the record. */
+/** Encodes an entry as the body of a WAL record. */
 export function storedBody({ kind, data }: Proposal): Buffer {
   if (kind === entryKinds.normal && !isWrapped(data)) return data;
   return Buffer.concat([marker, Buffer.of(kind), data]);
@@ -26,7 +26,7 @@ export function fromStoredBody(body: Buffer): Proposal {
   if (!isEntryKind(kind)) {
     throw new TrubaError(
       "DATAVERSION",
-      `a log entry is of kind ${kind}; this version knows the kinds ${entryKinds.normal} and ${entryKinds.configuration}`,
+      `a log entry has unknown kind ${kind}; this version supports kinds ${entryKinds.normal} and ${entryKinds.configuration}`,
     );
   }
   return { kind, data: body.subarray(wrapBytes) };

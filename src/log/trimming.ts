@@ -1,4 +1,6 @@
-/** Trims the entries that the newest checkpoint covers, unless kept for a lagging member. */
+/**
+ * Trims the entries that the newest checkpoint covers, unless they are kept for a lagging member.
+ */
 import { must } from "../base/assert.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
@@ -15,7 +17,7 @@ interface TrimmingParts {
 }
 
 export class Trimming {
-  /** The newest checkpoint that is durable. */
+  /** The newest durable checkpoint. */
   checkpoint: CheckpointPoint = { position: 0, token: Buffer.alloc(0) };
   readonly #parts: TrimmingParts;
 
@@ -23,7 +25,7 @@ export class Trimming {
     this.#parts = parts;
   }
 
-  /** A checkpoint is durable that holds everything up to `position`: others may get it. */
+  /** Records a durable checkpoint at `position`, and lets the core offer it to other replicas. */
   checkpointed(raft: Raft, position: Position, points: ConfigurationPoints): void {
     const term = raft.termAt(position);
     if (term === undefined) return;
@@ -33,7 +35,7 @@ export class Trimming {
     if (position > 0) raft.snapshotAvailable({ ...point, index: position });
   }
 
-  /** Stages the trim as far as it may go now. `keeps`: entries that a member lacks stay. */
+  /** Stages a trim up to the checkpoint. With `keeps`, entries that a member lacks are retained. */
   trim(raft: Raft, points: ConfigurationPoints, keeps: boolean): void {
     const { position } = this.checkpoint;
     const upTo = keeps ? Math.min(position, raft.trimLimit) : position;

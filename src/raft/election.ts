@@ -22,10 +22,11 @@ export type CampaignKind = "pre-vote" | "vote" | "transfer";
 
 const emptyEntry = { kind: entryKinds.normal, data: Buffer.alloc(0) } as const;
 
-/** Campaigns, if it may. */
+/** Starts an election, unless this replica already leads or is not eligible. */
 export function campaign(replica: RaftReplica, kind: CampaignKind): void {
   if (replica.role === roles.leader || !replica.isPromotable) return;
-  // The others may already use a committed configuration that is not applied here.
+  // Do not campaign while a committed configuration change is unapplied. The other replicas may
+  // already use it, so this one would count votes against an outdated set of voters.
   if (replica.log.hasUnappliedConfiguration) return;
   start(replica, kind);
 }
@@ -45,7 +46,7 @@ function start(replica: RaftReplica, kind: CampaignKind): void {
   };
   for (const id of replica.members.ids) {
     if (!replica.members.isVoter(id)) continue;
-    // The own vote counts when it is durable, like any other.
+    // A candidate's vote for itself, like any other vote, counts only once it is durable.
     if (id === replica.id)
       replica.sendDurable(pre ? messageTypes.preVoteResponse : messageTypes.voteResponse, id, {
         term,
@@ -55,8 +56,8 @@ function start(replica: RaftReplica, kind: CampaignKind): void {
 }
 
 /**
- * Answers a vote request of this term, or a pre-vote request of any term. A candidate of an earlier
- * term is told ours, or it might wait for ever (thesis 9.6).
+ * Responds to a vote request of the current term, or a pre-vote request of any term. A candidate
+ * from an earlier term is sent the current term; otherwise it might wait forever (thesis 9.6).
  */
 export function answerVote(replica: RaftReplica, message: Message): void {
   const pre = message.type === messageTypes.preVote;
@@ -67,7 +68,9 @@ export function answerVote(replica: RaftReplica, message: Message): void {
       (replica.vote === nobody && replica.leader === nobody) ||
       later);
   const type = pre ? messageTypes.preVoteResponse : messageTypes.voteResponse;
-  // A learner votes too: the candidate may already know of its promotion, and need its vote.
+  // Grant one vote per term, and only to a candidate whose log is at least as up to date as ours,
+  // so that the winner holds every committed entry (thesis 3.6.1). Learners vote too: the candidate
+  // may already know that the learner was promoted, and may need its vote.
   if (!mayVote || !replica.log.isUpToDate(message.index, message.logTerm)) {
     replica.sendDurable(type, message.from, { reject: true, ...knownCommitted(replica) });
     return;
@@ -88,34 +91,36 @@ function knownCommitted({ log, options }: RaftReplica): {
 }
 
 /**
- * Vote requests and refusals carry the sender's commit index. The receiver may have missed or
- * forgotten it, and with it the current configuration. Two elections would stall otherwise:
+ * Adopts the commit index carried by a vote request or rejection. The receiver may have missed or
+ * forgotten that index, and with it the current configuration. Without this, elections would stall
+ * in two cases:
  * - Of two replicas, the one with the longer log does not know that it became a voter, and the
  *   other cannot win without it.
- * - A replica does not know that it became the only voter, and asks in vain for the vote of a
- *   learner with a longer log.
+ * - A replica does not know that it became the only voter, and keeps asking for the vote of a
+ *   learner that has a longer log.
  */
 export function learnCommitted(replica: RaftReplica, { commit, commitTerm }: Message): void {
-  // A leader finds out by counting.
+  // A leader advances its commit index only by counting acknowledgements.
   if (replica.role !== roles.leader && replica.log.matches(commit, commitTerm))
     replica.log.commitTo(commit);
 }
 
 /**
- * A candidate receives a vote or a refusal.
+ * Counts a granted or rejected vote at a candidate.
  *
- * A candidate that has timed out, and asks for pre-votes, can still win its term. A vote is valid
- * for the whole term, and a voter with a slow disk would be late in every later term too.
+ * A candidate that has timed out and is asking for pre-votes can still win its current term. This
+ * is safe because a vote is valid for the whole term. It is necessary because a voter with a slow
+ * disk would respond too late in every later term as well.
  */
 export function countVote(replica: RaftReplica, message: Message): void {
   const isCandidate = replica.role === roles.candidate;
   if (message.type === messageTypes.preVoteResponse && !isCandidate) countPreVote(replica, message);
   if (message.type !== messageTypes.voteResponse) return;
-  // Without its own vote a pre-candidate has not campaigned in this term, or has led in it already.
+  // A pre-candidate without its own vote has not campaigned in this term, or has already led in it.
   if (!isCandidate && !replica.votes.has(replica.id)) return;
   const result = tally(replica, replica.votes, message);
-  // The others may form a majority before this replica's term is on disk. After a crash it could
-  // then win the same term again, and write different entries in it.
+  // Wait for this replica's own vote. The others may form a majority before its new term is on
+  // disk. After a crash it could then win the same term again, and write different entries in it.
   if (result === "won" && replica.votes.has(replica.id)) lead(replica);
   else if (result === "lost" && isCandidate) becomeFollower(replica, replica.term, nobody);
 }

@@ -1,9 +1,9 @@
-/** The contiguous tail of a log in memory: appended and cut at the back, evicted at the front. */
+/** The newest log entries, in memory: appended and truncated at the back, evicted at the front. */
 import { assert, must } from "../base/assert.ts";
 import { Fifo } from "../base/fifo.ts";
 import type { Entry, Index } from "./vocabulary.ts";
 
-/** An entry's cost beyond its data, in memory and on the wire, so that empty entries count too. */
+/** The overhead of an entry in memory and on the wire. It makes empty entries count too. */
 const entryOverheadBytes = 32;
 
 export function bytesOf(entry: Entry): number {
@@ -16,7 +16,7 @@ export function bytesOfAll(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** The bytes that proposers gave. */
+/** The total payload size of the entries, without overhead. */
 export function dataBytesOf(entries: readonly { readonly data: Buffer }[]): number {
   let bytes = 0;
   for (const { data } of entries) bytes += data.length;
@@ -25,7 +25,7 @@ export function dataBytesOf(entries: readonly { readonly data: Buffer }[]): numb
 
 export class EntryWindow {
   readonly #entries = new Fifo<Entry>();
-  /** Index of the first entry held; where the next one goes when none is. */
+  /** Index of the first entry in the window, or of the next entry if the window is empty. */
   #first: Index;
   #bytes = 0;
 
@@ -37,7 +37,7 @@ export class EntryWindow {
     return this.#first;
   }
 
-  /** One above the last index held. */
+  /** The index after the last entry in the window. */
   get end(): Index {
     return this.#first + this.#entries.length;
   }
@@ -63,14 +63,14 @@ export class EntryWindow {
     if (this.#first > index) this.restart(index);
   }
 
-  /** Holds nothing; the next entry is `first`. */
+  /** Empties the window. The next entry has index `first`. */
   restart(first: Index): void {
     this.#entries.clear();
     this.#first = first;
     this.#bytes = 0;
   }
 
-  /** Evicts entries up to `index`, until the rest take at most `bytes`. */
+  /** Evicts entries up to `index`, until the remaining ones occupy at most `bytes`. */
   letGo(index: Index, bytes: number): void {
     while (this.#first <= index && this.#entries.length > 0 && this.#bytes > bytes) {
       this.#bytes -= bytesOf(must(this.#entries.shift()));
@@ -78,9 +78,12 @@ export class EntryWindow {
     }
   }
 
-  /** Entries in [`from`, `to`), which must be held: up to `maxBytes`, but at least one, if any. */
+  /**
+   * Returns the entries in [`from`, `to`), which must be in the window. The result is limited to
+   * `maxBytes`, but includes at least one entry unless the range is empty.
+   */
   slice(from: Index, to: Index, maxBytes: number): Entry[] {
-    // The usual case. An empty list would grow to 17 places for its first entry.
+    // Fast path for the usual case: pushing onto an empty array would allocate 17 elements.
     if (to === from + 1) return [this.get(from)];
     const entries: Entry[] = [];
     let bytes = 0;

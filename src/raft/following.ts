@@ -1,15 +1,16 @@
-/** The follower's part: appends, heartbeats, snapshots (thesis 3.5, 5.1). */
+/** How a follower handles appends, heartbeats and snapshots (thesis 3.5, 5.1). */
 import { TrubaError } from "../base/errors.ts";
 import { type RaftReplica, becomeFollower } from "./replica.ts";
 import { agreesWithLeader } from "./divergence.ts";
 import { Members } from "./members.ts";
 import { type Message, type SnapshotMeta, messageTypes, nobody, roles } from "./vocabulary.ts";
 
-/** Throws as {@link agreesWithLeader}. */
+/** Handles an append from the leader. Throws the same errors as {@link agreesWithLeader}. */
 export function handleAppend(replica: RaftReplica, message: Message): void {
   const { log } = replica;
   const { index, logTerm, from, entries } = message;
-  // If the newest entry that is committed here agrees, so do all before it (thesis 3.5).
+  // Checking the newest locally committed entry is enough: if it matches the leader's log, so do
+  // all earlier entries (Log Matching Property, thesis 3.5).
   const newest = index < log.committed ? entries.slice(0, log.committed - index).at(-1) : undefined;
   if (!agreesWithLeader(replica, message, newest?.index ?? index, newest?.term ?? logTerm)) return;
   replica.toldTrimLimit = message.trimLimit;
@@ -32,14 +33,17 @@ export function handleAppend(replica: RaftReplica, message: Message): void {
   });
 }
 
-/** Throws TrubaError DATADAMAGED when the leader counts on entries that this log has lost. */
+/**
+ * Handles a heartbeat. Throws TrubaError DATADAMAGED if this replica has lost entries that it
+ * acknowledged to the leader.
+ */
 export function handleHeartbeat(replica: RaftReplica, message: Message): void {
   const { log } = replica;
   replica.toldTrimLimit = message.trimLimit;
   if (message.commit > log.last) {
     throw new TrubaError(
       "DATADAMAGED",
-      `the leader counts entry ${message.commit} as stored by copy ${replica.id}; its log ends at ${log.last}`,
+      `replica ${replica.id} has lost entries: it acknowledged entry ${message.commit} to the leader, but its log ends at ${log.last}`,
     );
   }
   log.commitTo(message.commit);
@@ -63,7 +67,7 @@ function restore(replica: RaftReplica, snapshot: SnapshotMeta): boolean {
     return false;
   }
   if (log.matches(snapshot.index, snapshot.term)) {
-    // The log holds all these entries: only the commit index is new.
+    // The log already contains the snapshot's entries, so only the commit index advances.
     log.commitTo(snapshot.index);
     return false;
   }
@@ -78,8 +82,8 @@ function restore(replica: RaftReplica, snapshot: SnapshotMeta): boolean {
   log.restore(snapshot);
   replica.members = members;
   replica.configurationIndex = snapshot.configurationIndex;
-  // The fetched snapshot may be newer than the announced one. A replica's log is never ahead of its
-  // term, so it enters that term, with no known leader.
+  // The fetched snapshot may be newer than the announced one. A log must never hold a term above
+  // the replica's current term, so the replica enters the snapshot's term, with no known leader.
   if (snapshot.term > replica.term) becomeFollower(replica, snapshot.term, nobody);
   replica.self?.maybeUpdate(log.last);
   return true;

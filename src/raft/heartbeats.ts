@@ -8,7 +8,8 @@ export function broadcastHeartbeat(replica: RaftReplica): void {
   for (const to of replica.members.ids) {
     if (to === replica.id) continue;
     const progress = must(replica.members.progress.get(to));
-    // Capped at the follower's match index: it may lack committed entries.
+    // Never send a commit index above the follower's match index. Beyond it, the follower's entries
+    // may be missing or differ from the leader's, and must not be committed.
     const commit = Math.min(progress.match, replica.log.committed);
     replica.send(messageTypes.heartbeat, to, { commit, context, trimLimit: trimLimitOf(replica) });
     progress.sentCommit = commit;

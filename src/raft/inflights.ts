@@ -3,7 +3,7 @@
  * so a slow follower ties up neither the leader's memory nor the network (thesis 10.2.1,
  * pipelining).
  *
- * The ring grows on demand, because most followers never have more than a few appends in flight.
+ * The ring buffer grows on demand, because most followers have only a few appends in flight.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Index } from "./vocabulary.ts";
@@ -13,17 +13,17 @@ const firstCapacity = 8;
 export class Inflights {
   readonly #maxMessages: number;
   readonly #maxBytes: number;
-  /** The last index of each message, and the bytes of its entries, at the same places. */
+  /** Parallel arrays: the last entry index of each message, and the size of its entries. */
   #indexes: Index[] = [];
   #sizes: number[] = [];
   #start = 0;
   #count = 0;
   #bytes = 0;
 
-  /** Both limits from 1, `Infinity` allowed. */
+  /** Both limits must be at least 1, and may be `Infinity`. */
   constructor(maxMessages: number, maxBytes: number) {
-    assert(maxMessages >= 1, "a window allows one message at least");
-    assert(maxBytes >= 1, "a window allows one byte at least");
+    assert(maxMessages >= 1, "the in-flight window must allow at least one message");
+    assert(maxBytes >= 1, "the in-flight window must allow at least one byte");
     this.#maxMessages = maxMessages;
     this.#maxBytes = maxBytes;
   }
@@ -37,19 +37,22 @@ export class Inflights {
   }
 
   /**
-   * No more may be sent. The byte limit is checked only here, so one message may exceed it: a
-   * message of any size must be able to leave.
+   * Whether no further message may be sent. The byte limit is checked only here, so the last
+   * message may exceed it. This lets a message of any size be sent.
    */
   get full(): boolean {
     return this.#count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
   }
 
-  /** Records a message that ends at `index`. Indexes never fall; the window must not be full. */
+  /**
+   * Records a sent message that ends at `index`. Indexes must not decrease, and the window must not
+   * be full.
+   */
   add(index: Index, bytes: number): void {
-    assert(!this.full, "a full window takes no message");
+    assert(!this.full, "cannot add a message to a full in-flight window");
     assert(
       this.#count === 0 || index >= must(this.#indexes[this.#at(this.#count - 1)]),
-      "messages are sent in the order of their entries",
+      "messages must be sent in index order",
     );
     if (this.#count === this.#indexes.length) this.#grow();
     const at = this.#at(this.#count);
@@ -59,7 +62,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `index`: frees the messages that end there or before. */
+  /** Frees the messages that end at or before `index`, which the follower has acknowledged. */
   freeLE(index: Index): void {
     while (this.#count > 0 && must(this.#indexes[this.#start]) <= index) {
       this.#bytes -= must(this.#sizes[this.#start]);
@@ -69,14 +72,14 @@ export class Inflights {
     if (this.#count === 0) this.#start = 0;
   }
 
-  /** Nothing is in flight any more. */
+  /** Frees all messages. */
   reset(): void {
     this.#start = 0;
     this.#count = 0;
     this.#bytes = 0;
   }
 
-  /** The place of the message that is `offset` behind the oldest. */
+  /** The ring position of the message that is `offset` places after the oldest. */
   #at(offset: number): number {
     const at = this.#start + offset;
     return at < this.#indexes.length ? at : at - this.#indexes.length;

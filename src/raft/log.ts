@@ -1,10 +1,11 @@
 /**
- * One replica's log in the core: the terms of all entries, the newest entries, and their progress.
+ * The Raft core's view of a replica's log: the terms of all entries, the newest entries themselves,
+ * and how far they are written, committed and applied.
  *
  *     base < … applied ≤ applying ≤ committed ≤ … last          commit and apply
  *                       durable ≤ writing ≤ last                 disk
  *
- * Entries above `durable` are always in memory; those below may have to be fetched.
+ * Entries above `durable` are always in memory. Older entries may have to be fetched from disk.
  */
 import { assert, must } from "../base/assert.ts";
 import { Fifo } from "../base/fifo.ts";
@@ -28,7 +29,7 @@ export interface LogStart {
   readonly applied: Index;
 }
 
-/** Entries given out to be applied, until they are. */
+/** A run of entries that was handed to the host and is not applied yet. */
 interface Applying {
   readonly last: Index;
   readonly bytes: number;
@@ -40,9 +41,11 @@ export class ReplicatedLog {
   readonly #window: EntryWindow;
   readonly #maxApplyingBytes: number;
   readonly #applyUnstable: boolean;
-  /** Durable and applied entries that are kept in memory. */
+  /** How many bytes of durable, applied entries are kept in memory. */
   cacheBytes: number;
-  /** Last index that is on disk, and last one given out to be written. */
+  /**
+   * The last index that is on disk. `#writing` is the last index handed to the host for writing.
+   */
   durable: Index;
   #writing: Index;
   committed: Index;
@@ -51,17 +54,19 @@ export class ReplicatedLog {
   readonly #applyQueue = new Fifo<Applying>();
   #applyingBytes = 0;
   #applyingPaused = false;
-  /** Committed entries that had to be fetched, the next to be applied. */
+  /** Committed entries that were fetched from disk and are the next to be applied. */
   #fetched: readonly Entry[] = [];
-  /** The end of the fetch under way for the entries to apply; 0 = none. */
+  /** The end index of the pending fetch of entries to apply, or 0 if there is none. */
   #fetchingTo: Index = 0;
-  /** A snapshot that is not durable yet, and whether it was given out. */
+  /** A snapshot that is not durable yet. `#snapshotWriting` is set once the host has it. */
   snapshot: SnapshotMeta | undefined;
   #snapshotWriting = false;
-  /** Configuration entries that are not applied yet, in order, as far as they have been seen. */
+  /** Indexes of the known configuration entries that are not applied yet, in order. */
   #configurations: Index[] = [];
-  /** Up to here there may be configuration entries that were not seen: the log as it was found. */
-  readonly #unseen: Index;
+  /**
+   * The log's last index at startup. Entries up to it may include unknown configuration entries.
+   */
+  readonly #lastAtStart: Index;
 
   constructor(
     start: LogStart,
@@ -72,10 +77,10 @@ export class ReplicatedLog {
     },
   ) {
     const { base, runs, last, committed, applied } = start;
-    const first = must(runs[0], "a log has at least the term of its base");
-    assert(first.first === base, "the runs of a log begin at its base");
-    assert(applied >= base, "a log is not applied below its base");
-    assert(applied <= last, "a log is not applied above its end");
+    const first = must(runs[0], "a log must have at least one term run");
+    assert(first.first === base, "the first term run must begin at the log's base");
+    assert(applied >= base, "the applied index must not be below the log's base");
+    assert(applied <= last, "the applied index must not exceed the last index");
     this.#terms = new TermRuns(base, first.term);
     for (const [at, run] of runs.entries()) {
       const end = (runs[at + 1]?.first ?? last + 1) - 1;
@@ -87,7 +92,7 @@ export class ReplicatedLog {
     this.committed = Math.max(applied, Math.min(committed, last));
     this.#applying = applied;
     this.applied = applied;
-    this.#unseen = last;
+    this.#lastAtStart = last;
     this.#maxApplyingBytes = options.maxApplyingBytes;
     this.#applyUnstable = options.applyUnstable;
     this.cacheBytes = options.cacheBytes;
@@ -117,12 +122,12 @@ export class ReplicatedLog {
     return this.#terms.termAt(index) === term;
   }
 
-  /** Thesis 3.6.1: whether a log with this last entry is at least as up to date as ours. */
+  /** Whether a log with this last entry is at least as up to date as this log (thesis 3.6.1). */
   isUpToDate(lastIndex: Index, lastTerm: Term): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
 
-  /** The leader's own entries, behind all others. */
+  /** Appends the leader's own entries to the end of its log. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) this.#put(entry);
   }
@@ -138,20 +143,23 @@ export class ReplicatedLog {
     if (from < 0) return last;
     const first = must(entries[from]).index;
     assert(first > this.committed, "a committed entry must not be replaced");
-    this.#cut(first);
+    this.#truncateFrom(first);
     for (let at = from; at < entries.length; at++) this.#put(must(entries[at]));
     return last;
   }
 
-  /** Returns whether the commit index grew. */
+  /** Advances the commit index, which never decreases. Returns whether it changed. */
   commitTo(index: Index): boolean {
     if (index <= this.committed) return false;
-    assert(index <= this.last, "an entry is committed that is not in the log");
+    assert(index <= this.last, "cannot commit beyond the end of the log");
     this.committed = index;
     return true;
   }
 
-  /** The last entry that may match a log with `term` at `index` (thesis 3.5, back-off by terms). */
+  /**
+   * Finds the last entry that may match another log that has `term` at `index`. This lets the
+   * leader skip a whole term per rejected append (thesis 3.5).
+   */
   conflictBelow(index: Index, term: Term): { readonly index: Index; readonly term: Term } {
     const at = this.#terms.lastAtOrBelow(index, term);
     return at <= 0 ? { index: 0, term: 0 } : { index: at, term: this.#terms.termAt(at) ?? 0 };
@@ -162,7 +170,7 @@ export class ReplicatedLog {
    * take effect when applied).
    */
   get hasUnappliedConfiguration(): boolean {
-    if (this.applied < Math.min(this.committed, this.#unseen)) return true;
+    if (this.applied < Math.min(this.committed, this.#lastAtStart)) return true;
     const [first] = this.#configurations;
     return first !== undefined && first <= this.committed;
   }
@@ -178,7 +186,9 @@ export class ReplicatedLog {
     return this.#window.slice(this.#writing + 1, this.last + 1, Infinity);
   }
 
-  /** The acknowledgement for the entries and snapshot given out; `undefined` if all is durable. */
+  /**
+   * The acknowledgement for the entries and snapshot being written; `undefined` if there are none.
+   */
   ackOf(term: Term, snapshot: SnapshotMeta | undefined): AppendAck | undefined {
     const entries = this.durable < this.last;
     if (!entries && snapshot === undefined) return undefined;
@@ -195,18 +205,21 @@ export class ReplicatedLog {
     return this.#snapshotWriting ? undefined : this.snapshot;
   }
 
-  /** All was given out to be written. */
+  /** Records that all unwritten entries and the snapshot were handed to the host for writing. */
   writing(): void {
     this.#writing = this.last;
     if (this.snapshot !== undefined) this.#snapshotWriting = true;
   }
 
-  /** Marks the log durable up to this entry, unless the entry was replaced (the ABA problem). */
+  /**
+   * Marks the log as durable up to this entry. Does nothing if a later leader replaced the entry
+   * during the write, because the new entry at that index is not on disk yet (the ABA problem).
+   */
   durableTo(index: Index, term: Term): void {
     if (index <= this.durable || !this.matches(index, term)) return;
     this.durable = index;
     this.#writing = Math.max(this.#writing, index);
-    this.#letGo();
+    this.#evict();
   }
 
   snapshotDurable(index: Index): void {
@@ -217,7 +230,7 @@ export class ReplicatedLog {
     this.#applying = Math.max(this.#applying, index);
   }
 
-  /** A state replaces the whole log; the next entry follows it. */
+  /** Replaces the whole log with a snapshot. The next entry follows the snapshot's index. */
   restore(snapshot: SnapshotMeta): void {
     const { index, term } = snapshot;
     this.#terms.restart(index, term);
@@ -232,24 +245,22 @@ export class ReplicatedLog {
     this.#fetchingTo = 0;
   }
 
-  /** Entries up to `index`, which are applied, are gone from the disk. */
+  /** Forgets the entries up to `index`, which were applied and then removed from disk. */
   compact(index: Index): void {
-    assert(index <= this.applied, "a log is compacted above what is applied");
+    assert(index <= this.applied, "cannot compact beyond the applied index");
     this.#terms.compact(index);
     this.#window.letGo(index, 0);
   }
 
   // Reading
 
-  /**
-   * Entries from `from` on, as many as `maxBytes` allow; `undefined` when they are not in memory.
-   */
+  /** Entries starting at `from`, up to `maxBytes`; `undefined` if they are not in memory. */
   inMemory(from: Index, maxBytes: number): readonly Entry[] | undefined {
     if (from < this.#window.first) return undefined;
     return this.#window.slice(from, this.last + 1, maxBytes);
   }
 
-  /** Where the entries begin that are in memory. */
+  /** Index of the first entry in memory. */
   get memoryFirst(): Index {
     return this.#window.first;
   }
@@ -263,7 +274,7 @@ export class ReplicatedLog {
     return next >= this.#window.first || this.#fetched.length > 0;
   }
 
-  /** The next entries to apply that are at hand. */
+  /** The next entries to apply, if they are in memory or were fetched. */
   toApply(): readonly Entry[] {
     if (!this.hasToApply) return none;
     const maxBytes = this.#maxApplyingBytes - this.#applyingBytes;
@@ -271,7 +282,7 @@ export class ReplicatedLog {
     return this.#window.slice(this.#applying + 1, this.#appliable + 1, maxBytes);
   }
 
-  /** The entries to fetch before {@link toApply} can go on. Returned once. */
+  /** The entries that must be fetched before {@link toApply} can continue. Returned only once. */
   fetchToApply(): EntryFetch | undefined {
     const from = this.#applying + 1;
     if (this.#applyingPaused || this.snapshot !== undefined || this.#fetchingTo > 0)
@@ -294,7 +305,7 @@ export class ReplicatedLog {
     this.#configurations.sort((a, b) => a - b);
   }
 
-  /** These were given out to be applied. */
+  /** Records that these entries were handed to the host to be applied. */
   applying(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     const last = must(entries.at(-1)).index;
@@ -306,9 +317,9 @@ export class ReplicatedLog {
     this.#applyingPaused = this.#applyingBytes >= this.#maxApplyingBytes || last < this.#appliable;
   }
 
-  /** Applied up to `index`. Returns the proposed bytes that were given out and are applied now. */
+  /** Records that entries up to `index` are applied. Returns the payload bytes this releases. */
   appliedTo(index: Index): number {
-    assert(index <= this.#applying, "an entry was applied that was not given out");
+    assert(index <= this.#applying, "the host applied an entry that it was not given");
     this.applied = Math.max(this.applied, index);
     let dataBytes = 0;
     const queue = this.#applyQueue;
@@ -320,11 +331,11 @@ export class ReplicatedLog {
     this.#applyingPaused = this.#applyingBytes >= this.#maxApplyingBytes;
     while (this.#configurations.length > 0 && must(this.#configurations[0]) <= index)
       this.#configurations.shift();
-    this.#letGo();
+    this.#evict();
     return dataBytes;
   }
 
-  /** Up to here entries may be applied. */
+  /** The last index that may be applied. */
   get #appliable(): Index {
     return this.#applyUnstable ? this.committed : Math.min(this.committed, this.durable);
   }
@@ -335,7 +346,7 @@ export class ReplicatedLog {
     if (entry.kind === entryKinds.configuration) this.#configurations.push(entry.index);
   }
 
-  #cut(first: Index): void {
+  #truncateFrom(first: Index): void {
     if (first > this.last) return;
     this.#terms.truncate(first - 1);
     this.#window.truncate(first);
@@ -344,7 +355,7 @@ export class ReplicatedLog {
     this.#configurations = this.#configurations.filter((index) => index < first);
   }
 
-  #letGo(): void {
+  #evict(): void {
     this.#window.letGo(Math.min(this.durable, this.applied), this.cacheBytes);
   }
 }

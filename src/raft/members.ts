@@ -1,15 +1,16 @@
 /**
- * The current configuration, and each member's progress (thesis chapter 4). A change makes new
- * Members. Remaining members keep their Progress objects, whose learner marks follow the newest
- * Members, so the caller must drop the old Members.
+ * The current configuration and each member's progress (thesis chapter 4). A change creates a new
+ * Members object. Remaining members keep their Progress objects, whose `isLearner` flags follow the
+ * newest Members, so the caller must discard the old object.
  *
- * Invariants, checked whenever Members are made:
+ * Invariants, checked by the constructor:
  *   1. No learner is a voter, incoming or outgoing.
  *   2. learnersNext are outgoing voters, and not incoming ones.
  *   3. Without outgoing voters there are no learnersNext, and autoLeave is false.
- *   4. The members are exactly those that have a Progress.
+ *   4. The members are exactly the replicas that have a Progress.
  *
- * Lists are sorted and members are visited in rising order, so equal inputs give equal messages.
+ * Lists are sorted and members are visited in ascending order, so equal inputs produce equal
+ * messages.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -18,7 +19,7 @@ import type { Progress } from "./progress.ts";
 import { committedIndex, voteResult, type VoteResult } from "./quorum.ts";
 import { nobody, type Configuration, type Index, type ReplicaId } from "./vocabulary.ts";
 
-/** Makes the Progress of a member that joins now. */
+/** Creates the Progress of a new member. */
 export type NewProgress = () => Progress;
 
 export class Members implements Configuration {
@@ -27,18 +28,18 @@ export class Members implements Configuration {
   readonly learners: readonly ReplicaId[];
   readonly learnersNext: readonly ReplicaId[];
   readonly autoLeave: boolean;
-  /** All members. */
+  /** The ids of all members, in ascending order. */
   readonly ids: readonly ReplicaId[];
-  /** Of all members, in the order of {@link ids}. */
+  /** The progress of every member, in the order of {@link ids}. */
   readonly progress: ReadonlyMap<ReplicaId, Progress>;
   readonly #newProgress: NewProgress;
-  /** Made once: they are used on the hot path. */
+  /** These closures are created once because they are used on the hot path. */
   readonly #matchOf = (id: ReplicaId): Index | undefined => this.progress.get(id)?.match;
   readonly #activityOf = (id: ReplicaId): boolean => this.progress.get(id)?.recentActive ?? false;
 
   private constructor(draft: Draft, newProgress: NewProgress) {
     const problem = problemOf(draft);
-    assert(problem === undefined, `a change made an impossible configuration: ${problem}`);
+    assert(problem === undefined, `a change produced an invalid configuration: ${problem}`);
     this.voters = sorted(draft.voters);
     this.outgoing = sorted(draft.outgoing);
     this.learners = sorted(draft.learners);
@@ -56,8 +57,9 @@ export class Members implements Configuration {
   }
 
   /**
-   * From a checkpoint or the bootstrap; empty for a replica that knows no members yet. All progress
-   * begins anew. Throws TrubaError DATADAMAGED on a configuration that no change can make.
+   * Creates the members, each with fresh progress, from a checkpoint's or the bootstrap
+   * configuration. It is empty for a replica that knows no members yet. Throws TrubaError
+   * DATADAMAGED if the configuration violates an invariant.
    */
   static fromConfiguration(configuration: Configuration, newProgress: NewProgress): Members {
     const draft = draftOf(configuration);
@@ -66,7 +68,7 @@ export class Members implements Configuration {
     }
     const problem = problemOf(draft);
     if (problem !== undefined) {
-      throw new TrubaError("DATADAMAGED", `the configuration of a group is impossible: ${problem}`);
+      throw new TrubaError("DATADAMAGED", `the Raft configuration is invalid: ${problem}`);
     }
     return new Members(draft, newProgress);
   }
@@ -76,17 +78,17 @@ export class Members implements Configuration {
     return { voters, outgoing, learners, learnersNext, autoLeave };
   }
 
-  /** Two sets of voters decide together. */
+  /** Whether decisions need majorities of both the incoming and the outgoing voters. */
   get isJoint(): boolean {
     return this.outgoing.length > 0;
   }
 
-  /** Whether its vote and its log count, in either set. */
+  /** Whether the replica is an incoming or outgoing voter. */
   isVoter(id: ReplicaId): boolean {
     return this.voters.includes(id) || this.outgoing.includes(id);
   }
 
-  /** The largest index that the voters hold durably; see {@link committedIndex} of quorum.ts. */
+  /** The largest index that a quorum holds durably; see {@link committedIndex} in quorum.ts. */
   committedIndex(): Index {
     return committedIndex(this.voters, this.outgoing, this.#matchOf);
   }
@@ -95,36 +97,36 @@ export class Members implements Configuration {
     return voteResult(this.voters, this.outgoing, voteOf);
   }
 
-  /** Whether a quorum was heard from in the current election timeout (CheckQuorum, thesis 6.2). */
+  /** Whether a quorum responded in the current election timeout (CheckQuorum, thesis 6.2). */
   get isQuorumActive(): boolean {
     return voteResult(this.voters, this.outgoing, this.#activityOf) === "won";
   }
 
   /**
-   * The members after a logged change. An empty change leaves the joint configuration. A change
-   * with several parts, or a joint transition, enters one. Any other is simple. Throws TrubaError
-   * BADCHANGE, and changes nothing, if it is impossible now.
+   * Returns the members after a logged change. An empty change leaves the joint configuration. A
+   * change with several parts or a joint transition enters one. Any other change is simple. Throws
+   * TrubaError BADCHANGE, and changes nothing, if the change is invalid in this configuration.
    */
   after(change: ConfigurationChange): Members {
     return new Members(this.#draftAfter(change), this.#newProgress);
   }
 
-  /** Throws as {@link after} would, but changes nothing, not even the mark of a Progress. */
+  /** Throws if {@link after} would, but changes nothing, not even `Progress.isLearner`. */
   check(change: ConfigurationChange): void {
     this.#draftAfter(change);
   }
 
   /**
-   * Changes of at most one voter take effect at once, since old and new majorities overlap (thesis
-   * 4.1). Throws TrubaError BADCHANGE.
+   * Applies changes that affect at most one voter. They need no joint configuration, because any
+   * old majority overlaps any new one (thesis 4.1). Throws TrubaError BADCHANGE.
    */
   simple(changes: readonly MemberChange[]): Members {
     return new Members(this.#simple(changes), this.#newProgress);
   }
 
   /**
-   * Allows any changes: old and new majorities must both agree until the joint configuration is
-   * left (thesis 4.3). Throws TrubaError BADCHANGE.
+   * Enters a joint configuration, which allows arbitrary changes: until it is left, every decision
+   * needs both an old and a new majority (thesis 4.3). Throws TrubaError BADCHANGE.
    */
   enterJoint(autoLeave: boolean, changes: readonly MemberChange[]): Members {
     return new Members(this.#enterJoint(autoLeave, changes), this.#newProgress);
@@ -135,7 +137,7 @@ export class Members implements Configuration {
     return new Members(this.#leaveJoint(), this.#newProgress);
   }
 
-  /** `voters=(1 2)&&(1) learners=(3)`, as the published scenarios print it. */
+  /** Formats the members as etcd raft's test scenarios do: `voters=(1 2)&&(1) learners=(3)`. */
   describe(): string {
     let text = `voters=${listText(this.voters)}`;
     if (this.isJoint) text += `&&${listText(this.outgoing)}`;
@@ -194,7 +196,7 @@ export class Members implements Configuration {
   }
 }
 
-/** Members in the making: may break the invariants until it is done. */
+/** A configuration under construction. It may violate the invariants until it is complete. */
 interface Draft {
   readonly voters: Set<ReplicaId>;
   outgoing: Set<ReplicaId>;
@@ -218,7 +220,7 @@ function draftOf(configuration: Configuration): Draft {
 /** Applies the changes in order; each is idempotent. */
 function applyAll(draft: Draft, changes: readonly MemberChange[], newProgress: NewProgress): void {
   for (const change of changes) {
-    // A leader that withdraws a change puts nobody in its place.
+    // A leader withdraws a change by setting its replica id to 0.
     if (change.replica !== nobody) applyOne(draft, change, newProgress);
   }
   if (draft.voters.size === 0) throw refused("removed all voters");
@@ -264,23 +266,23 @@ function remove(draft: Draft, id: ReplicaId): void {
   if (!draft.outgoing.has(id)) draft.progress.delete(id);
 }
 
-/** Which of the invariants does not hold, in words. */
+/** Describes the first invariant that the draft violates, if any. */
 function problemOf(draft: Draft): string | undefined {
   const { voters, outgoing, learners, learnersNext, progress } = draft;
   const members = new Set([...voters, ...outgoing, ...learners]);
   for (const id of members) {
-    if (!Number.isSafeInteger(id) || id <= nobody) return `${id} is no id of a copy`;
+    if (!Number.isSafeInteger(id) || id <= nobody) return `${id} is not a valid replica id`;
     if (!progress.has(id)) return `member ${id} has no progress`;
   }
-  if (members.size !== progress.size) return "there is progress of one who is no member";
+  if (members.size !== progress.size) return "progress is tracked for a non-member";
   for (const id of learners) {
-    if (voters.has(id) || outgoing.has(id)) return `${id} is a learner and a voter`;
+    if (voters.has(id) || outgoing.has(id)) return `${id} is both a learner and a voter`;
   }
   for (const id of learnersNext) {
-    if (!outgoing.has(id)) return `${id} is to become a learner and is no outgoing voter`;
-    if (voters.has(id)) return `${id} is to become a learner and is a voter`;
+    if (!outgoing.has(id)) return `${id} is to become a learner but is not an outgoing voter`;
+    if (voters.has(id)) return `${id} is to become a learner but is an incoming voter`;
   }
-  if (outgoing.size > 0 && voters.size === 0) return "there are outgoing voters and no others";
+  if (outgoing.size > 0 && voters.size === 0) return "there are outgoing but no incoming voters";
   if (outgoing.size === 0 && draft.autoLeave) return "there is no joint configuration to leave";
   return undefined;
 }

@@ -12,14 +12,14 @@ import { readU64, writeU64 } from "../base/bytes.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ReplicaId } from "./vocabulary.ts";
 
-/** The numbers are on disk. */
+/** These numbers are stored on disk and must not change. */
 export const changeKinds = {
   addVoter: 1,
   addLearner: 2,
-  /** Of earlier versions: read as `addVoter`. */
+  /** Written by earlier versions, and treated as `addVoter`. */
   addWitness: 3,
   remove: 4,
-  /** Changes nothing; goes through the log. */
+  /** A change that is logged but has no effect. */
   touch: 5,
 } as const;
 export type ChangeKind = (typeof changeKinds)[keyof typeof changeKinds];
@@ -30,9 +30,10 @@ export interface MemberChange {
 }
 
 /**
- * - `auto`: at once for a single change, else like `implicit`.
- * - `implicit`: by a joint configuration that the leader leaves by itself.
- * - `explicit`: by a joint configuration that an empty change leaves.
+ * How a change takes effect:
+ * - `auto`: directly if it has a single part, otherwise like `implicit`.
+ * - `implicit`: through a joint configuration that the leader leaves automatically.
+ * - `explicit`: through a joint configuration that is left by proposing an empty change.
  */
 export type Transition = "auto" | "implicit" | "explicit";
 
@@ -46,10 +47,10 @@ export const leaveJoint: ConfigurationChange = { transition: "auto", changes: []
 const transitions: readonly Transition[] = ["auto", "implicit", "explicit"];
 const headerBytes = 4;
 const changeBytes = 16;
-/** More members than any group will have; bounds a damaged count. */
+/** More than any group has members. Used to reject a corrupt count. */
 const changesMaxCount = 64;
 
-/** `form` 1: one change that takes effect at once; refused if it needs a joint configuration. */
+/** Encodes a change. `form` 1 marks a single change that must not need a joint configuration. */
 export function encodeChange(change: ConfigurationChange, form: 1 | 2 = 2): Buffer {
   const { changes, transition } = change;
   const bytes = Buffer.alloc(headerBytes + changes.length * changeBytes);
@@ -65,7 +66,7 @@ export function encodeChange(change: ConfigurationChange, form: 1 | 2 = 2): Buff
   return bytes;
 }
 
-/** Throws TrubaError DATADAMAGED on bytes that {@link encodeChange} does not make. */
+/** Throws TrubaError DATADAMAGED if the bytes are not the output of {@link encodeChange}. */
 export function decodeChange(bytes: Buffer): ConfigurationChange & { readonly form: 1 | 2 } {
   const count = bytes.length >= headerBytes ? bytes.readUInt16LE(2) : -1;
   const form = bytes[0];
@@ -76,13 +77,13 @@ export function decodeChange(bytes: Buffer): ConfigurationChange & { readonly fo
     count > changesMaxCount ||
     bytes.length !== headerBytes + count * changeBytes
   ) {
-    throw new TrubaError("DATADAMAGED", `${bytes.length} bytes are no change of a configuration`);
+    throw new TrubaError("DATADAMAGED", `malformed configuration change (${bytes.length} bytes)`);
   }
   const changes: MemberChange[] = [];
   for (let at = headerBytes; at < bytes.length; at += changeBytes) {
     const kind = bytes[at];
     if (!isChangeKind(kind)) {
-      throw new TrubaError("DATADAMAGED", `${kind} is no kind of change of a configuration`);
+      throw new TrubaError("DATADAMAGED", `unknown configuration change kind ${kind}`);
     }
     changes.push({ kind, replica: readU64(bytes, at + 8) });
   }

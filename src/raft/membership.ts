@@ -1,4 +1,4 @@
-/** Changes of the configuration (thesis chapter 4), which take effect when they are applied. */
+/** Configuration changes (thesis chapter 4). A change takes effect when its entry is applied. */
 import { TrubaError } from "../base/errors.ts";
 import { type RaftReplica, abortTransfer, becomeFollower } from "./replica.ts";
 import type { Members } from "./members.ts";
@@ -11,14 +11,17 @@ import {
 import { appendOwn, broadcastAppend, maybeCommit, sendAppend } from "./replication.ts";
 import { type Index, type Proposal, entryKinds, nobody, roles } from "./vocabulary.ts";
 
-/** Why a change may not be proposed now; `undefined` if it may. */
+/**
+ * Returns the reason why a change cannot be proposed now, or `undefined` if it can. Only one change
+ * may be pending: after two changes, the old and new majorities need not overlap (thesis 4.1).
+ */
 export function changeRefusal(
   replica: RaftReplica,
   change: ConfigurationChange,
 ): string | undefined {
   const { pendingConfigurationIndex, log, members } = replica;
   if (pendingConfigurationIndex > log.applied)
-    return `a change may be pending at entry ${pendingConfigurationIndex}; entries are applied up to ${log.applied}`;
+    return `another configuration change may be pending at entry ${pendingConfigurationIndex}; entries are applied only up to ${log.applied}`;
   const leaves = change.changes.length === 0;
   if (members.isJoint && !leaves) return "the joint configuration must be left first";
   if (!members.isJoint && leaves) return "there is no joint configuration to leave";
@@ -31,7 +34,7 @@ export function changeRefusal(
   return undefined;
 }
 
-/** The proposals as they enter the log: a change that is not allowed now becomes an empty entry. */
+/** Returns the proposals to append. A change that is not allowed now becomes an empty entry. */
 export function admitChanges(
   replica: RaftReplica,
   proposals: readonly Proposal[],
@@ -53,7 +56,7 @@ export function admitChanges(
   return admitted;
 }
 
-/** Applies a configuration entry. An impossible change has no effect, on every replica alike. */
+/** Applies a configuration entry. Every replica ignores an invalid change in the same way. */
 export function applyChange(replica: RaftReplica, index: Index, change: ConfigurationChange): void {
   if (index <= replica.configurationIndex) return;
   replica.configurationIndex = index;
@@ -71,13 +74,13 @@ export function applyChange(replica: RaftReplica, index: Index, change: Configur
     if (replica.options.stepDownOnRemoval) becomeFollower(replica, replica.term, nobody);
     return;
   }
-  // The quorum may be smaller now, and new members should hear from the leader.
+  // A smaller quorum may allow more entries to commit, and new members need a first append.
   if (maybeCommit(replica)) broadcastAppend(replica);
   else for (const id of members.ids) if (id !== replica.id) sendAppend(replica, id, false);
   if (replica.transferee !== nobody && !members.isVoter(replica.transferee)) abortTransfer(replica);
 }
 
-/** The leader leaves a joint configuration that asks for it as soon as it is applied. */
+/** Proposes leaving an `autoLeave` joint configuration as soon as the leader has applied it. */
 export function maybeLeaveJoint(replica: RaftReplica): void {
   if (replica.role !== roles.leader || !replica.members.autoLeave) return;
   if (replica.log.applied < replica.pendingConfigurationIndex || replica.transferee !== nobody)

@@ -1,5 +1,5 @@
 /**
- * One message between two replicas of a group, as bytes. All little-endian.
+ * The wire format of a message between two replicas. All numbers are little-endian.
  *
  *     0   u8  version (1)      1  u8  type
  *     2   u8  flags: 1 rejected, 2 a snapshot follows      3  u8  zero
@@ -46,7 +46,7 @@ const numbers = [
 const lists = ["voters", "outgoing", "learners", "learnersNext"] as const;
 const types: ReadonlySet<number> = new Set(Object.values(messageTypes));
 
-/** Encoded size. */
+/** The encoded size of a message. */
 export function messageBytes({ entries, snapshot }: Message): number {
   let bytes = headerBytes;
   for (const { data } of entries) bytes += entryHeaderBytes + data.length;
@@ -62,7 +62,7 @@ export function encodeMessage(message: Message): Buffer {
   return bytes;
 }
 
-/** Writes {@link messageBytes} bytes from `start` on. */
+/** Encodes a message at offset `start`. It occupies {@link messageBytes} bytes. */
 export function writeMessage(message: Message, bytes: Buffer, start: number): void {
   const { entries, snapshot } = message;
   bytes[start] = version;
@@ -81,21 +81,21 @@ export function writeMessage(message: Message, bytes: Buffer, start: number): vo
 }
 
 /**
- * The entries' data are views into `bytes`. Throws TrubaError DATADAMAGED or DATAVERSION on bytes
- * that {@link encodeMessage} does not make.
+ * Decodes a message. The data of its entries are views into `bytes`. Throws TrubaError DATADAMAGED
+ * or DATAVERSION if the bytes are not the output of {@link encodeMessage}.
  */
 export function decodeMessage(bytes: Buffer): Message {
   if (bytes.length < headerBytes) throw damaged(bytes, "is too short");
   if (bytes[0] !== version) {
     throw new TrubaError(
       "DATAVERSION",
-      `a message between copies has version ${bytes[0]}; this version of Truba knows ${version}`,
+      `a Raft message has format version ${bytes[0]}; this version of Truba supports ${version}`,
     );
   }
   const [, type = 0, flags = 0] = bytes;
-  if (!isMessageType(type)) throw damaged(bytes, `has type ${type}`);
+  if (!isMessageType(type)) throw damaged(bytes, `has unknown type ${type}`);
   if ((flags & ~(rejectedFlag | snapshotFlag)) !== 0 || bytes[3] !== 0)
-    throw damaged(bytes, `has flags ${flags}`);
+    throw damaged(bytes, `has unknown flags ${flags}`);
   const reader = new Reader(bytes);
   const count = bytes.readUInt32LE(4);
   reader.at = 8;
@@ -111,11 +111,12 @@ export function decodeMessage(bytes: Buffer): Message {
     reader.number(),
     reader.number(),
   ] as const;
-  if (count * entryHeaderBytes > bytes.length) throw damaged(bytes, `has ${count} entries`);
+  if (count * entryHeaderBytes > bytes.length)
+    throw damaged(bytes, `is too short for ${count} entries`);
   const entries: Entry[] = [];
   for (let i = 0; i < count; i++) entries.push(reader.entry());
   const snapshot = (flags & snapshotFlag) === 0 ? undefined : reader.snapshot();
-  if (reader.at !== bytes.length) throw damaged(bytes, "has bytes left over");
+  if (reader.at !== bytes.length) throw damaged(bytes, "has trailing bytes");
   const reject = (flags & rejectedFlag) !== 0;
   return {
     type,
@@ -172,7 +173,7 @@ class Reader {
 
   number(): number {
     const at = this.#take(8);
-    // A number above 2^53 cannot be one of ours.
+    // The encoder writes only safe integers.
     if (this.#bytes.readUInt32LE(at + 4) > 0x1f_ffff)
       throw damaged(this.#bytes, "has a number above 2^53");
     return readU64(this.#bytes, at);
@@ -183,7 +184,7 @@ class Reader {
     const term = this.number();
     const length = this.#bytes.readUInt32LE(this.#take(4));
     const kind = this.#bytes.readUInt32LE(this.#take(4));
-    if (!isEntryKind(kind)) throw damaged(this.#bytes, `has an entry of kind ${kind}`);
+    if (!isEntryKind(kind)) throw damaged(this.#bytes, `has an entry of unknown kind ${kind}`);
     const start = this.#take(length);
     return { index, term, kind, data: this.#bytes.subarray(start, start + length) };
   }
@@ -193,14 +194,14 @@ class Reader {
     const term = this.number();
     const configurationIndex = this.number();
     const autoLeave = this.#bytes.readUInt16LE(this.#take(2));
-    if (autoLeave > 1) throw damaged(this.#bytes, "has a snapshot that it should not have");
+    if (autoLeave > 1) throw damaged(this.#bytes, "has a malformed snapshot header");
     const countsAt = this.#take(8);
     if (this.#bytes.readUIntLE(this.#take(6), 6) !== 0)
-      throw damaged(this.#bytes, "has a snapshot that it should not have");
+      throw damaged(this.#bytes, "has a malformed snapshot header");
     const members = lists.map((_list, i) => {
       const count = this.#bytes.readUInt16LE(countsAt + 2 * i);
       if (count * 8 > this.#bytes.length - this.at)
-        throw damaged(this.#bytes, `has a snapshot with ${count} members`);
+        throw damaged(this.#bytes, `is too short for a snapshot with ${count} members`);
       return Array.from({ length: count }, () => this.number());
     });
     const [voters = [], outgoing = [], learners = [], learnersNext = []] = members;
@@ -216,7 +217,7 @@ class Reader {
 
   #take(length: number): number {
     const start = this.at;
-    if (length > this.#bytes.length - start) throw damaged(this.#bytes, "ends too early");
+    if (length > this.#bytes.length - start) throw damaged(this.#bytes, "is truncated");
     this.at += length;
     return start;
   }
@@ -231,5 +232,5 @@ function isEntryKind(kind: number): kind is EntryKind {
 }
 
 function damaged(bytes: Buffer, why: string): TrubaError {
-  return new TrubaError("DATADAMAGED", `a message between copies of ${bytes.length} bytes ${why}`);
+  return new TrubaError("DATADAMAGED", `a Raft message of ${bytes.length} bytes ${why}`);
 }

@@ -3,18 +3,18 @@ import type { ProgressView } from "./progress.ts";
 import type { TermRun } from "./term-runs.ts";
 import type { Configuration, HardState, Index, ReplicaId, SoftState } from "./vocabulary.ts";
 
-/** A replica's initial state, from its disk. */
+/** A replica's initial state, as read from disk. */
 export interface RaftStart {
   readonly configuration: Configuration;
-  /** The configuration is the one after this entry: `applied`, or later. */
+  /** The index of the entry as of which `configuration` holds: `applied` or later. */
   readonly configurationIndex: Index;
-  /** Its commit index may be above the log's end: the smaller of the two counts. */
+  /** If its commit index is above `last`, then `last` is used instead. */
   readonly hardState: HardState;
-  /** The log holds the entries above `base` up to `last`; the first run begins at `base`. */
+  /** The log holds the entries after `base`, up to `last`. The first term run begins at `base`. */
   readonly base: Index;
   readonly runs: readonly TermRun[];
   readonly last: Index;
-  /** The last entry that the state holds; not below `base`. */
+  /** The last entry reflected in the state machine. At least `base`. */
   readonly applied: Index;
 }
 
@@ -23,46 +23,55 @@ export interface RaftOptions {
   readonly random: Random;
   /** A leaderless replica campaigns after 1 to 2 times this many ticks, at random (thesis 3.4). */
   readonly electionTicks: number;
-  /** Ticks between two heartbeats; below `electionTicks`. */
+  /** Ticks between heartbeats. Must be less than `electionTicks`. */
   readonly heartbeatTicks: number;
-  /** Ask whether an election could be won before raising the term (thesis 9.6). */
+  /**
+   * Whether a replica checks that it could win an election before raising its term (thesis 9.6).
+   */
   readonly preVote: boolean;
   /**
-   * A leader that hears from no majority within an election timeout steps down. A replica that
-   * hears from a leader grants no vote (thesis 6.2, 4.2.3).
+   * Whether a leader steps down when no majority responds within an election timeout. Also, a
+   * replica that has heard from a leader within that time grants no vote (thesis 6.2, 4.2.3).
    */
   readonly checkQuorum: boolean;
-  /** Entries in one append; a larger one goes alone. */
+  /** Maximum size of the entries in one append. A larger entry is sent alone. */
   readonly maxMessageBytes: number;
-  /** Appends on their way to one follower. */
+  /** Limits on the unacknowledged appends to one follower. */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
-  /** Proposed and not yet applied by the leader; over it proposals are refused. */
+  /**
+   * Maximum size of the proposals that the leader has not applied yet. Further ones are rejected.
+   */
   readonly maxUncommittedBytes: number;
-  /** Given out and not yet applied. */
+  /** Maximum size of the entries that were handed to the host and are not applied yet. */
   readonly maxApplyingBytes: number;
-  /** Durable, applied entries cached for followers, if there are any. `Infinity`: all, always. */
+  /**
+   * Size of the cache of durable, applied entries, which is used only if there are followers.
+   * `Infinity` caches all entries, even without followers.
+   */
   readonly cacheBytes: number;
-  /** Campaign order when the leader is lost: 0 first. The vote still decides the winner. */
+  /** The replica's place in the campaign order, 0 first. The votes still decide the winner. */
   readonly priority: number;
-  /** `lease`: reads are answered without a round, trusting clocks; for the published scenarios. */
+  /**
+   * `lease` trusts clocks and skips the heartbeat round. Only etcd raft's test scenarios use it.
+   */
   readonly readMode: "safe" | "lease";
-  /** A leader that is removed or demoted steps down when it applies that. */
+  /** Whether a leader steps down when it applies its own removal or demotion. */
   readonly stepDownOnRemoval: boolean;
-  /** A change that may not be made now becomes an empty entry. */
+  /** Whether the leader replaces a configuration change that is not allowed with an empty entry. */
   readonly validateChanges: boolean;
-  /** Vote requests and refusals carry the sender's commit index (docs/inside/raft.md). */
+  /** Whether vote requests and rejections carry the sender's commit index (docs/inside/raft.md). */
   readonly votesTellCommit: boolean;
-  /** A new commit index goes out as a notice, not as an empty append that is answered. */
+  /** Whether a new commit index is sent as a one-way notice instead of an empty append. */
   readonly commitNotices?: boolean;
-  /** A follower passes proposals on to the leader. */
+  /** Whether a follower forwards proposals to the leader. */
   readonly forwardProposals: boolean;
-  /** One Ready may ask to persist and apply the same entries; for hosts that do both in order. */
+  /** Whether one Ready may both persist and apply an entry. The host must then persist it first. */
   readonly applyUnstable: boolean;
   readonly start: RaftStart;
 }
 
-/** Why a proposal or a read was not taken. */
+/** The reason why a proposal or a read was rejected. */
 export type ProposalRefusal =
   | "no leader"
   | "not the leader"

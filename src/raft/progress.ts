@@ -2,11 +2,11 @@
  * The leader's view of one member's log, and its flow control. Other replicas keep these objects
  * without using them.
  *
- *   probe      the match is unknown: one append, then wait for an append or heartbeat response
- *   replicate  the match is known: appends are pipelined, as far as the window allows
+ *   probe      the match index is unknown: send one append, then wait for any response
+ *   replicate  the match index is known: appends are pipelined, as far as the window allows
  *   snapshot   the needed entries are trimmed: no appends until the snapshot arrives or fails
  *
- * Always match < next. Entries from match+1 to next-1 are in flight or lost.
+ * Invariant: match < next. Entries from match+1 to next-1 are in flight or lost.
  */
 import { assert } from "../base/assert.ts";
 import { Inflights } from "./inflights.ts";
@@ -15,7 +15,7 @@ import type { Index } from "./vocabulary.ts";
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 export interface ProgressOptions {
-  /** The first entry to try, from 1. */
+  /** The index of the first entry to send; at least 1. */
   readonly next: Index;
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
@@ -46,31 +46,31 @@ export class Progress implements ProgressView {
   #state: ProgressState = "probe";
   #pendingSnapshot: Index = 0;
   /**
-   * Heard from within the current election timeout (CheckQuorum). A new member starts as active, so
-   * that it does not count against the quorum at once.
+   * Whether the member responded within the current election timeout (CheckQuorum). A new member
+   * starts as active, so that adding it does not make the leader step down.
    */
   recentActive = true;
-  /** Appends pause until the member answers. Set by a probe, or when the window fills. */
+  /** Pauses appends until the member responds. Set after a probe, or when the window is full. */
   awaitsAnswer = false;
-  /** The highest commit index sent to the member, 0 at first. */
+  /** The highest commit index sent to the member; initially 0. */
   sentCommit: Index = 0;
-  /** The entries for the next append are being read from disk. */
+  /** Whether the entries for the next append are being read from disk. */
   fetching = false;
-  /** Kept in step with the configuration by {@link Members}. */
+  /** {@link Members} keeps this flag in sync with the configuration. */
   isLearner = false;
 
   constructor({ next, maxInflightMessages, maxInflightBytes }: ProgressOptions) {
-    assert(next >= 1, "the first entry has index 1");
+    assert(next >= 1, "the next index must be at least 1");
     this.#next = next;
     this.inflights = new Inflights(maxInflightMessages, maxInflightBytes);
   }
 
-  /** The highest entry that the member is known to hold durably, the same as the leader's. */
+  /** The highest index up to which the member's durable log is known to match the leader's. */
   get match(): Index {
     return this.#match;
   }
 
-  /** The entry that the next append begins with. */
+  /** The index of the first entry of the next append. */
   get next(): Index {
     return this.#next;
   }
@@ -79,19 +79,22 @@ export class Progress implements ProgressView {
     return this.#state;
   }
 
-  /** Index of the snapshot on its way; 0 outside state `snapshot`. */
+  /** The index of the snapshot in flight; 0 outside the `snapshot` state. */
   get pendingSnapshot(): Index {
     return this.#pendingSnapshot;
   }
 
-  /** Whether appends wait: for a heartbeat response (probe, full window), or for the snapshot. */
+  /** Whether appends are paused: after a probe, with a full window, or during a snapshot. */
   get isPaused(): boolean {
     return this.#state === "snapshot" || this.awaitsAnswer;
   }
 
-  /** Begins a term: the member's answers to another leader do not count (thesis 3.5). */
+  /**
+   * Resets the progress for a new term. Acknowledgements from earlier terms must not count, because
+   * another leader may have overwritten those entries since (thesis 3.5).
+   */
   reset(match: Index, next: Index): void {
-    assert(match < next, "what the member holds is not sent again");
+    assert(match < next, "the next index must be above the match index");
     this.#enter("probe");
     this.#match = match;
     this.#next = next;
@@ -100,7 +103,10 @@ export class Progress implements ProgressView {
     this.fetching = false;
   }
 
-  /** Probes for the match again; after a pending snapshot, which may have arrived unreported. */
+  /**
+   * Enters the `probe` state. If a snapshot was pending, probing starts after its index, because it
+   * may have arrived without being reported.
+   */
   becomeProbe(): void {
     const snapshot = this.#pendingSnapshot;
     this.#enter("probe");
@@ -112,22 +118,25 @@ export class Progress implements ProgressView {
     this.#next = this.#match + 1;
   }
 
-  /** A snapshot of everything up to `index` is on its way. */
+  /** Enters the `snapshot` state: a snapshot of the entries up to `index` is in flight. */
   becomeSnapshot(index: Index): void {
-    assert(index > 0, "a snapshot has an index");
+    assert(index > 0, "a snapshot's index must be positive");
     this.#enter("snapshot");
     this.#pendingSnapshot = index;
     this.#next = Math.max(this.#match, index) + 1;
     this.sentCommit = index;
   }
 
-  /** Ends the snapshot transfer. If it arrived, probing goes on after its index. */
+  /** Ends the snapshot transfer. If the snapshot arrived, probing continues after its index. */
   snapshotEnded(arrived: boolean): void {
     if (!arrived) this.#pendingSnapshot = 0;
     this.becomeProbe();
   }
 
-  /** The member holds everything up to `index`. Returns false for a stale or duplicate answer. */
+  /**
+   * Records that the member holds all entries up to `index`. Returns false for a stale or duplicate
+   * response, which must not lower the match index.
+   */
   maybeUpdate(index: Index): boolean {
     if (index <= this.#match) return false;
     this.#match = index;
@@ -137,13 +146,13 @@ export class Progress implements ProgressView {
   }
 
   /**
-   * The member refused the append after entry `rejected`; the logs may agree at `hint`. Returns
-   * false for a stale or duplicate refusal.
+   * Moves `next` back after the member rejected the append that follows entry `rejected`. The logs
+   * may match at `hint`. Returns false for a stale or duplicate rejection.
    */
   maybeDecrTo(rejected: Index, hint: Index): boolean {
     if (this.#state === "replicate") {
       if (rejected <= this.#match) return false;
-      // Appends after the lost one are refused too: go back to the match index.
+      // The appends after a lost one are rejected too, so resend everything after the match index.
       this.#moveNext(this.#match + 1);
       return true;
     }
@@ -153,30 +162,30 @@ export class Progress implements ProgressView {
     return true;
   }
 
-  /** An append with so many entries (0 allowed), of so many bytes of data, was sent. */
+  /** Records a sent append of `count` entries (possibly 0) with `bytes` of payload. */
   sentEntries(count: number, bytes: number): void {
     if (this.#state === "replicate") {
       if (count > 0) {
         this.#next += count;
         this.inflights.add(this.#next - 1, bytes);
       }
-      // With a full window this append is a probe: only its answer can reveal a lost window.
+      // With a full window this append acts as a probe: its response reveals lost appends.
       this.awaitsAnswer = this.inflights.full;
     } else if (count > 0) {
-      assert(this.#state === "probe", "no append goes to a member that waits for a snapshot");
+      assert(this.#state === "probe", "cannot append to a member that is waiting for a snapshot");
       this.awaitsAnswer = true;
     }
   }
 
   /**
-   * Whether an append, even an empty one, with commit index `index` would tell the member anything
-   * new. The member can commit only entries that it was sent.
+   * Whether sending commit index `index`, even in an empty append, could advance the member's
+   * commit index. The member can commit only entries that were sent to it.
    */
   canBumpCommit(index: Index): boolean {
     return index > this.sentCommit && this.sentCommit < this.#next - 1;
   }
 
-  /** One line, as the published scenarios print it. */
+  /** Formats the progress on one line, as etcd raft's test scenarios do. */
   describe(): string {
     const { count, full } = this.inflights;
     const words = [stateNames[this.#state], `match=${this.#match}`, `next=${this.#next}`];
@@ -195,7 +204,7 @@ export class Progress implements ProgressView {
     this.inflights.reset();
   }
 
-  /** Resent entries carry their commit index again. */
+  /** Also lowers `sentCommit`, so that the commit index is sent again with the resent entries. */
   #moveNext(next: Index): void {
     this.#next = next;
     this.sentCommit = Math.min(this.sentCommit, next - 1);

@@ -1,6 +1,7 @@
 /**
- * Majorities of one set of voters, or of both sets of a joint configuration (thesis 4.3). Pure and
- * free of allocation: the leader asks after every append response.
+ * Majorities of one set of voters, or of both sets of a joint configuration (thesis 4.3). The
+ * functions are pure and allocate nothing, because the leader calls them after every append
+ * response.
  *
  * Outside a joint configuration the outgoing set is empty, and an empty set agrees to everything.
  */
@@ -36,8 +37,9 @@ export function voteResult(
 }
 
 /**
- * Walks down the distinct indexes until a majority is at or above one. That takes at most `voters /
- * 2 + 1` rounds, one or two when voters keep up: cheaper than sorting, with no memory.
+ * Visits the distinct match indexes in descending order until a majority has reached one. That
+ * needs at most `voters / 2 + 1` passes, and one or two when the voters keep up. It is cheaper than
+ * sorting and allocates nothing.
  */
 function majorityIndex(
   voters: readonly ReplicaId[],

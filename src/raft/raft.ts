@@ -1,15 +1,16 @@
 /**
  * Raft (Ongaro's thesis) as a pure state machine. Ticks, messages, proposals and completions go in;
- * {@link Raft.ready} gives out the work to do. It has no promise, timer, clock or disk, and its
+ * {@link Raft.ready} returns the work to do. It uses no promise, timer, clock or disk, and its
  * only randomness is the given generator.
  *
- * The host does this with each {@link Ready}, and may take the next one meanwhile:
+ * The host handles each {@link Ready} as follows, and may take the next one in the meantime:
  * 1. Send `messages`, and make `snapshot`, `hard` and `entries` durable.
  * 2. Step the `afterAppend` messages addressed to this replica, and send the others.
  * 3. Call {@link Raft.appendDone}.
  *
- * It applies `committed` in order, calls {@link Raft.applyChange} for each configuration entry, and
- * then {@link Raft.applyDone}. docs/inside/raft.md maps the thesis's sections to the code.
+ * The host also applies `committed` in order, calls {@link Raft.applyChange} for each configuration
+ * entry, and then {@link Raft.applyDone}. docs/inside/raft.md maps the thesis's sections to the
+ * code.
  */
 import { RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
 import { agreesWithLeader } from "./divergence.ts";
@@ -54,7 +55,7 @@ export class Raft {
 
   // Input
 
-  /** The only notion of time. */
+  /** Advances the logical clock by one tick. Ticks are the core's only notion of time. */
   tick(): void {
     const replica = this.#replica;
     replica.electionElapsed++;
@@ -67,26 +68,28 @@ export class Raft {
 
   /**
    * Handles a message from another replica, or from `afterAppend`. Throws TrubaError DATADAMAGED if
-   * it shows that this replica has lost acknowledged entries, and as {@link agreesWithLeader}.
+   * the message shows that this replica has lost acknowledged entries. Also throws the errors of
+   * {@link agreesWithLeader}.
    */
   step(message: Message): void {
     if (message.to === this.#replica.id) step(this.#replica, message);
   }
 
   /**
-   * Whether the sender of `message`, whose log has `term` at `index`, may be followed. Throws
-   * TrubaError BADCONFIG if it contradicts a committed entry, and the group has only one voter.
+   * Whether this replica may follow the sender of `message`, whose log has `term` at `index`.
+   * Throws TrubaError BADCONFIG if that log contradicts a committed entry and the group has a
+   * single voter.
    */
   agreesWithLeader(message: Message, index: Index, term: Term): boolean {
     return agreesWithLeader(this.#replica, message, index, term);
   }
 
-  /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
+  /** Appends all of the proposals to the leader's log, or none. Returns the reason if rejected. */
   propose(proposals: readonly Proposal[]): ProposalRefusal | undefined {
     return propose(this.#replica, proposals);
   }
 
-  /** Why {@link propose} would empty the change, or applying it do nothing; else `undefined`. */
+  /** The reason why proposing the change now would have no effect; `undefined` if it is valid. */
   changeRefusal(change: ConfigurationChange): string | undefined {
     return changeRefusal(this.#replica, change);
   }
@@ -95,14 +98,17 @@ export class Raft {
     campaign(this.#replica, this.#replica.options.preVote ? "pre-vote" : "vote");
   }
 
-  /** Lets a follower vote although it heard from its leader: the caller knows that it is gone. */
+  /** Makes a follower forget its leader, so that it can vote. Call it if the leader is gone. */
   forgetLeader(): void {
     const replica = this.#replica;
     if (replica.role === roles.follower && replica.options.readMode === "safe")
       replica.leader = nobody;
   }
 
-  /** The leader's process has ended: a follower campaigns after `ticks`, unless a leader calls. */
+  /**
+   * Reports that the leader's process has exited. A follower campaigns after `ticks`, unless it
+   * hears from a leader first.
+   */
   leaderEnded(ticks: number): void {
     const replica = this.#replica;
     if (replica.role !== roles.follower) return;
@@ -110,15 +116,15 @@ export class Raft {
     replica.electionElapsed = Math.max(0, replica.electionTimeout - ticks);
   }
 
-  /** A leader knows that it reaches no majority, before CheckQuorum finds out. */
+  /** Makes a leader step down. For callers that detect a lost majority before CheckQuorum does. */
   stepDown(): void {
     const replica = this.#replica;
     if (replica.role === roles.leader) becomeFollower(replica, replica.term, nobody);
   }
 
   /**
-   * Asks to transfer leadership to a voter; a follower forwards the request. The transfer is given
-   * up after an election timeout (thesis 3.10).
+   * Requests a leadership transfer to a voter; a follower forwards the request. The transfer is
+   * aborted after an election timeout (thesis 3.10).
    */
   transferLeader(to: ReplicaId): void {
     const replica = this.#replica;
@@ -128,8 +134,8 @@ export class Raft {
   }
 
   /**
-   * The answer comes in `Ready.reads`, or never: the caller must give up when the leader changes.
-   * `token` must not be reused.
+   * Requests a read index for a linearizable read. The result appears in `Ready.reads`, or is lost:
+   * the caller must stop waiting when the leader changes. `token` must not be reused.
    */
   readIndex(token: number): ProposalRefusal | undefined {
     const replica = this.#replica;
@@ -142,18 +148,18 @@ export class Raft {
     return undefined;
   }
 
-  /** Messages to a member do not arrive. */
+  /** Reports that a member is unreachable, so that the leader stops pipelining appends to it. */
   reportUnreachable(id: ReplicaId): void {
     const progress = this.#progressOf(id);
     if (progress?.state === "replicate") progress.becomeProbe();
   }
 
-  /** A snapshot has arrived, or has failed. */
+  /** Reports whether a snapshot sent to a member arrived or failed. */
   reportSnapshot(id: ReplicaId, ok: boolean): void {
     const progress = this.#progressOf(id);
     if (progress === undefined || progress.state !== "snapshot") return;
     progress.snapshotEnded(ok);
-    // Wait for the member's own report, or for a heartbeat response.
+    // Pause appends until the member acknowledges the snapshot or responds to a heartbeat.
     progress.awaitsAnswer = true;
   }
 
@@ -162,21 +168,22 @@ export class Raft {
     this.#replica.checkpoint = snapshot;
   }
 
-  /** Entries up to here, all of them applied, are gone from the disk. */
+  /** Reports that the entries up to `index`, all of them applied, were removed from disk. */
   compact(index: Index): void {
     this.#replica.log.compact(index);
   }
 
-  /** A configuration entry is applied. Returns the configuration in force now. */
+  /** Applies a committed configuration entry. Returns the resulting configuration. */
   applyChange(index: Index, change: ConfigurationChange): Configuration {
     applyChange(this.#replica, index, change);
     return this.configuration;
   }
 
-  /** The writes of this acknowledgement's {@link Ready} are durable, its `afterAppend` handled. */
+  /** Reports that the writes of a {@link Ready} are durable and its `afterAppend` was handled. */
   appendDone(ack: AppendAck): void {
     const { log, term } = this.#replica;
-    // Entries of an earlier term may have been replaced. The next acknowledgement covers the rest.
+    // Ignore an acknowledgement from an earlier term: its entries may have been replaced since. The
+    // next acknowledgement covers those that remain.
     if (ack.term === term && ack.index > 0) log.durableTo(ack.index, ack.logTerm);
     if (ack.snapshot > 0) log.snapshotDurable(ack.snapshot);
   }
@@ -187,7 +194,7 @@ export class Raft {
     maybeLeaveJoint(replica);
   }
 
-  /** Delivers the entries for {@link Ready.fetches}: contiguous from `asked.from`. */
+  /** Delivers the entries requested in {@link Ready.fetches}, contiguous from `asked.from`. */
   entriesFetched(asked: EntryFetch, entries: readonly Entry[]): void {
     this.#replica.log.fetched(asked, entries);
     entriesArrived(this.#replica, entries);
@@ -199,7 +206,7 @@ export class Raft {
     return this.#ready.has();
   }
 
-  /** The work to do. It counts as under way from now on, and is not given again. */
+  /** Returns the pending work. The core treats it as in progress and does not return it again. */
   ready(): Ready {
     return this.#ready.take();
   }
@@ -246,7 +253,7 @@ export class Raft {
     return this.#replica.log.lastTerm;
   }
 
-  /** The entry before the first one in the log. */
+  /** The index just before the first entry of the log. */
   get baseIndex(): Index {
     return this.#replica.log.base;
   }
@@ -255,7 +262,7 @@ export class Raft {
     return this.#replica.log.termAt(index);
   }
 
-  /** Oldest first; the first one begins at {@link baseIndex}. */
+  /** The log's term runs, oldest first. The first one begins at {@link baseIndex}. */
   get termRuns(): readonly TermRun[] {
     return this.#replica.log.termRuns;
   }
@@ -272,42 +279,44 @@ export class Raft {
     return this.#replica.members.isVoter(this.id);
   }
 
-  /** It leads, and its log may hold a change of the configuration that is not applied yet. */
+  /** Whether this replica leads and its log may hold an unapplied configuration change. */
   get isChanging(): boolean {
     return this.#replica.pendingConfigurationIndex > this.#replica.log.applied;
   }
 
-  /** Voters that hold every committed entry, at least. */
+  /** The quorum size: at least this many voters hold every committed entry. */
   get majority(): number {
     return Math.floor(this.#replica.members.voters.length / 2) + 1;
   }
 
-  /** The only voter: nobody else is needed for anything. */
+  /** Whether this replica is the only voter, and so forms a quorum on its own. */
   get isAlone(): boolean {
     return this.#replica.soleVoter === this.id;
   }
 
-  /** Whether applied entries stay in memory, for other members. */
+  /** Whether applied entries are kept in memory for other members. */
   get cachesEntries(): boolean {
     return this.#replica.log.cacheBytes > 0;
   }
 
-  /** Another replica is the only voter. */
+  /** Whether another replica is the only voter. */
   get followsSoleVoter(): boolean {
     return this.#replica.soleVoter !== nobody && !this.isAlone;
   }
 
-  /** An entry of this term is committed, so the leader's commit index is current (thesis 6.4). */
+  /**
+   * Whether an entry of this term is committed, which makes the commit index current (thesis 6.4).
+   */
   get hasCommittedInTerm(): boolean {
     return this.#replica.hasCommittedInTerm;
   }
 
-  /** A member may need the log above here. */
+  /** The highest index that can be trimmed without removing entries that a member may need. */
   get trimLimit(): Index {
     return trimLimitOf(this.#replica);
   }
 
-  /** The target of a leadership transfer; 0 = none. */
+  /** The target of the leadership transfer in progress, or 0 if there is none. */
   get transferee(): ReplicaId {
     return this.#replica.transferee;
   }
@@ -320,7 +329,7 @@ export class Raft {
     return this.#replica.electionTimeout;
   }
 
-  /** Until the next change of role or term. For tests. */
+  /** Overrides the election timeout until the next change of role or term. For tests. */
   setElectionTimeout(ticks: number): void {
     this.#replica.electionTimeout = ticks;
   }
@@ -348,7 +357,7 @@ export class Raft {
       if (replica.options.checkQuorum) checkQuorum(replica);
       if (replica.role !== roles.leader) return;
       abortTransfer(replica);
-      // It may have been put off because of the transfer.
+      // Leaving a joint configuration may have been postponed by the transfer.
       maybeLeaveJoint(replica);
     }
     if (replica.heartbeatElapsed < heartbeatTicks) return;

@@ -1,11 +1,14 @@
-/** Linearizable reads (thesis 6.4), asked for here or by another replica. */
+/** Linearizable reads (thesis 6.4), requested locally or forwarded by another replica. */
 import type { RaftReplica } from "./replica.ts";
 import { broadcastHeartbeat } from "./heartbeats.ts";
 import { committedIndex } from "./quorum.ts";
 import type { ConfirmedRead, Read } from "./reads.ts";
 import { messageTypes } from "./vocabulary.ts";
 
-/** Handles a read at the leader. */
+/**
+ * Handles a read at the leader. The leader may have been deposed without knowing it, so it first
+ * confirms its leadership with a round of heartbeats. A sole voter cannot be deposed.
+ */
 export function read(replica: RaftReplica, asked: Read): void {
   const { members, log, options } = replica;
   const alone = members.voters.length === 1 && !members.isJoint && members.voters[0] === replica.id;

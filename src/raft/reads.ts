@@ -1,7 +1,8 @@
 /**
- * Linearizable reads without the log (thesis 6.4). A read may be answered once a majority has
- * answered a heartbeat sent after it, confirming that this replica still leads. Round numbers are
- * never reused within a term, so a late answer to an earlier round confirms nothing.
+ * Linearizable reads that bypass the log (thesis 6.4). A read may be served once a majority has
+ * responded to a heartbeat sent after it, which confirms that this replica still leads. Round
+ * numbers are never reused within a term, so a late response to an earlier round cannot confirm a
+ * newer read.
  */
 import type { Index, ReplicaId } from "./vocabulary.ts";
 
@@ -25,17 +26,20 @@ export interface ConfirmedRead extends Read {
 export class Reads {
   #rounds: Round[] = [];
   #lastRound = 0;
-  /** Replica → the newest round it has confirmed. */
+  /** The newest round that each replica has confirmed. */
   readonly #confirmed = new Map<ReplicaId, number>();
-  /** Asked before an entry of the own term is committed. */
+  /** Reads that arrived before an entry of the current term was committed. */
   #waiting: Read[] = [];
 
-  /** The newest round that waits; 0 = none. Goes with each heartbeat. */
+  /** The newest unconfirmed round, or 0 if there is none. Every heartbeat carries it. */
   get newest(): number {
     return this.#rounds.length === 0 ? 0 : this.#lastRound;
   }
 
-  /** The commit index may be stale until an entry of this term commits (thesis 6.4, step 1). */
+  /**
+   * Defers a read: the commit index may be stale until an entry of this term commits (thesis 6.4,
+   * step 1).
+   */
   postpone(read: Read): void {
     this.#waiting.push(read);
   }
@@ -50,7 +54,7 @@ export class Reads {
     return this.#waiting.length > 0;
   }
 
-  /** Opens a round; returns its number. */
+  /** Opens a confirmation round for a read, and returns the round's number. */
   open(read: Read, committed: Index, self: ReplicaId): number {
     this.#lastRound++;
     this.#rounds.push({ number: this.#lastRound, index: committed, read });
@@ -58,7 +62,7 @@ export class Reads {
     return this.#lastRound;
   }
 
-  /** A replica has answered the heartbeat of a round. Returns whether that is news. */
+  /** Records a replica's heartbeat response. Returns whether it confirms a newer round. */
   confirm(from: ReplicaId, round: number): boolean {
     if (round > this.#lastRound || round <= (this.#confirmed.get(from) ?? 0)) return false;
     this.#confirmed.set(from, round);
@@ -69,7 +73,7 @@ export class Reads {
     return this.#confirmed.get(id);
   }
 
-  /** All reads of rounds up to `round`. */
+  /** Removes and returns the reads of all rounds up to `round`. */
   take(round: number): ConfirmedRead[] {
     const taken: ConfirmedRead[] = [];
     while (this.#rounds[0] !== undefined && this.#rounds[0].number <= round) {

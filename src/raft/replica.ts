@@ -1,7 +1,7 @@
 /**
- * One replica's state, and its changes of role. The parts of the core are functions over it:
- * election.ts, replication.ts, following.ts, reading.ts, membership.ts. Code outside src/raft/
- * reaches it only through raft.ts.
+ * One replica's state and its role transitions. The rest of the core consists of functions over
+ * this state: election.ts, replication.ts, following.ts, reading.ts and membership.ts. Code outside
+ * src/raft/ accesses it only through raft.ts.
  */
 import { assert } from "../base/assert.ts";
 import { randomBelow } from "../base/random.ts";
@@ -35,7 +35,7 @@ const noFetches: readonly EntryFetch[] = [];
 /** The election timeout is divided into this many steps, one per priority. */
 const prioritySteps = 5;
 
-/** The fields that differ from an empty message. */
+/** The fields of a message that differ from the defaults. */
 export type MessageFields = Partial<Omit<Message, "type" | "to">>;
 
 export class RaftReplica {
@@ -47,11 +47,11 @@ export class RaftReplica {
   role: RaftRole = roles.follower;
   leader: ReplicaId = nobody;
   #members: Members;
-  /** The configuration is the one after this entry. */
+  /** The index of the entry as of which the configuration holds. */
   configurationIndex: Index;
-  /** No other change may be proposed before this entry is applied. */
+  /** No further configuration change may be proposed until this entry is applied. */
   pendingConfigurationIndex: Index = 0;
-  /** Answers to its candidacy in this term. They outlast its timeout: see `countVote`. */
+  /** Responses to this replica's candidacy in this term. Kept after a timeout: see `countVote`. */
   readonly votes = new Map<ReplicaId, boolean>();
   readonly preVotes = new Map<ReplicaId, boolean>();
   reads = new Reads();
@@ -60,24 +60,27 @@ export class RaftReplica {
   electionElapsed = 0;
   heartbeatElapsed = 0;
   electionTimeout = 0;
-  /** It has campaigned and no leader was heard of since. */
+  /** Whether this replica has campaigned and has not heard from a leader since. */
   electionFailed = false;
-  /** The leader of this term contradicts committed entries, and is ignored (divergence.ts). */
+  /** A term whose leader is ignored because it contradicts committed entries (divergence.ts). */
   refusedTerm: Term = 0;
-  /** As the leader said last. */
+  /** The trim limit most recently received from the leader. */
   toldTrimLimit: Index;
-  /** The newest checkpoint that can be sent. */
+  /** The newest checkpoint that can be sent to a lagging member. */
   checkpoint: SnapshotMeta | undefined;
   messages: Message[] = [];
   afterAppend: Message[] = [];
   readStates: ReadState[] = [];
   fetches: EntryFetch[] = [];
-  /** Entries just read from disk, for followers. */
+  /** Entries just read from disk to be sent to followers. */
   fetched: readonly Entry[] = noEntries;
 
   constructor(options: RaftOptions) {
     const { start } = options;
-    assert(options.heartbeatTicks < options.electionTicks, "heartbeats come before elections");
+    assert(
+      options.heartbeatTicks < options.electionTicks,
+      "heartbeatTicks must be less than electionTicks",
+    );
     this.id = options.id;
     this.options = options;
     this.log = new ReplicatedLog({ ...start, committed: start.hardState.commit }, options);
@@ -105,7 +108,7 @@ export class RaftReplica {
     return { term: this.term, vote: this.vote, commit: this.log.committed };
   }
 
-  /** Nothing is known of a new member but that the end of the log is a good guess. */
+  /** Creates a new member's Progress. Its log is unknown, so probing starts at our last entry. */
   newProgress(): Progress {
     const { maxInflightMessages, maxInflightBytes } = this.options;
     const next = Math.max(1, this.log.last);
@@ -116,7 +119,7 @@ export class RaftReplica {
     return this.members.progress.get(this.id);
   }
 
-  /** May campaign: a voter whose log is not about to be replaced. */
+  /** Whether this replica may campaign: it is a voter and is not installing a snapshot. */
   get isPromotable(): boolean {
     const { self } = this;
     return self !== undefined && !self.isLearner && this.log.snapshot === undefined;
@@ -132,7 +135,7 @@ export class RaftReplica {
     return this.log.termAt(this.log.committed) === this.term;
   }
 
-  // These lists are usually empty; then nothing is allocated.
+  // These lists are usually empty, in which case nothing is allocated.
 
   takeMessages(): readonly Message[] {
     if (this.messages.length === 0) return noMessages;
@@ -166,7 +169,10 @@ export class RaftReplica {
     this.messages.push(this.#message(type, to, fields));
   }
 
-  /** Sends an answer only once the state that it promises is on disk (thesis 3.8). */
+  /**
+   * Queues a response that is sent only once the state it promises is on disk. Otherwise a crash
+   * could make this replica vote twice in a term, or lose an acknowledged entry (thesis 3.8).
+   */
   sendDurable(type: MessageType, to: ReplicaId, fields: MessageFields): void {
     this.afterAppend.push(this.#message(type, to, fields));
   }
@@ -198,30 +204,30 @@ export function becomeFollower(replica: RaftReplica, term: Term, leader: Replica
   replica.leader = leader;
 }
 
-/** Thesis 3.4. */
+/** Starts a new term, in which the replica votes for itself (thesis 3.4). */
 export function becomeCandidate(replica: RaftReplica): void {
-  assert(replica.role !== roles.leader, "a leader does not campaign");
+  assert(replica.role !== roles.leader, "a leader must not campaign");
   replica.electionFailed = true;
   reset(replica, replica.term + 1);
   replica.vote = replica.id;
   replica.role = roles.candidate;
 }
 
-/** Thesis 9.6: term and vote stay as they are. */
+/** Starts a pre-vote, which changes neither the term nor the vote (thesis 9.6). */
 export function becomePreCandidate(replica: RaftReplica): void {
-  assert(replica.role !== roles.leader, "a leader does not campaign");
+  assert(replica.role !== roles.leader, "a leader must not campaign");
   replica.preVotes.clear();
   replica.leader = nobody;
   replica.role = roles.preCandidate;
 }
 
 /**
- * A new leader begins its term with an empty entry: it learns the commit index only by committing
- * an entry of its own (thesis 6.4).
+ * Makes a candidate the leader. The caller then appends an empty entry, because a leader learns the
+ * commit index only by committing an entry of its own term (thesis 6.4).
  */
 export function becomeLeader(replica: RaftReplica): void {
   const isCandidate = replica.role === roles.candidate || replica.role === roles.preCandidate;
-  assert(isCandidate && replica.vote === replica.id, "only a candidate becomes leader");
+  assert(isCandidate && replica.vote === replica.id, "only a candidate can become leader");
   replica.electionFailed = false;
   reset(replica, replica.term);
   replica.leader = replica.id;
@@ -231,7 +237,8 @@ export function becomeLeader(replica: RaftReplica): void {
     self.becomeReplicate();
     self.recentActive = true;
   }
-  // A change of an earlier term may stand anywhere in the log.
+  // Any entry from an earlier term may be a configuration change, so allow no new change until the
+  // whole log is applied.
   replica.pendingConfigurationIndex = replica.log.last;
 }
 
@@ -241,7 +248,7 @@ export function abortTransfer(replica: RaftReplica): void {
 
 function reset(replica: RaftReplica, term: Term): void {
   if (replica.term !== term) {
-    assert(term > replica.term, "a term does not go back");
+    assert(term > replica.term, "the term must not decrease");
     replica.term = term;
     replica.vote = nobody;
   }
@@ -263,8 +270,8 @@ function reset(replica: RaftReplica, term: Term): void {
 }
 
 /**
- * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A
- * replica earlier in the group's order waits less, unless an election has just failed.
+ * Picks a random timeout between one and two times `electionTicks`, to avoid split votes (thesis
+ * 3.4). A replica earlier in the campaign order waits less, unless an election has just failed.
  */
 function chooseElectionTimeout(replica: RaftReplica): void {
   const { electionTicks, random, priority } = replica.options;
@@ -277,7 +284,10 @@ function chooseElectionTimeout(replica: RaftReplica): void {
   replica.electionTimeout = electionTicks + place * step + randomBelow(random, step);
 }
 
-/** All members hold the log up to here; trimming more forces a checkpoint on a lagging member. */
+/**
+ * The index up to which all members hold the log. After trimming beyond it, a lagging member needs
+ * a checkpoint.
+ */
 export function trimLimitOf(replica: RaftReplica): Index {
   if (replica.members.ids.length <= 1) return unlimited;
   if (replica.role !== roles.leader) return replica.toldTrimLimit;

@@ -1,6 +1,6 @@
 /**
- * The leader's part: appends and their responses, commitment, heartbeats, snapshots, leadership
- * transfer (thesis 3.5, 3.6, 3.10, 5.1, 10.2).
+ * The leader's side of replication: appends and their responses, commitment, heartbeats, snapshots
+ * and leadership transfer (thesis 3.5, 3.6, 3.10, 5.1, 10.2).
  */
 import { must } from "../base/assert.ts";
 import { type RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
@@ -17,7 +17,10 @@ import {
   roles,
 } from "./vocabulary.ts";
 
-/** Appends entries of this term. The leader acknowledges them when durable, like a follower. */
+/**
+ * Appends entries of the current term. Like a follower, the leader counts towards their quorum only
+ * once they are durable on its own disk.
+ */
 export function appendOwn(replica: RaftReplica, proposals: readonly Proposal[]): void {
   const { log, term } = replica;
   let index = log.last;
@@ -31,8 +34,8 @@ export function broadcastAppend(replica: RaftReplica): void {
 }
 
 /**
- * Sends the member its missing entries, as far as flow control allows; an empty append only if
- * `evenEmpty`. Returns whether anything was sent.
+ * Sends a member its missing entries, as far as flow control allows. An append without entries is
+ * sent only if `evenEmpty` is set. Returns whether anything was sent.
  */
 export function sendAppend(replica: RaftReplica, to: ReplicaId, evenEmpty: boolean): boolean {
   const progress = replica.members.progress.get(to);
@@ -41,7 +44,8 @@ export function sendAppend(replica: RaftReplica, to: ReplicaId, evenEmpty: boole
   const previous = progress.next - 1;
   const logTerm = log.termAt(previous);
   if (logTerm === undefined) return sendSnapshot(replica, to, progress);
-  // A full window allows only an empty append, which gets an answer even if the window was lost.
+  // With a full window, send only an empty append. It gets a response even if all appends in flight
+  // were lost.
   const full = progress.state === "replicate" && progress.inflights.full;
   const entries = full ? [] : entriesFor(replica, progress, options.maxMessageBytes);
   if (entries.length === 0 && (!evenEmpty || (progress.fetching && !full))) return false;
@@ -57,7 +61,7 @@ export function sendAppend(replica: RaftReplica, to: ReplicaId, evenEmpty: boole
   return true;
 }
 
-/** From memory or from the latest fetch. Otherwise requests a fetch and returns none. */
+/** Returns a member's next entries from memory or the latest fetch, or requests a fetch of them. */
 function entriesFor(replica: RaftReplica, progress: Progress, maxBytes: number): readonly Entry[] {
   const { log, fetched } = replica;
   const from = progress.next;
@@ -85,7 +89,9 @@ function within(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   return entries.slice(0, count);
 }
 
-/** Sends entries read from disk to the waiting members, unless they were replaced meanwhile. */
+/**
+ * Sends entries read from disk to the members waiting for them, unless they were replaced since.
+ */
 export function entriesArrived(replica: RaftReplica, entries: readonly Entry[]): void {
   if (replica.role !== roles.leader) return;
   const valid = entries.every(({ index, term }) => replica.log.termAt(index) === term);
@@ -94,13 +100,13 @@ export function entriesArrived(replica: RaftReplica, entries: readonly Entry[]):
     const progress = must(replica.members.progress.get(id));
     if (!progress.fetching) continue;
     progress.fetching = false;
-    // A member that needs other entries starts another fetch.
+    // If the member needs other entries than these, `sendAppend` requests another fetch.
     while (sendAppend(replica, id, false));
   }
   replica.fetched = [];
 }
 
-/** The entries that the member needs are gone: a checkpoint must replace them. */
+/** Sends a checkpoint to a member whose missing entries were trimmed. */
 function sendSnapshot(replica: RaftReplica, to: ReplicaId, progress: Progress): boolean {
   if (!progress.recentActive) return false;
   const { log, checkpoint: snapshot } = replica;
@@ -110,7 +116,11 @@ function sendSnapshot(replica: RaftReplica, to: ReplicaId, progress: Progress): 
   return true;
 }
 
-/** Commits up to the quorum's durable index, if that entry is of this term (thesis 3.6.2). */
+/**
+ * Commits up to the highest index that a quorum holds durably, but only if that entry is from the
+ * current term. An entry from an earlier term can still be overwritten although a majority holds
+ * it, so it commits only together with a later entry (thesis 3.6.2).
+ */
 export function maybeCommit(replica: RaftReplica): boolean {
   const index = replica.members.committedIndex();
   if (index <= replica.log.committed || !replica.log.matches(index, replica.term)) return false;
@@ -126,7 +136,8 @@ export function handleAppendResponse(replica: RaftReplica, message: Message): vo
 }
 
 function rejected(replica: RaftReplica, progress: Progress, message: Message): void {
-  // The follower names the last index at which it may match; our terms may rule out more.
+  // The follower reports the last index at which it may match. The leader's terms may rule out
+  // more.
   const hint =
     message.logTerm > 0
       ? replica.log.conflictBelow(message.rejectHint, message.logTerm).index
@@ -137,10 +148,10 @@ function rejected(replica: RaftReplica, progress: Progress, message: Message): v
 }
 
 function accepted(replica: RaftReplica, progress: Progress, message: Message): void {
-  // An index beyond our end belongs to another log: ignore it.
+  // An index beyond the end of this log cannot refer to this leader's entries, so ignore it.
   if (message.index > replica.log.last) return;
-  const news = progress.maybeUpdate(message.index);
-  if (!news && !(progress.match === message.index && progress.state === "probe")) return;
+  const advanced = progress.maybeUpdate(message.index);
+  if (!advanced && !(progress.match === message.index && progress.state === "probe")) return;
   if (progress.state === "probe") progress.becomeReplicate();
   else if (progress.state === "snapshot") {
     if (progress.match >= replica.log.base) {
@@ -158,7 +169,7 @@ function accepted(replica: RaftReplica, progress: Progress, message: Message): v
     replica.send(messageTypes.timeoutNow, message.from, {});
 }
 
-/** A notice that is lost is made up for by the next heartbeat. */
+/** Sends a member the commit index. If a notice is lost, the next heartbeat carries the index. */
 function sendCommit(replica: RaftReplica, to: ReplicaId): void {
   const { log, options } = replica;
   const progress = must(replica.members.progress.get(to));
@@ -182,7 +193,7 @@ export function handleHeartbeatResponse(replica: RaftReplica, message: Message):
   if (message.context > 0) confirmReads(replica, message.from, message.context);
 }
 
-/** CheckQuorum (thesis 6.2): a leader steps down when no majority answers. */
+/** CheckQuorum (thesis 6.2): the leader steps down if no majority has responded. */
 export function checkQuorum(replica: RaftReplica): void {
   const { self } = replica;
   if (self !== undefined) self.recentActive = true;
@@ -194,7 +205,7 @@ export function checkQuorum(replica: RaftReplica): void {
     if (id !== replica.id) must(replica.members.progress.get(id)).recentActive = false;
 }
 
-/** Hands leadership to a voter that holds the whole log, or will soon (thesis 3.10). */
+/** Transfers leadership to a voter as soon as that voter holds the whole log (thesis 3.10). */
 export function transferTo(replica: RaftReplica, to: ReplicaId): void {
   const progress = replica.members.progress.get(to);
   if (progress === undefined || progress.isLearner || replica.transferee === to) return;

@@ -1,4 +1,4 @@
-/** Dispatches proposals, and messages by their term, their type and the receiver's role. */
+/** Handles proposals, and dispatches messages by term, type and the receiver's role. */
 import { type RaftReplica, becomeFollower, isVote } from "./replica.ts";
 import { answerVote, campaign, countVote, learnCommitted } from "./election.ts";
 import { dataBytesOf } from "./entry-window.ts";
@@ -24,12 +24,12 @@ import {
 
 export function step(replica: RaftReplica, message: Message): void {
   const { term } = message;
-  // A late answer from a removed member must not end a term.
-  if (isAnswer(message.type) && !replica.members.progress.has(message.from)) return;
+  // Ignore responses from non-members: a removed member's higher term must not depose the leader.
+  if (isResponse(message.type) && !replica.members.progress.has(message.from)) return;
   if (term > 0 && term === replica.refusedTerm && isFromLeader(message.type)) return;
-  if (term > replica.term && !stepLater(replica, message)) return;
+  if (term > replica.term && !stepHigherTerm(replica, message)) return;
   if (term > 0 && term < replica.term && message.type !== messageTypes.preVote) {
-    answerEarlier(replica, message);
+    respondToStaleLeader(replica, message);
     return;
   }
   if (message.commitTerm > 0) learnCommitted(replica, message);
@@ -38,7 +38,7 @@ export function step(replica: RaftReplica, message: Message): void {
   else stepOther(replica, message);
 }
 
-/** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
+/** Appends all of the proposals to the leader's log, or none. Returns the reason if rejected. */
 export function propose(
   replica: RaftReplica,
   proposals: readonly Proposal[],
@@ -47,7 +47,7 @@ export function propose(
   if (replica.self === undefined) return "not a member";
   if (replica.transferee !== nobody) return "transferring";
   const bytes = dataBytesOf(proposals);
-  // A proposal larger than the limit is accepted when nothing else is under way.
+  // A proposal larger than the limit is accepted if no other proposal is pending.
   if (
     replica.uncommittedBytes > 0 &&
     bytes > 0 &&
@@ -59,7 +59,7 @@ export function propose(
   return undefined;
 }
 
-function isAnswer(type: MessageType): boolean {
+function isResponse(type: MessageType): boolean {
   return (
     type === messageTypes.appendResponse ||
     type === messageTypes.heartbeatResponse ||
@@ -76,19 +76,19 @@ function isFromLeader(type: MessageType): boolean {
   );
 }
 
-/** A later term has begun. Returns whether the message is to be handled further. */
-function stepLater(replica: RaftReplica, message: Message): boolean {
+/** Handles a message from a higher term. Returns whether to continue processing the message. */
+function stepHigherTerm(replica: RaftReplica, message: Message): boolean {
   const { type } = message;
   if (isVote(type)) {
-    // A replica with a live leader does not help to depose it (thesis 4.2.3), unless the leader
-    // asks.
+    // A replica that has recently heard from its leader ignores vote requests, so that a removed
+    // member cannot disrupt the group (thesis 4.2.3). A leadership transfer is exempt.
     const heard =
       replica.options.checkQuorum &&
       replica.leader !== nobody &&
       replica.electionElapsed < replica.options.electionTicks;
     if (heard && message.context !== 1) return false;
   }
-  // A pre-vote changes no term, neither asked for nor granted.
+  // Neither a pre-vote request nor a granted pre-vote changes the term.
   if (type === messageTypes.preVote) return true;
   if (type === messageTypes.preVoteResponse && !message.reject) return true;
   becomeFollower(replica, message.term, isFromLeader(type) ? message.from : nobody);
@@ -96,10 +96,10 @@ function stepLater(replica: RaftReplica, message: Message): boolean {
 }
 
 /**
- * Tells a stale leader the new term. With PreVote it would never learn it otherwise, and a follower
- * with a later term would never catch up (thesis 9.6).
+ * Sends the current term to a stale leader. With PreVote that leader would otherwise never learn
+ * it, and a follower with a higher term would never catch up (thesis 9.6).
  */
-function answerEarlier(replica: RaftReplica, { type, from }: Message): void {
+function respondToStaleLeader(replica: RaftReplica, { type, from }: Message): void {
   const { checkQuorum, preVote } = replica.options;
   if ((checkQuorum || preVote) && (type === messageTypes.heartbeat || type === messageTypes.append))
     replica.sendDurable(messageTypes.appendResponse, from, {});
@@ -134,7 +134,8 @@ function stepOther(replica: RaftReplica, message: Message): void {
 function stepFollower(replica: RaftReplica, message: Message): void {
   const { leader } = replica;
   const { type } = message;
-  // The leader itself asks for it, so neither a pre-vote nor the lease applies (thesis 3.10).
+  // The leader requested this election, so it skips the pre-vote and the leader's lease (thesis
+  // 3.10).
   if (type === messageTypes.timeoutNow) campaign(replica, "transfer");
   else if (type === messageTypes.propose) forward(replica, message.entries);
   else if (type === messageTypes.transferLeader && leader !== nobody)

@@ -11,7 +11,7 @@ export interface TermRun {
 }
 
 export class TermRuns {
-  /** The entry before the first one: its term is known, the entry is gone. */
+  /** The index before the first entry. The entry itself is gone, but its term is known. */
   #base: Index;
   #last: Index;
   /** The first run begins at `#base`. */
@@ -36,7 +36,7 @@ export class TermRuns {
     return must(this.#runs.at(-1)).term;
   }
 
-  /** Oldest first; the first one begins at {@link base}. */
+  /** The runs, oldest first. The first one begins at {@link base}. */
   get runs(): readonly TermRun[] {
     return this.#runs;
   }
@@ -56,48 +56,50 @@ export class TermRuns {
     return must(this.#runs[low]).term;
   }
 
-  /** Puts an entry at `index`, at most one above the last; all at or above it are gone. */
+  /** Records an entry at `index`, at most `last + 1`, replacing all entries at or above it. */
   put(index: Index, term: Term): void {
     if (index <= this.#last) this.truncate(index - 1);
     assert(index === this.#last + 1, "an entry must not leave a gap");
     this.#last = index;
     if (term !== this.lastTerm) {
-      assert(term > this.lastTerm, "terms never decrease along a log");
+      assert(term > this.lastTerm, "terms must not decrease along a log");
       this.#runs.push({ first: index, term });
     }
   }
 
-  /** Adds entries of one term up to `last`, above the last one. */
+  /** Appends entries of one term, up to index `last`. */
   extend(last: Index, term: Term): void {
     this.put(this.#last + 1, term);
     this.#last = last;
   }
 
-  /** Drops all above `last`. */
+  /** Drops all entries above `last`. */
   truncate(last: Index): void {
-    assert(last >= this.#base, "a log is not truncated below its base");
+    assert(last >= this.#base, "cannot truncate a log below its base");
     while (this.#runs.length > 1 && must(this.#runs.at(-1)).first > last) this.#runs.pop();
     this.#last = Math.min(this.#last, last);
   }
 
-  /** Drops all below `base`, whose own term stays known. */
+  /** Drops all entries up to `base`, but keeps the term of `base` itself. */
   compact(base: Index): void {
     if (base <= this.#base) return;
-    assert(base <= this.#last, "a log is not compacted above its end");
+    assert(base <= this.#last, "cannot compact a log beyond its end");
     const term = must(this.termAt(base));
     this.#runs = this.#runs.filter(({ first }) => first > base);
     this.#runs.unshift({ first: base, term });
     this.#base = base;
   }
 
-  /** Holds nothing; the next entry follows `index`. */
+  /** Drops all entries. The next entry follows `index`. */
   restart(index: Index, term: Term): void {
     this.#base = index;
     this.#last = index;
     this.#runs = [{ first: index, term }];
   }
 
-  /** The largest index up to `index` with a term of at most `term`. Below the base, any fits. */
+  /**
+   * The largest index up to `index` whose term is at most `term`. Any index below the base matches.
+   */
   lastAtOrBelow(index: Index, term: Term): Index {
     let at = Math.min(index, this.#last);
     for (let i = this.#runs.length - 1; i >= 0; i--) {

@@ -1,27 +1,27 @@
 /**
- * The core's types: entries, persistent state and messages, named as in Ongaro's thesis.
+ * The Raft core's types: entries, persistent state and messages, named as in Ongaro's thesis.
  *
- * Numbers are safe integers. 0 = none: no index, no term, no replica.
+ * All numbers are safe integers. 0 means no index, no term or no replica.
  */
 
-/** Position in the log of a group, from 1. */
+/** A position in a group's log, starting at 1. */
 export type Index = number;
 export type Term = number;
-/** One replica of one group. Never reused: a replica that lost its disk gets a new id. */
+/** Identifies a replica in its group. Never reused: a replica that lost its disk gets a new id. */
 export type ReplicaId = number;
 
 export const nobody: ReplicaId = 0;
-/** A trim limit that limits nothing. */
+/** The trim limit that allows any entry to be trimmed. */
 export const unlimited: Index = Number.MAX_SAFE_INTEGER;
 
-/** The numbers are on disk and on the wire. */
+/** These numbers are stored on disk and sent on the wire, and must not change. */
 export const entryKinds = { normal: 0, configuration: 1 } as const;
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
 /** An entry before the leader assigns its index and term. */
 export interface Proposal {
   readonly kind: EntryKind;
-  /** Belongs to the core from then on and is not changed by anyone. */
+  /** Owned by the core once proposed. Must not be modified. */
   readonly data: Buffer;
 }
 
@@ -30,7 +30,10 @@ export interface Entry extends Proposal {
   readonly term: Term;
 }
 
-/** Persisted before any dependent message leaves (thesis figure 3.1). `commit` is only a hint. */
+/**
+ * The state that must be persisted before any message that depends on it is sent (thesis figure
+ * 3.1). `commit` is only a hint.
+ */
 export interface HardState {
   readonly term: Term;
   readonly vote: ReplicaId;
@@ -43,18 +46,18 @@ export interface Configuration {
   /** The outgoing voters of a joint configuration; empty otherwise. */
   readonly outgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /** Voters of the outgoing configuration that become learners when it is left. */
+  /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly ReplicaId[];
-  /** The leader leaves the joint configuration by itself. */
+  /** Whether the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
-/** A state that replaces the log up to `index`: a checkpoint, whose bytes the core does not see. */
+/** Describes a checkpoint that replaces the log up to `index`. The core never sees its bytes. */
 export interface SnapshotMeta {
   readonly index: Index;
   readonly term: Term;
   readonly configuration: Configuration;
-  /** The configuration is the one after this entry. */
+  /** The index of the entry as of which `configuration` holds. */
   readonly configurationIndex: Index;
 }
 
@@ -73,7 +76,7 @@ export const messageTypes = {
   transferLeader: 12,
   readIndex: 13,
   readIndexResponse: 14,
-  /** Says `commit` and `commitTerm`, and is not answered. */
+  /** Carries `commit` and `commitTerm`. It has no response. */
   commitNotice: 15,
 } as const;
 export type MessageType = (typeof messageTypes)[keyof typeof messageTypes];
@@ -83,26 +86,31 @@ export interface Message {
   readonly type: MessageType;
   readonly from: ReplicaId;
   readonly to: ReplicaId;
-  /** 0 = not bound to a term: `propose`, `readIndex`, `transferLeader`. */
+  /** 0 for messages that are not bound to a term: `propose`, `readIndex`, `transferLeader`. */
   readonly term: Term;
-  /** append, snapshot: the preceding entry; vote: the last entry; responses: the index answered. */
+  /**
+   * In an append: the entry that precedes `entries`. In a vote request: the candidate's last entry.
+   * In a response: the index that it refers to.
+   */
   readonly index: Index;
   readonly logTerm: Term;
-  /** append, heartbeat and vote messages: the sender's commit index. */
+  /** In append, heartbeat and vote messages: the sender's commit index. */
   readonly commit: Index;
-  /** Vote messages and commitNotice: the term of the entry at `commit`. */
+  /** In vote messages and commitNotice: the term of the entry at `commit`. */
   readonly commitTerm: Term;
   readonly entries: readonly Entry[];
   readonly reject: boolean;
-  /** appendResponse, rejected: where the leader should look next. */
+  /** In a rejected appendResponse: the last index at which the two logs may match. */
   readonly rejectHint: Index;
   /**
-   * - vote, preVote: 1 = leadership transfer; answer although the leader is alive (thesis 3.10).
-   * - heartbeat and its response: the newest pending read round; 0 = none.
+   * The meaning depends on the type:
+   * - vote, preVote: 1 marks a leadership transfer, so vote although the leader is alive (thesis
+   *   3.10).
+   * - heartbeat and its response: the newest pending read round, or 0 if there is none.
    * - readIndex and its response: the reader's token.
    */
   readonly context: number;
-  /** append, heartbeat: the log may be trimmed up to here, as far as other replicas need it. */
+  /** In an append or heartbeat: the index up to which no member needs the log's entries. */
   readonly trimLimit: Index;
   readonly snapshot: SnapshotMeta | undefined;
 }
@@ -110,19 +118,21 @@ export interface Message {
 export const roles = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
 export type RaftRole = (typeof roles)[keyof typeof roles];
 
-/** Volatile: this replica's role, and the leader that it knows. */
+/** Volatile state: this replica's role, and its current leader. */
 export interface SoftState {
   readonly role: RaftRole;
   readonly leader: ReplicaId;
 }
 
-/** Names a write under way; see {@link Ready.ack}. The term makes a late one harmless. */
+/**
+ * Identifies a write in progress; see {@link Ready.ack}. `term` reveals a stale acknowledgement.
+ */
 export interface AppendAck {
   readonly term: Term;
-  /** The last entry that is durable with it; 0 = no entry. */
+  /** The last entry that the write makes durable, or 0 if there is none. */
   readonly index: Index;
   readonly logTerm: Term;
-  /** Index of the snapshot that is durable with it; 0 = none. */
+  /** The index of the snapshot that the write makes durable, or 0 if there is none. */
   readonly snapshot: Index;
 }
 
@@ -139,30 +149,35 @@ export interface ReadState {
   readonly index: Index;
 }
 
-/** The host's work after a step. Taken once; `undefined` and empty lists mean no work. */
+/** The work that the core hands to its host, once. `undefined` and empty lists mean no work. */
 export interface Ready {
-  /** Role or leader, when one changed. */
+  /** The role and leader, if either changed. */
   readonly soft: SoftState | undefined;
-  /** Set when it changed. It must be durable before `afterAppend` leaves only if `mustSync`. */
+  /** The hard state, if it changed. `afterAppend` has to wait for it only if `mustSync` is set. */
   readonly hard: HardState | undefined;
-  /** To be installed, then reset the log behind it, before `entries` are appended. */
+  /** A snapshot to install. The host must reset the log to it before appending `entries`. */
   readonly snapshot: SnapshotMeta | undefined;
-  /** To append; those stored at or above the first one's index are gone. */
+  /** Entries to append. They replace all stored entries at or above the first one's index. */
   readonly entries: readonly Entry[];
-  /** Term, vote or entries changed: an fsync is needed. A snapshot needs one of its own. */
+  /**
+   * Whether the term, vote or entries changed and need an fsync. A snapshot needs its own fsync.
+   */
   readonly mustSync: boolean;
-  /** May go out at once. */
+  /** Messages that may be sent immediately. */
   readonly messages: readonly Message[];
-  /** Sent once this and all earlier Readies are durable. Messages to this replica are stepped. */
+  /**
+   * Messages to send once this Ready and all earlier ones are durable. The host passes those
+   * addressed to this replica to `Raft.step`.
+   */
   readonly afterAppend: readonly Message[];
   /**
    * Passed to `Raft.appendDone` once this and all earlier Readies are durable and `afterAppend` is
    * handled; `undefined` when there is nothing to acknowledge.
    */
   readonly ack: AppendAck | undefined;
-  /** Committed, and durable here, in order: to be applied; comes back by `Raft.applyDone`. */
+  /** Committed, locally durable entries to apply in order. The host then calls `Raft.applyDone`. */
   readonly committed: readonly Entry[];
   readonly reads: readonly ReadState[];
-  /** Comes back by `Raft.entriesFetched`. */
+  /** Entries to read from disk. The host delivers them through `Raft.entriesFetched`. */
   readonly fetches: readonly EntryFetch[];
 }
