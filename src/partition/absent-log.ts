@@ -1,5 +1,5 @@
 /**
- * The log of a partition with no replica on this node. The partition is empty and refuses every
+ * The log of a partition that has no replica on this node. The partition is empty and rejects every
  * operation with NOTLEADER, so loops over all partitions need no special case.
  */
 import { TrubaError } from "../base/errors.ts";
@@ -26,7 +26,7 @@ export class AbsentLog implements SharedLog {
   trim(): void {}
 
   resetTo(): Promise<void> {
-    return Promise.reject(new TrubaError("STOPPED", "this node has no copy of the partition"));
+    return Promise.reject(new TrubaError("STOPPED", "this node has no replica of the partition"));
   }
 
   status(): LogStatus {
@@ -45,5 +45,5 @@ export class AbsentLog implements SharedLog {
 }
 
 function noReplica(): TrubaError {
-  return new TrubaError("NOTLEADER", "this node has no copy of the partition");
+  return new TrubaError("NOTLEADER", "this node has no replica of the partition");
 }

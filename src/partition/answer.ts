@@ -1,14 +1,17 @@
-/** Where outcomes go: the fourth stage. */
+/** The fourth stage of the write pipeline: delivers outcomes to the callers waiting for them. */
 import { limits } from "../base/limits.ts";
 import { type Outcome, errorOutcome } from "../machines/outcome.ts";
 
-/** An operation's waiter: a connection, a caller in the process, or the node itself. */
+/** Receives the outcomes of operations: a connection, an in-process caller, or the node itself. */
 export interface OutcomeSink {
-  /** Told once for each operation given with this tag. Must not throw. */
+  /** Called once for each operation that was submitted with this tag. Must not throw. */
   settle(tag: number, outcome: Outcome): void;
 }
 
-/** For reads that go through the log: they change nothing, so no outcome is in doubt. */
+/**
+ * Wraps the sink of a read that goes through the log. A read changes nothing, so UNKNOWNOUTCOME is
+ * reported as NOQUORUM.
+ */
 export function readingSink(sink: OutcomeSink): OutcomeSink {
   return {
     settle(tag, outcome) {
@@ -22,7 +25,7 @@ export function readingSink(sink: OutcomeSink): OutcomeSink {
   };
 }
 
-/** The waiters of one batch, in order. Two arrays rather than objects: this is a hot path. */
+/** The waiters of one batch, in order. Parallel arrays avoid allocations on this hot path. */
 export class BatchWaiters {
   readonly sinks: (OutcomeSink | undefined)[] = [];
   readonly tags: number[] = [];
@@ -42,13 +45,13 @@ export class BatchWaiters {
     this.sinks[index]?.settle(this.tags[index] as number, outcome);
   }
 
-  /** Settles all now; the batch's own outcomes will reach nobody. */
+  /** Settles all waiters with `outcome` now. The batch's real outcomes are discarded later. */
   dismiss(outcome: Outcome): void {
     this.settleFrom(0, outcome);
     this.sinks.fill(undefined);
   }
 
-  /** Settles all from `first` on. */
+  /** Settles the waiters from index `first` onwards. */
   settleFrom(first: number, outcome: Outcome): void {
     for (let i = first; i < this.sinks.length; i++) this.settle(i, outcome);
   }

@@ -1,6 +1,6 @@
 /**
- * The third stage: applies committed batches to the machines, in order. Any failure here is a bug
- * or damage, and stops the node.
+ * The third stage of the write pipeline: applies committed batches to the state machines, in order.
+ * Any failure here indicates a bug or damaged data, and stops the node.
  */
 import { assert } from "../base/assert.ts";
 import type { LogEntry } from "../log/shared-log.ts";
@@ -16,7 +16,7 @@ import type { DigestCheck } from "./digest-check.ts";
 import type { Writers } from "./writers.ts";
 
 interface ApplyParts {
-  /** The node that applies. */
+  /** The id of this node. */
   readonly node: number;
   readonly state: State;
   readonly stack: MachineStack;
@@ -27,11 +27,11 @@ interface ApplyParts {
 
 /** The local writer's view of the applied batches. */
 export interface OwnBatches {
-  /** The waiters of the batch being applied. */
+  /** Returns the waiters of the batch being applied, if this replica wrote it. */
   waitingOf(header: BatchHeader): BatchWaiters | undefined;
-  /** A batch is skipped: it is a duplicate, follows a gap, or its writer has ended. */
+  /** Called for a skipped batch: a duplicate, one after a gap, or one whose writer has ended. */
   passedOver(header: BatchHeader): void;
-  /** A pop in another writer's batch got `count` tasks. */
+  /** Called when a pop in another writer's batch received `count` tasks. */
   poppedElsewhere(queue: string, count: number): void;
 }
 
@@ -43,7 +43,7 @@ export class Apply {
   readonly #digest: DigestCheck;
   readonly #writers: Writers;
   readonly #reader = new OperationReader();
-  /** Of the batch that came last, also if it was not applied. */
+  /** The timestamp of the most recent batch, even if it was skipped. */
   stampMs = 0;
 
   constructor(parts: ApplyParts) {
@@ -55,18 +55,18 @@ export class Apply {
     this.#writers = parts.writers;
   }
 
-  /** Of all that replicas must agree on. */
+  /** The digest of all state that replicas must agree on. */
   get digest(): number {
     return this.#state.digest + this.#writers.digest;
   }
 
   /**
-   * Applies one entry and gives the outcomes to its waiters. Throws TrubaError DATADAMAGED when a
-   * digest differs, and DATAVERSION for a batch of a later version.
+   * Applies one entry and delivers the outcomes to its waiters. Throws TrubaError DATADAMAGED on a
+   * digest mismatch, and DATAVERSION for a batch written by a newer version.
    */
   entry(entry: LogEntry, own: OwnBatches): void {
     const moment = this.#moment;
-    assert(entry.position === moment.position + 1, "entries are applied out of order");
+    assert(entry.position === moment.position + 1, "entries must be applied in order");
     moment.position = entry.position;
     const batch = entry.batch;
     if (batch.length === 0) return;
@@ -101,7 +101,7 @@ export class Apply {
           own.poppedElsewhere(nameText(readName(reader)), outcome.tasks.length);
         }
       }
-      assert(at === batch.length, "a batch has bytes left over");
+      assert(at === batch.length, "a batch has trailing bytes");
     } catch (error) {
       waiting?.settleFrom(index, errorOutcome("UNKNOWNOUTCOME", "the node stopped"));
       throw error;

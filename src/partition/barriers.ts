@@ -9,7 +9,9 @@ interface Barrier {
 }
 
 export class Barriers {
-  /** In call order. Positions never fall, since each was the log's end when requested. */
+  /**
+   * In call order. Positions never decrease, since each was the log's end when it was requested.
+   */
   readonly #waiting: Barrier[] = [];
   #applied: Position = 0;
 
@@ -21,7 +23,7 @@ export class Barriers {
     });
   }
 
-  /** Everything up to `position` is applied. */
+  /** Resolves the reads that wait for entries up to `position`, which are now applied. */
   applied(position: Position): void {
     this.#applied = position;
     if (this.#waiting.length === 0) return;

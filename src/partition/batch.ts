@@ -1,5 +1,5 @@
 /**
- * A batch: the content of one log entry. One format for every engine.
+ * A batch: the content of one log entry. All engines use the same format.
  *
  *      0  u8   format version (3)
  *      1  u8   zero
@@ -9,15 +9,15 @@
  *     16  u64  sequence: +1 for each batch of the writer
  *     24  u64  timestamp: log time in ms since 1970, set where the batch is ordered
  *     32  u32  seed: the randomness of its operations
- *     36  u32  how often its writer has begun to send anew
+ *     36  u32  how many times its writer has resent its pending batches
  *     40       operations (machines/operation.ts)
  *
  * From feature level 2 on, the entries of an inbox have writer 0 too (log/inbox.ts). They are
  * always applied: the database appends each of them once.
  *
- * Formats 1 and 2 have the same bytes. Their writer is a run of a node, not registered in the log,
- * so they are always applied. Operations of format 1 (version 0.3.0 and earlier) are remembered by
- * other rules (machines/once).
+ * Formats 1 and 2 have the same bytes. Their writer is a node process, not registered in the log,
+ * so they are always applied. Operations of format 1 (version 0.3.0 and earlier) are deduplicated
+ * by different rules (machines/once).
  */
 import { assert } from "../base/assert.ts";
 import { readU64 } from "../base/bytes.ts";
@@ -27,7 +27,7 @@ export const batchHeaderBytes = 40;
 const formatVersion = 3;
 
 export interface BatchHeader {
-  /** The rules by which its operations are applied. */
+  /** The format version, which determines the rules for applying the operations. */
   readonly format: number;
   readonly writer: number;
   readonly sequence: number;
@@ -37,13 +37,13 @@ export interface BatchHeader {
   readonly count: number;
 }
 
-/** Fills in the header at the start of a batch, room for which was left. */
+/** Writes the header into the space reserved at the start of a batch. */
 export function writeBatchHeader(
   batch: Buffer,
   header: Omit<BatchHeader, "count" | "format">,
   count: number,
 ): void {
-  assert(count > 0, "a batch holds at least one operation");
+  assert(count > 0, "a batch must hold at least one operation");
   putU32(batch, formatVersion, 0);
   putU32(batch, count, 4);
   putU64(batch, header.writer, 8);
@@ -62,7 +62,9 @@ export function isStamped(batch: Buffer): boolean {
   return readU64(batch, 24) > 0;
 }
 
-/** Plain stores: a turn writes a header per partition, and Buffer's writers check every number. */
+/**
+ * Stores bytes directly. Buffer's methods validate every number, which is slow on this hot path.
+ */
 function putU32(target: Buffer, value: number, at: number): void {
   target[at] = value;
   target[at + 1] = value >>> 8;

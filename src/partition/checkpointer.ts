@@ -1,4 +1,6 @@
-/** A partition's checkpoints, one at a time: load, write changes, trim the log, merge runs. */
+/**
+ * Loads and writes a partition's checkpoints, one at a time, then trims the log and merges runs.
+ */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
@@ -34,21 +36,23 @@ export class Checkpointer {
   #position = 0;
   #running: Promise<boolean> | undefined;
   #stopped = false;
-  /** Manifests of early versions name no members, so no peer could start from them. */
+  /**
+   * False for a manifest of an early version. It lists no members, so no peer can start from it.
+   */
   #hasToken = true;
-  /** A run on disk was found damaged: the next checkpoint is written whole, from memory. */
+  /** Whether a run on disk is damaged. If so, the next checkpoint is a full one, from memory. */
   #isDamaged = false;
 
   constructor(parts: CheckpointerParts) {
     this.#parts = parts;
   }
 
-  /** Position that the last durable checkpoint holds. */
+  /** The position of the last durable checkpoint. */
   get position(): number {
     return this.#position;
   }
 
-  /** Disk space of the partition's runs. */
+  /** The disk space used by the partition's runs. */
   get runBytes(): number {
     return this.#parts.store.runBytes;
   }
@@ -62,7 +66,7 @@ export class Checkpointer {
     if (state.digest !== loaded.digest) {
       throw new TrubaError(
         "DATADAMAGED",
-        `the checkpoint of partition ${partition} loads to digest ${state.digest}; it was written with digest ${loaded.digest}`,
+        `the checkpoint of partition ${partition} has digest ${state.digest} after loading, but was written with digest ${loaded.digest}`,
       );
     }
     moment.position = loaded.position;
@@ -79,8 +83,9 @@ export class Checkpointer {
   }
 
   /**
-   * Writes the changes since the last checkpoint and trims the log. Returns whether a checkpoint of
-   * the present position is durable. A disk error is logged and costs only the attempt.
+   * Writes the changes since the last checkpoint and trims the log. Resolves with whether a
+   * checkpoint of the current position is durable. A disk error is logged and fails only this
+   * attempt.
    */
   run(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false);
@@ -88,9 +93,10 @@ export class Checkpointer {
   }
 
   /**
-   * Exports the state as it is when `cut` resolves; no other checkpoint begins meanwhile. `cut`
-   * must wait for {@link settled}. The files are written once `queued` resolves, so that partitions
-   * with one cut can write in turn. Resolves with `undefined` if the checkpoint fails.
+   * Exports the state as of the moment when `cut` resolves; no other checkpoint starts meanwhile.
+   * `cut` must wait for {@link settled}. The files are written once `queued` resolves, so that
+   * partitions that share a cut can write one after another. Resolves with `undefined` if the
+   * checkpoint fails.
    */
   async exportAt({
     cut,
@@ -99,11 +105,13 @@ export class Checkpointer {
     const { position } = this.#parts.moment;
     const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
     if (!isDurable || this.#stopped || this.#position === 0) return undefined;
-    assert(this.#position >= position, "an export holds all that was applied before the call");
+    assert(this.#position >= position, "an export must include all entries applied before it");
     return this.#parts.store.exportFiles();
   }
 
-  /** Ensures a checkpoint that a peer can start from. Throws TrubaError STOPPED if it cannot. */
+  /**
+   * Ensures that a checkpoint exists for a peer to start from. Throws TrubaError STOPPED if not.
+   */
   async makeFirst(): Promise<void> {
     if (this.#position > 0 && this.#hasToken) return;
     if ((await this.run()) && this.#position > 0) return;
@@ -111,8 +119,8 @@ export class Checkpointer {
   }
 
   /**
-   * Verifies the checkpoint before it goes to a peer, and rewrites a damaged one from memory.
-   * Throws TrubaError STOPPED when that cannot be done now.
+   * Verifies the checkpoint before it is sent to a peer, and rewrites a damaged one from memory.
+   * Throws TrubaError STOPPED if it cannot be rewritten now.
    */
   async check(only?: (run: RunInfo) => boolean): Promise<void> {
     try {
@@ -123,16 +131,16 @@ export class Checkpointer {
       if (!this.#isDamaged) throw error;
     }
     await this.settled();
-    // A running checkpoint may have begun before the damage was found.
+    // The checkpoint just awaited may have started before the damage was found.
     if (this.#isDamaged) await this.run();
     if (this.#isDamaged)
       throw new TrubaError(
         "STOPPED",
-        `partition ${this.#parts.partition} has no whole checkpoint to send`,
+        `partition ${this.#parts.partition} has no intact checkpoint to send`,
       );
   }
 
-  /** Begins no checkpoint, until {@link resume}. */
+  /** Prevents new checkpoints until {@link resume} is called. */
   stop(): void {
     this.#stopped = true;
   }
@@ -158,30 +166,31 @@ export class Checkpointer {
     const { state, store, clock, log, logger, partition } = this.#parts;
     const { position } = this.#parts.moment;
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
-      // Entries kept for other replicas may be free by now.
+      // Nothing changed, but entries that were kept for other replicas may be trimmable by now.
       log.trim(this.#position);
       return true;
     }
     const started = clock.monotonicMs();
-    // A delta of most rows would soon need a merge, which reads and writes them all again. But an
-    // export must freeze its rows at once.
+    // Write a full checkpoint if most rows changed: such a delta would soon need a merge, which
+    // reads and writes them all again. An export cannot do so, since it must freeze its rows
+    // immediately.
     const isMostlyRewritten = queued === undefined && 2 * state.rewrittenBytes > state.liveBytes;
     const repairs = this.#isDamaged;
-    const whole = repairs || isMostlyRewritten;
-    if (whole) await state.touchAll(clock);
+    const isFull = repairs || isMostlyRewritten;
+    if (isFull) await state.touchAll(clock);
     const manifest = this.manifestState();
     const frozen = state.freeze();
     let durable = false;
     try {
       if (queued !== undefined) await queued;
       await frozen.sort(clock);
-      if (whole) await store.addBase(frozen, manifest);
+      if (isFull) await store.addBase(frozen, manifest);
       else await store.addDelta(frozen, manifest);
       durable = true;
     } catch (error) {
       logger.error(
         { partition, error: errorText(error) },
-        "checkpoint failed; the log is kept and it will be tried again",
+        "checkpoint failed; keeping the log and retrying later",
       );
     }
     await state.thaw(frozen, durable, clock);
@@ -192,7 +201,7 @@ export class Checkpointer {
     log.trim(manifest.position);
     logger.debug(
       { partition, position: manifest.position, ms: Math.round(clock.monotonicMs() - started) },
-      "checkpoint",
+      "wrote a checkpoint",
     );
     try {
       await store.maybeMerge(state.liveBytes);
@@ -200,7 +209,7 @@ export class Checkpointer {
       this.#noteDamage(error);
       logger.error(
         { partition, error: errorText(error) },
-        "merge of checkpoint runs failed; it will be tried again",
+        "merge of checkpoint runs failed; retrying later",
       );
     }
     return true;
@@ -212,11 +221,11 @@ export class Checkpointer {
     this.#isDamaged = true;
     logger.error(
       { partition, error: errorText(error) },
-      "a checkpoint on disk is damaged; the next one is written whole, from memory",
+      "a checkpoint on disk is damaged; the next one will be written in full from memory",
     );
   }
 
-  /** What a checkpoint of this moment holds beside the rows. */
+  /** The state that a checkpoint taken now would store in addition to the rows. */
   manifestState(): ManifestState {
     const { state, stack, moment, digest, writers, log } = this.#parts;
     const { token, term } = log.status();

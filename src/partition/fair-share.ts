@@ -1,29 +1,32 @@
 /**
- * Spreads the tasks of a queue over the nodes that have waiters. The leader sees a new task first,
- * so its waiters would win every race.
+ * Distributes a queue's tasks among the nodes that have waiters. The leader sees a new task first,
+ * so its waiters would otherwise win every race.
  *
- * Another node's empty pop shows a lost race. For each loser, the winner leaves one later task to
- * the others: with waiters at three nodes, the leader takes one task and passes twice. A backlog
- * ends the passing, as does a task that nobody takes within `popYieldMs`.
+ * An empty pop from another node shows that it lost a race. For each loser, the winner yields one
+ * later task: with waiters on three nodes, the leader takes one task and yields the next two. A
+ * node stops yielding if there is a backlog, or if no other node takes the task within
+ * `popYieldMs`.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 interface Debt {
-  /** Pops that other nodes may win before this node asks again. */
+  /** How many pops other nodes may win before this node pops again. */
   turns: number;
-  /** The last pop that got tasks was this node's. */
+  /** Whether the last pop that received tasks was this node's. */
   hasWon: boolean;
-  /** Calls of {@link FairShare.asksEarly} since the last pop of another node. */
+  /** The number of {@link FairShare.asksEarly} calls since the last pop from another node. */
   uncontested: number;
   timer: Timer | undefined;
 }
 
-/** Beyond so many queues all debts are forgotten; deleted queues leave theirs behind. */
+/**
+ * Beyond this many queues, all debts are cleared, so that those of deleted queues do not pile up.
+ */
 const debtsMaxCount = 1_024;
 /**
- * A node asks early after so many races without a rival. One of so many tasks still goes to a race,
- * so that new waiters of other nodes are seen.
+ * A node pops early after this many uncontested races. One in this many tasks is still left to a
+ * race, so that new waiters on other nodes are noticed.
  */
 const raceEveryCount = 8;
 
@@ -37,7 +40,7 @@ export class FairShare {
     this.#askAgain = askAgain;
   }
 
-  /** A waiter of this node got tasks. */
+  /** Records that a waiter on this node received tasks. */
   won(queue: string): void {
     const debt = this.#debts.get(queue);
     if (debt !== undefined) {
@@ -48,7 +51,7 @@ export class FairShare {
     this.#debts.set(queue, { turns: 0, hasWon: true, uncontested: 0, timer: undefined });
   }
 
-  /** A pop of another node got `count` tasks, and left `ready` ones. */
+  /** Records that another node's pop received `count` tasks, and that `ready` tasks remain. */
   poppedElsewhere(queue: string, { count, ready }: { count: number; ready: number }): void {
     const debt = this.#debts.get(queue);
     if (debt === undefined) return;
@@ -59,7 +62,7 @@ export class FairShare {
     } else if (debt.hasWon) debt.turns = Math.min(debt.turns + 1, limits.membersMaxCount - 1);
   }
 
-  /** Whether the ready tasks are left to other nodes. If so, `askAgain` follows. */
+  /** Whether this node yields the ready tasks to other nodes. If so, `askAgain` is called later. */
   passes(queue: string): boolean {
     const debt = this.#debts.get(queue);
     if (debt === undefined || debt.turns === 0) return false;
@@ -67,7 +70,7 @@ export class FairShare {
     return true;
   }
 
-  /** Whether this node may ask for a task before the others can know of it. */
+  /** Whether this node may pop a task before the other nodes can know about it. */
   asksEarly(queue: string): boolean {
     const debt = this.#debts.get(queue);
     if (debt?.hasWon !== true || debt.turns > 0) return false;

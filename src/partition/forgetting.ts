@@ -1,7 +1,8 @@
 /**
- * Request ids are kept for ten minutes of monotonic time, which, unlike log time, neither sleep nor
- * a clock jump shortens. Every few seconds the leader notes the last applied operation. When a note
- * is old enough, it has the ids up to there forgotten. A new leader starts the time anew.
+ * Expires request ids after ten minutes of monotonic time. Unlike log time, monotonic time does not
+ * jump when the machine sleeps or its clock is set. Every few seconds the leader notes the last
+ * applied operation. When a note is old enough, the leader proposes to forget the ids up to that
+ * operation. A new leader restarts the ten minutes.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -14,10 +15,10 @@ import type { Proposing } from "./proposing.ts";
 
 const noteMaxMs = 5_000;
 
-/** The operations applied within {@link noteMaxMs} of a moment of monotonic time. */
+/** Covers the operations applied within {@link noteMaxMs} after monotonic time `sinceMs`. */
 interface Note {
   readonly sinceMs: number;
-  /** Number of the last operation. */
+  /** The number of the last of these operations. */
   number: number;
 }
 
@@ -38,7 +39,7 @@ export class Forgetting implements OutcomeSink {
     this.#parts = parts;
   }
 
-  /** To be called when operations were applied. */
+  /** Must be called after operations were applied. */
   applied(): void {
     const { clock, moment, once } = this.#parts;
     if (once.count === 0) return;
@@ -49,7 +50,7 @@ export class Forgetting implements OutcomeSink {
     this.#maybePropose(nowMs);
   }
 
-  /** An outcome may still come, and proposes nothing more. */
+  /** Stops expiring ids. A pending outcome may still arrive, but triggers no further proposal. */
   end(): void {
     this.#timer?.cancel();
     this.#notes = [];
@@ -83,8 +84,8 @@ export class Forgetting implements OutcomeSink {
 }
 
 /**
- * How long an id is kept. By then even a version 7 id from ahead of log time is refused as too old,
- * although log time may run slow. So it never counts as new again.
+ * How long a request id is kept. After that, even a UUIDv7 dated ahead of log time is rejected as
+ * too old, although log time may run slow. So an expired id is never mistaken for a new one.
  */
 export function knownMs(): number {
   return (limits.onceWindowMs + limits.requestAheadMaxMs) / (1 - limits.logTimeSlewRatio);

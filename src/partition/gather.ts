@@ -1,15 +1,18 @@
-/** The first queue: operations are encoded into the open batch while the previous one commits. */
+/**
+ * The first stage of the write pipeline: encodes operations into the open batch while the previous
+ * batch commits.
+ */
 import { limits } from "../base/limits.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { OperationWriter } from "../machines/operation.ts";
 import { type OutcomeSink, BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, writeBatchHeader } from "./batch.ts";
 
-/** The gathered and uncommitted operations of all partitions of a node. */
+/** The gathered and uncommitted operations across all partitions of a node. */
 export interface PipelineLoad {
   bytes: number;
   operations: number;
-  /** Batches that have left the pipeline, ever. */
+  /** The total number of batches that have left the pipeline. */
   committed: number;
 }
 
@@ -31,7 +34,7 @@ export class Gather {
     return this.#waiting.count;
   }
 
-  /** Whether the batch holds as much as a batch may. */
+  /** Whether the open batch has reached its limit of bytes or operations. */
   get full(): boolean {
     return (
       this.writer.bytes >= limits.batchMaxBytes || this.#waiting.count >= limits.batchMaxOperations
@@ -43,7 +46,7 @@ export class Gather {
     if (this.writer.bytes === 0) this.writer.reserve(batchHeaderBytes);
   }
 
-  /** The operation just written waits for its outcome. */
+  /** Registers the sink for the outcome of the operation just written. */
   add(sink: OutcomeSink | undefined, tag: number): void {
     this.#waiting.add(sink, tag);
     this.#load.operations++;
@@ -51,7 +54,7 @@ export class Gather {
     this.#waiting.bytes = this.writer.bytes;
   }
 
-  /** Closes the batch; the next one begins. */
+  /** Closes the open batch, returns it, and starts a new one. */
   seal(header: Omit<BatchHeader, "count" | "format">): SealedBatch {
     const waiting = this.#waiting;
     const batch = this.writer.take();
@@ -60,7 +63,7 @@ export class Gather {
     return { batch, waiting };
   }
 
-  /** Answers all that has gathered with one outcome; nothing of it goes into the log. */
+  /** Rejects all gathered operations with one outcome. None of them enters the log. */
   refuse(outcome: ErrorOutcome): void {
     const waiting = this.#waiting;
     this.#waiting = new BatchWaiters();

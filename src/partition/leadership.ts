@@ -1,6 +1,7 @@
 /**
- * A leading partition's own duties: digests, `due` at the first deadline, forgetting request ids,
- * and declaring nodes dead. Made anew for each term that it leads; pending work ends with it.
+ * The duties of a partition's leader: proposing digests, proposing `due` at the earliest deadline,
+ * expiring request ids, and declaring nodes dead. A new object is created for each term as leader,
+ * and its pending work ends with that term.
  */
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
@@ -28,11 +29,13 @@ export class Leadership implements OutcomeSink {
   readonly #due: LogAlarm;
   readonly #forgetting: Forgetting;
   readonly #wall: WallDuties;
-  /** A digest or `due` of ours is not applied yet. */
+  /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
   #ended = false;
 
-  /** All up to the first entry of `term` is applied: log time goes on from the last timestamp. */
+  /**
+   * The log must be applied up to the first entry of `term`. Log time resumes from its last stamp.
+   */
   constructor(parts: LeadershipParts) {
     const { clock, logClock, moment, stack } = parts;
     this.term = parts.term;
@@ -47,7 +50,7 @@ export class Leadership implements OutcomeSink {
     this.#wall = new WallDuties(parts);
   }
 
-  /** Called whenever everything is applied and may be proposed. */
+  /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
   propose(): void {
     if (this.#ended) return;
     const { digest, moment, partition } = this.#parts;
@@ -63,13 +66,13 @@ export class Leadership implements OutcomeSink {
     this.#due.setNoLater(this.#nextDue());
   }
 
-  /** Called every second. Returns the nodes that are to be taken for dead. */
+  /** Called every second. Returns the nodes that should be declared dead. */
   look(living: readonly Silent[]): Silent[] {
     this.#wall.look();
     return this.#parts.silence?.look(living, this.#parts.stack.holdingNodes()) ?? [];
   }
 
-  /** Proposes nothing any more. */
+  /** Stops proposing, because this term of leadership is over. */
   end(): void {
     this.#ended = true;
     this.#due.clear();
@@ -77,21 +80,21 @@ export class Leadership implements OutcomeSink {
     this.#wall.end();
   }
 
-  /** Our operation has some outcome; it is proposed again if it is still needed. */
+  /** Called with any outcome of the pending operation. It is proposed again if still needed. */
   settle(): void {
     this.#proposing = false;
     this.#due.clear();
   }
 
-  /** Log time has jumped: alarms were set by a clock that knows nothing of it. */
+  /** Resets the alarm after log time has jumped, since timers do not follow the jump. */
   timeChanged(): void {
     this.#due.clear();
     if (this.#parts.partition.mayPropose && !this.#proposing) this.#due.set(this.#nextDue());
   }
 
   /**
-   * A restart resumes from the last stamp if the wall clock is behind it. So while deadlines are
-   * pending, the log is stamped regularly.
+   * The log time of the next `due` operation. If the wall clock is behind, a restart resumes from
+   * the log's last stamp. So in that case the log is stamped regularly while deadlines are pending.
    */
   #nextDue(): number {
     const { stack, logClock, moment } = this.#parts;

@@ -1,15 +1,17 @@
-/** Rings at one moment of log time. Log time may lag behind timers, so it is checked on waking. */
+/**
+ * An alarm for a moment in log time. Log time may lag behind timers, so it is checked on waking.
+ */
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 
-/** Log time, as stamped or as estimated here. */
+/** A source of log time: the leader's clock, or a follower's estimate of it. */
 export interface TimeLine {
   /** Milliseconds since 1970. */
   now(): number;
-  /** How long deadlines stay suspended; 0 = they are not. */
+  /** How much longer deadlines stay suspended, or 0 if they are not. */
   readonly restMs: number;
 }
 
-/** The alarm is reset this often, because wall clock steps too small to be jumps add up. */
+/** The timer is rearmed this often, because wall clock steps too small to count as jumps add up. */
 const timerMaxMs = 60_000;
 
 export class LogAlarm {
@@ -26,8 +28,8 @@ export class LogAlarm {
   }
 
   /**
-   * Rings once log time reaches `at`, but not during the rest after a jump. Infinity = never. Does
-   * nothing if it is already set to `at`.
+   * Sets the alarm to ring once log time reaches `at`, but not while deadlines are suspended after
+   * a jump. Infinity means never. Does nothing if the alarm is already set to `at`.
    */
   set(at: number): void {
     if (at === this.#at) return;
@@ -37,16 +39,16 @@ export class LogAlarm {
     if (at === Infinity) return;
     const leftMs = Math.max(0, at - this.#time().now());
     const { restMs } = this.#time();
-    const look = (): void => {
-      // The process may have stood still until now: sockets are read before anything ends.
-      if (restMs > 0) this.#clock.soon(() => this.#look(at));
-      else this.#look(at);
+    const onTimer = (): void => {
+      // The process may have been paused until now, so read the sockets before anything expires.
+      if (restMs > 0) this.#clock.soon(() => this.#check(at));
+      else this.#check(at);
     };
     const delayMs = Math.max(Math.min(leftMs, timerMaxMs), restMs);
-    this.#timer = checkAfter(this.#clock, delayMs, look, leftMs);
+    this.#timer = checkAfter(this.#clock, delayMs, onTimer, leftMs);
   }
 
-  /** As {@link set}, but an earlier moment stays: one needless ring is cheaper than many timers. */
+  /** Like {@link set}, but keeps an earlier moment: a needless ring is cheaper than many timers. */
   setNoLater(at: number): void {
     if (at < this.#at) this.set(at);
   }
@@ -56,8 +58,8 @@ export class LogAlarm {
     this.set(Infinity);
   }
 
-  #look(at: number): void {
-    // Set to another moment meanwhile.
+  #check(at: number): void {
+    // The alarm was set to another moment in the meantime.
     if (this.#at !== at) return;
     const isEarly = this.#time().now() < at || this.#time().restMs > 0;
     this.#at = Infinity;

@@ -1,12 +1,12 @@
 /**
- * Log time: the one time line for leases, delays, silences and expiries. Each batch is stamped with
- * it when ordered. It never goes back and never stands still:
+ * Log time: the single timeline for leases, delays, silence timeouts and expiries. Each batch is
+ * stamped with it when it is ordered. It never goes back and never stands still:
  *
  * - If the wall clock is ahead (a machine slept, a clock was corrected), log time jumps to it.
  * - If the wall clock is behind (a fast clock was corrected), log time runs at 15/16 of real speed
- *   until they meet, also across a restart.
+ *   until they meet, even across a restart.
  *
- * All partitions of a node share one clock, so a client that knows one stamp knows the time of all.
+ * All partitions of a node share one clock, so one stamp tells a client the time in all of them.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -19,14 +19,14 @@ export class LogClock {
   readonly #listeners = new Set<() => void>();
   #time: number;
   #monotonic: number;
-  /** Nothing is due before this moment of monotonic time. */
+  /** No deadline fires before this monotonic time. */
   #restEndsMs = 0;
   #ahead = false;
 
-  /** The wall clock counts up to monotonic time plus this. */
+  /** The wall clock is capped at monotonic time plus this offset. */
   #boundOffsetMs: number;
 
-  /** `isAmongOthers`: the wall clock counts only from the first {@link bound} on. */
+  /** With `isAmongOthers`, the wall clock is ignored until the first call of {@link bound}. */
   constructor(clock: Clock, isAmongOthers = false) {
     this.#clock = clock;
     this.#boundOffsetMs = isAmongOthers ? -Infinity : Infinity;
@@ -45,39 +45,45 @@ export class LogClock {
     const before = this.#time;
     const wall = Math.min(this.#clock.wallMs(), monotonic + this.#boundOffsetMs);
     this.#time = Math.max(wall, before + elapsed * (1 - limits.logTimeSlewRatio));
-    // A clock that postpones the regular readings never stalls.
+    // A clock with `afterOrLater` may postpone the regular readings, so a long gap is not a stall.
     const gapMaxMs = this.#clock.afterOrLater === undefined ? logClockLookMs : Infinity;
-    this.#look(before + Math.min(elapsed, gapMaxMs), wall);
+    this.#detectJump(before + Math.min(elapsed, gapMaxMs), wall);
     return Math.floor(this.#time);
   }
 
-  /** The other nodes' clocks allow `wallMs` now, and no more: one wrong clock ends no lease. */
+  /**
+   * Caps the wall clock at `wallMs`, the latest time that the other nodes' clocks support. This
+   * keeps one wrong clock from expiring leases.
+   */
   bound(wallMs: number): void {
     this.#boundOffsetMs = wallMs - this.#clock.monotonicMs();
   }
 
-  /** The log has a stamp of this time: log time goes on from there if it is behind. */
+  /** Advances log time to `timestamp`, a stamp found in the log, if it is behind. */
   reach(timestamp: number): void {
     const before = this.now();
     if (timestamp <= before) return;
     this.#time = timestamp;
-    this.#look(before, this.#clock.wallMs());
+    this.#detectJump(before, this.#clock.wallMs());
   }
 
   /**
-   * How long deadlines stay suspended after a jump; 0 = they are not. Meanwhile the requests that
-   * clients sent in time are read, such as acknowledgements and extensions.
+   * How much longer deadlines stay suspended after a jump, or 0 if they are not. The pause lets the
+   * node read requests that clients sent in time, such as acknowledgements and lease extensions.
    */
   get restMs(): number {
     return Math.max(0, this.#restEndsMs - this.#clock.monotonicMs());
   }
 
-  /** Whether the wall clock is behind: a restart could not tell the time since the last stamp. */
+  /**
+   * Whether log time is ahead of the wall clock. A restart then loses the time since the last
+   * stamp.
+   */
   get isAhead(): boolean {
     return this.#ahead;
   }
 
-  /** Tells `listener` a turn after a jump or a change of {@link isAhead}, to reset its alarms. */
+  /** Calls `listener` in the turn after a jump or a change of {@link isAhead}, to reset alarms. */
   watch(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -86,13 +92,13 @@ export class LogClock {
     this.#listeners.delete(listener);
   }
 
-  #look(expected: number, wall: number): void {
+  #detectJump(expected: number, wall: number): void {
     const jumped = this.#time > expected + limits.logTimeJumpMs;
     const ahead = this.#time > wall + limits.logTimeJumpMs;
     if (jumped) this.#restEndsMs = this.#monotonic + limits.logTimeRestMs;
     if (!jumped && ahead === this.#ahead) return;
     this.#ahead = ahead;
-    // Deferred: the caller may be in the middle of a change.
+    // Listeners are called later, because the caller may be in the middle of a state change.
     this.#clock.soon(() => {
       for (const listener of this.#listeners) listener();
     });

@@ -1,7 +1,7 @@
-/** The manifest's state beside the tables. */
+/** The part of a partition's state that is stored in the manifest instead of in tables. */
 import { TrubaError } from "../base/errors.ts";
 
-/** Whole numbers, all of them there since the first version. */
+/** The integer fields. Manifests of every version have them. */
 const counts = [
   "position",
   "number",
@@ -13,15 +13,17 @@ const counts = [
 ] as const;
 
 export interface ManifestState extends Readonly<Record<(typeof counts)[number], number>> {
-  /** Of the entry at `position`; without a token, the log's term at the checkpoint. */
+  /** The term of the entry at `position`. Without a token, the log's term at the checkpoint. */
   readonly term: number;
   /**
    * The log engine's token (configuration and more), in hex. Empty in early versions' manifests.
    */
   readonly token: string;
-  /** See `Writers.toString`. Empty in manifests of versions whose writers did not begin. */
+  /** See `Writers.toString`. Empty in manifests of versions that did not register writers. */
   readonly writers: string;
-  /** 1 = installed from a peer: this node's log may end before it, or conflict with it. */
+  /**
+   * 1 if installed from a peer, in which case this node's log may end earlier or conflict with it.
+   */
   readonly installed: 0 | 1;
 }
 
@@ -34,12 +36,12 @@ export function readManifestState(
   const damaged = (field: string, wanted: string): TrubaError =>
     new TrubaError(
       "DATADAMAGED",
-      `the manifest of partition ${partition} has ${field} = ${JSON.stringify(found.get(field))}, not ${wanted}`,
+      `the manifest of partition ${partition} has ${field} = ${JSON.stringify(found.get(field))}; expected ${wanted}`,
     );
   const count = (field: string): number => {
     const value = found.get(field);
     if (typeof value === "number" && Number.isSafeInteger(value)) return value;
-    throw damaged(field, "a whole number");
+    throw damaged(field, "an integer");
   };
   const token = found.get("token") ?? "";
   if (typeof token !== "string" || !/^([0-9a-f]{2})*$/.test(token)) throw damaged("token", "hex");

@@ -1,4 +1,4 @@
-/** A partition's state without a running node or a log: for backups of a folder, and restores. */
+/** A partition's state without a running node or a log, for offline backups and for restores. */
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { LogEntry } from "../log/shared-log.ts";
@@ -15,7 +15,9 @@ import { DigestCheck } from "./digest-check.ts";
 import type { ManifestState } from "./manifest-state.ts";
 import { Writers } from "./writers.ts";
 
-/** Remembered answers hold operation numbers in 48 bits; half of that range is left for writes. */
+/**
+ * Stored responses hold operation numbers in 48 bits. Half of that range is left for new writes.
+ */
 const numberMax = 2 ** 47;
 
 const noWaiters: OwnBatches = { waitingOf: () => undefined, passedOver() {}, poppedElsewhere() {} };
@@ -63,9 +65,9 @@ export class OfflinePartition {
   }
 
   /**
-   * Removes all that belongs to the cluster that the state came from. That cluster may have gone on
-   * after the backup, so `bump` operation numbers are skipped: its ids, leases, epochs and versions
-   * are not given out again. Throws TrubaError BADVALUE if too few numbers are left.
+   * Removes everything that ties the state to its original cluster. That cluster may have kept
+   * running after the backup, so `bump` operation numbers are skipped to avoid reusing its ids,
+   * leases, epochs and versions. Throws TrubaError BADVALUE if too few numbers are left.
    */
   detach(bump: number): void {
     const { moment } = this;
@@ -79,7 +81,7 @@ export class OfflinePartition {
     this.#digest.noted = { number: 0, digest: 0 };
   }
 
-  /** Begins with some rows of a detached partition, and goes on from its position and numbers. */
+  /** Copies some rows of a detached partition, and continues from its position and counters. */
   async inherit(parent: OfflinePartition, tables: readonly TableRows[]): Promise<void> {
     for (const { table, addresses } of tables) {
       for (const address of addresses) {
@@ -95,7 +97,7 @@ export class OfflinePartition {
     await this.state.touchAll(this.#environment.clock);
   }
 
-  /** Adds the changed rows to the checkpoint. The state may not be changed afterwards. */
+  /** Adds the changed rows to the checkpoint. The state must not be changed afterwards. */
   async write(log: Pick<ManifestState, "term" | "token" | "installed">): Promise<void> {
     const rows = this.state.freeze();
     await rows.sort(this.#environment.clock);

@@ -1,11 +1,11 @@
 /**
- * The second queue: sealed batches that have not come back from the log. They may be lost,
- * duplicated or reordered on the way, but the state applies each once and in order (writers.ts). So
- * missing batches are resent, and their waiters notice nothing.
+ * The second stage of the write pipeline: sealed batches that are not applied yet. They may be
+ * lost, duplicated or reordered in transit, but the state applies each once and in order
+ * (writers.ts). Missing batches can therefore be resent without their waiters noticing.
  *
- *     begins    it gets a writer number from the log, and a new one if its node is declared dead
- *     open      all batches are with the log: the next may be sealed
- *     closed    no leader is known, or the log has refused a batch: operations gather
+ *     begins    waits for a writer number from the log; again after its node is declared dead
+ *     open      the log has accepted all batches, so the next one may be sealed
+ *     closed    no leader is known, or the log rejected a batch; operations accumulate
  */
 import { must } from "../base/assert.ts";
 import { type Random, randomSafeInteger } from "../base/random.ts";
@@ -18,7 +18,7 @@ import { type BatchHeader, batchHeaderBytes, readBatchHeader, writeBatchHeader }
 import type { PipelineLoad, SealedBatch } from "./gather.ts";
 import { type Writers, writeBeginning } from "./writers.ts";
 
-/** Log time for a batch; 0 while somebody else stamps the log. */
+/** Provides the log time for a batch, or 0 while another replica stamps the log. */
 export interface Stamps {
   now(): number;
 }
@@ -28,27 +28,27 @@ export interface OutboxParts {
   readonly load: PipelineLoad;
   readonly node: number;
   readonly random: Random;
-  /** Asks for a turn, in which the log handles the appended batches. */
+  /** Requests a turn, in which the log processes the appended batches. */
   readonly wake: () => void;
 }
 
 export class Outbox {
   readonly #parts: OutboxParts;
-  /** Unique, because a new replica on this node reads its predecessor's batches in the log. */
+  /** A random name, so that a new replica on this node does not claim its predecessor's batches. */
   #name: number;
   readonly #batches = new Fifo<SealedBatch>();
-  /** See {@link Writers}; 0 = has not begun. */
+  /** The writer number (see {@link Writers}), or 0 before the log has assigned one. */
   #writer = 0;
-  /** Of the newest batch. */
+  /** The sequence number of the newest batch. */
   #sequence = 0;
-  /** So many of the oldest batches are with the log. */
+  /** How many of the oldest batches the log has accepted. */
   #sent = 0;
-  /** How often all were sent anew. */
+  /** How many times the pending batches have been resent. */
   #sending = 0;
-  /** Of the leader that has them. */
+  /** The term of the leader that the batches were sent to. */
   #term = 0;
-  /** The oldest batch when {@link look} was called last. */
-  #seen: SealedBatch | undefined;
+  /** The oldest pending batch at the previous call of {@link look}. */
+  #oldestAtLastTick: SealedBatch | undefined;
 
   constructor(parts: OutboxParts) {
     this.#parts = parts;
@@ -59,7 +59,7 @@ export class Outbox {
     return this.#writer;
   }
 
-  /** Batches that have not come back. */
+  /** The number of batches that are not applied yet. */
   get count(): number {
     return this.#batches.length;
   }
@@ -68,7 +68,7 @@ export class Outbox {
     return this.#batches.first?.batch;
   }
 
-  /** The next batch would go to the log at once. */
+  /** Whether the next batch would be sent to the log immediately. */
   get isOpen(): boolean {
     return this.#writer > 0 && this.#term > 0 && this.#sent === this.#batches.length;
   }
@@ -85,7 +85,7 @@ export class Outbox {
     };
   }
 
-  /** `sealed` has the header of {@link next}. */
+  /** Sends a batch to the log. Its header must come from {@link next}. */
   send(sealed: SealedBatch): void {
     this.#sequence++;
     this.#batches.push(sealed);
@@ -99,20 +99,22 @@ export class Outbox {
     this.#release(must(this.#batches.pop())).settleFrom(0, outcomeOf(refusal));
   }
 
-  /** The state has accepted a batch of ours. Returns its waiters. */
+  /** Called when the state accepts this writer's oldest batch. Returns the batch's waiters. */
   applied(): BatchWaiters {
-    const waiting = this.#release(must(this.#batches.shift(), "a batch of ours is applied once"));
+    const waiting = this.#release(
+      must(this.#batches.shift(), "no batch of this writer is pending"),
+    );
     if (this.#sent > 0) this.#sent--;
     return waiting;
   }
 
-  /** A batch of ours was skipped: it followed a lost one, or its writer had ended. */
+  /** Called when the state skips a batch of this writer. Resends if an earlier batch was lost. */
   passedOver({ sequence, sending }: BatchHeader, stamps: Stamps): void {
     const isGap = sequence > this.#sequence - this.#batches.length + 1;
-    if (isGap && sending === this.#sending) this.#sendAll(stamps);
+    if (isGap && sending === this.#sending) this.#resendAll(stamps);
   }
 
-  /** A writer has begun or ended, or the state was replaced. */
+  /** Updates the writer number after a writer began or ended, or the state was replaced. */
   noteWriters(writers: Writers, stamps: Stamps): void {
     const self = writers.named(this.#name);
     if ((self?.number ?? 0) === this.#writer) return;
@@ -120,21 +122,26 @@ export class Outbox {
     this.#sequence = (self?.sequence ?? 0) + this.#batches.length;
     if (this.#term === 0) return;
     if (this.#writer === 0) this.#begin(stamps);
-    else this.#sendAll(stamps);
+    else this.#resendAll(stamps);
   }
 
-  /** A peer's state was installed: our batches in it are done, but their outcomes are lost. */
+  /**
+   * Called after a peer's state was installed. This writer's batches that it includes are applied,
+   * but their outcomes are lost.
+   */
   replaced(writers: Writers, lost: ErrorOutcome): void {
     const { number, sequence } = writers.named(this.#name) ?? { number: 0, sequence: 0 };
     if (number === this.#writer)
       while (this.#batches.length > 0 && this.#sequence - this.#batches.length < sequence)
         this.applied().settleFrom(0, lost);
-    // Its writer has ended meanwhile, and the state does not say which batches came before the end.
+    // The writer has ended, and the state does not record which batches were applied before that.
     else if (this.#writer > 0) this.giveUp(lost);
     this.#term = 0;
   }
 
-  /** The log may have lost this writer's entries, and its number may be another's by now. */
+  /**
+   * Starts over as a new writer: the log may have lost this one's entries and reused its number.
+   */
   beginAnew(lost: ErrorOutcome): void {
     this.#name = randomSafeInteger(this.#parts.random);
     this.#writer = 0;
@@ -142,31 +149,35 @@ export class Outbox {
     this.giveUp(lost);
   }
 
-  /** The leader of this term takes batches; 0 = there is none. */
+  /**
+   * Sets the term of the leader that accepts batches, or 0 if there is none. Resends on a change.
+   */
   reached(term: number, stamps: Stamps): void {
     if (term === this.#term) return;
     this.#term = term;
     if (term === 0) return;
     if (this.#writer === 0) this.#begin(stamps);
-    else if (this.#batches.length > 0) this.#sendAll(stamps);
+    else if (this.#batches.length > 0) this.#resendAll(stamps);
   }
 
-  /** Called every second. `isOrdered`: accepted batches cannot be lost on the way. */
+  /**
+   * Called every second to resend stuck batches. With `isOrdered`, accepted ones cannot be lost.
+   */
   look(isOrdered: boolean, stamps: Stamps): void {
     const { first } = this.#batches;
-    const waits = first !== undefined && first === this.#seen;
-    this.#seen = first;
+    const isStuck = first !== undefined && first === this.#oldestAtLastTick;
+    this.#oldestAtLastTick = first;
     if (this.#term === 0) return;
     if (this.#writer === 0) this.#begin(stamps);
-    else if (this.#sent < this.#batches.length || (waits && !isOrdered)) this.#sendAll(stamps);
+    else if (this.#sent < this.#batches.length || (isStuck && !isOrdered)) this.#resendAll(stamps);
   }
 
-  /** The waiters are answered now. Their batches keep their sequences, and are sent again later. */
+  /** Settles the waiters now. Their batches keep their sequence numbers and are resent later. */
   dismiss(outcome: ErrorOutcome): void {
     for (let at = 0; at < this.#batches.length; at++) this.#batches.at(at).waiting.dismiss(outcome);
   }
 
-  /** Nothing comes back any more. */
+  /** Discards all pending batches, and settles their waiters with `outcome`. */
   giveUp(outcome: ErrorOutcome): void {
     this.#sent = 0;
     while (this.#batches.length > 0) this.applied().settleFrom(0, outcome);
@@ -196,13 +207,13 @@ export class Outbox {
       sending: this.#sending,
     };
     writeBatchHeader(batch, header, 1);
-    // If it is refused or lost the next look does it again.
+    // If this append is rejected or lost, the next tick retries it.
     log.append(batch);
     wake();
   }
 
-  /** Sends clones, because the earlier buffers may still be read. */
-  #sendAll(stamps: Stamps): void {
+  /** Resends all pending batches. It sends copies, because the log may still read the originals. */
+  #resendAll(stamps: Stamps): void {
     const timestamp = stamps.now();
     this.#sending++;
     this.#sent = 0;

@@ -1,6 +1,6 @@
 /**
- * The node's own operations on a partition: for ended connections, for a restart, and for
- * reconfigured kinds of sessions. They are proposed as soon as possible, and retried until done.
+ * Operations that the node itself proposes: after a disconnect, after a restart, and when session
+ * kinds are reconfigured. They are proposed as soon as possible, and retried until they complete.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -15,22 +15,22 @@ import type { Silent } from "./writers.ts";
 
 export interface OwnOperation {
   readonly code: number;
-  /** How many rows it will change, as far as is known now; without it, few. */
+  /** Estimates how many rows the operation will change. If absent, it changes only a few. */
   readonly rows?: (stack: MachineStack) => number;
   readonly encode: (writer: OperationWriter) => void;
 }
 
 export class OwnOperations implements OutcomeSink {
-  /** An operation has got an error since this was last cleared. */
+  /** Whether an operation has failed since this flag was last cleared. */
   hasFailed = false;
   #waiting: OwnOperation[] = [];
   readonly #proposed = new Map<number, OwnOperation>();
   #nextTag = 1;
 
-  /** Done before anything else. */
+  /** The initial operations, which must complete before the partition serves clients. */
   #first = new Set<OwnOperation>();
 
-  /** Whether all that has to be done first is done. */
+  /** Whether all initial operations have completed. */
   get begun(): boolean {
     return this.#first.size === 0;
   }
@@ -43,7 +43,7 @@ export class OwnOperations implements OutcomeSink {
     this.#waiting.push(operation);
   }
 
-  /** As {@link add}, but before all other operations; replaces those of an earlier call. */
+  /** Queues the initial operations ahead of all others, replacing those of an earlier call. */
   begin(operations: readonly OwnOperation[]): void {
     this.#waiting = [
       ...operations,
@@ -53,8 +53,8 @@ export class OwnOperations implements OutcomeSink {
   }
 
   /**
-   * Proposes all queued operations. Each entry changes about as many rows as one operation may;
-   * without a local `stack`, that cannot be judged.
+   * Proposes all queued operations. It splits them so that one entry changes about as many rows as
+   * a single operation may. Without a local `stack` there is no estimate, and nothing is split.
    */
   propose(partition: Proposing, stack?: MachineStack): void {
     if (this.#waiting.length === 0) return;
@@ -83,7 +83,7 @@ export class OwnOperations implements OutcomeSink {
   }
 }
 
-/** A connection has ended: its tasks and sessions are released. Body: the owner. */
+/** Releases the tasks and sessions of a connection that was lost. Body: the owner. */
 export function disconnected(owner: Owner): OwnOperation {
   return {
     code: operationCodes.disconnected,
@@ -92,17 +92,19 @@ export function disconnected(owner: Owner): OwnOperation {
   };
 }
 
-/** As {@link disconnected}, after an orderly end: the deliveries do not count. Feature level 2. */
+/**
+ * Like {@link disconnected}, for a clean close: the deliveries are not counted. Feature level 2.
+ */
 export function closed(owner: Owner): OwnOperation {
   return { ...disconnected(owner), code: operationCodes.closed };
 }
 
-/** A node stops in order: all its holdings are released uncounted. Feature level 2. */
+/** Releases all work of a node that stops cleanly, without counting deliveries. Feature level 2. */
 export function stopped(node: number): OwnOperation {
   return { ...restarted(node, noRun), code: operationCodes.stopped };
 }
 
-/** A node has started: the holdings of its earlier runs are released. Body: f64 node, f64 run. */
+/** Releases the work that a node held before it restarted. Body: f64 node, f64 run. */
 export function restarted(node: number, run: number): OwnOperation {
   return {
     code: operationCodes.restarted,
@@ -115,8 +117,8 @@ export function restarted(node: number, run: number): OwnOperation {
 }
 
 /**
- * A node is declared dead: its clients' tasks and sessions are released. Body: f64 node, f64 number
- * of its writer, f64 sequence of its last seen batch.
+ * Declares a node dead, and releases its clients' tasks and sessions. Body: f64 node, f64 number of
+ * its writer, f64 sequence of its last seen batch.
  */
 export function ended({ node, number, sequence }: Silent): OwnOperation {
   return {
@@ -131,14 +133,14 @@ export function ended({ node, number, sequence }: Silent): OwnOperation {
 }
 
 /**
- * The replica of a running node has moved away. Its writer ends, and its clients keep their work.
- * Feature level 2. Body: as in {@link ended}.
+ * Ends the writer of a running node whose replica has moved away. The node's clients keep their
+ * work. Feature level 2. Body: as in {@link ended}.
  */
 export function writerLeft(writer: Silent): OwnOperation {
   return { code: operationCodes.writerLeft, encode: ended(writer).encode };
 }
 
-/** This replica's digest in a dispute. Body: f64 number of the operation, f64 digest. */
+/** Reports this replica's digest in a dispute. Body: f64 number of the operation, f64 digest. */
 export function digestSaid({ number, digest }: NotedDigest): OwnOperation {
   return {
     code: operationCodes.digestSaid,

@@ -1,14 +1,14 @@
 /**
- * One replica of a partition: an operation's path from gather to answer, over a log and a state.
- * The stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file orders them, and
- * refuses operations before the log.
+ * One replica of a partition: the write pipeline from submission to response, over a log and a
+ * state. The stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file coordinates
+ * them, and rejects operations that must not enter the log.
  *
- *     loads     applies the log, until this run of the node has begun to write (writers.ts)
- *     serves    takes operations; without a known leader they gather, for a while
+ *     loads     applies the log until this process is registered as a writer (writers.ts)
+ *     serves    accepts operations; without a known leader they are held for a limited time
  *     leads     its log leads; it also proposes the leader's own operations (leadership.ts)
  *
- * One object holds one state, which only moves forward. When a peer's checkpoint replaces the
- * state, a new object takes over, with all waiters.
+ * Each object holds one state, which only moves forward. When a peer's checkpoint replaces the
+ * state, a new object takes over, along with all waiters.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -70,65 +70,65 @@ export interface PartitionParts {
   readonly log: SharedLog;
   readonly store: CheckpointStore;
   readonly clock: Clock;
-  /** Of the node. */
+  /** The log clock shared by all partitions of the node. */
   readonly logClock: LogClock;
   readonly random: Random;
   readonly logger: Logger;
   readonly load: PipelineLoad;
   readonly node: number;
-  /** This run of the node: no other run of any node has the same. */
+  /** Identifies this process of the node. It is unique across all nodes and restarts. */
   readonly run: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
   readonly idRoom: RequestIdRoom;
   readonly runCounters?: RunCounters;
-  /** How this node knows of the others; absent: it is alone. */
+  /** Reports the liveness of other nodes. Absent on a standalone node. */
   readonly watch?: NodeWatch | undefined;
-  /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
+  /** The configured session kinds. If absent, the kinds in the state are kept. */
   readonly kinds?: readonly KindSettings[] | undefined;
-  /** The feature level that the partition is to reach; absent: its level stays. */
+  /** The feature level that the partition should reach. If absent, its level is kept. */
   readonly targetLevel?: () => number;
-  /** This node is declared dead (`isDone`), or soon will be: clients lose leases and sessions. */
+  /** Called when this node is declared dead (`isDone`) or soon will be: clients lose their work. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
-  /** News for a holder on any node, told after the answers of the same entry. */
+  /** Delivers a notice for a holder on any node. Called after the outcomes of the same entry. */
   readonly onNotice?: (partition: number, owner: Owner, notice: Notice) => void;
-  /** Those of an earlier replica of the partition on this node, or of its absence. */
+  /** Waiters to take over from this node's previous Partition object, even an absent one. */
   readonly waiters?: Waiters | undefined;
-  /** Asks for a turn of the node: something was gathered. */
+  /** Requests a turn of the node, because operations were gathered. */
   readonly wake: () => void;
 }
 
-/** Operations. */
+/** Histogram buckets for the number of operations per batch. */
 const batchBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096, 8_192];
 
 const unstamped: Stamps = { now: () => 0 };
 
-const stopped = errorOutcome("STOPPED", "the copy of the partition has stopped");
+const stopped = errorOutcome("STOPPED", "the partition's replica has stopped");
 
 const undecided = errorOutcome(
   "UNKNOWNOUTCOME",
-  "a majority of the copies cannot be reached; the write had left this node, and may be done when they are back",
+  "a majority of the replicas cannot be reached; the write was already sent and may be applied when they return",
 );
 
 export class Partition implements Proposing {
   readonly id: number;
   readonly log: SharedLog;
   readonly state: State;
-  /** This node has no replica of the partition. */
+  /** Whether this node has no replica of the partition. */
   readonly isAbsent: boolean;
   readonly checkpointer: Checkpointer;
-  /** Pops, takes and subscriptions that wait here. */
+  /** The pops, takes and subscriptions that wait for work in this partition. */
   readonly waiters: Waiters;
-  /** Operations in each batch that this object has sealed. */
+  /** The number of operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
-  /** There may be something to apply, or to propose: {@link applyCommitted} should be called. */
+  /** Whether {@link applyCommitted} should be called: there may be work to apply or propose. */
   hasNews = true;
   #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
-  /** {@link Writers.changes}, as far as this has looked. */
+  /** The value of {@link Writers.changes} that was last handled. */
   #writersSeen = 0;
   readonly #gather: Gather;
   readonly #outbox: Outbox;
@@ -136,20 +136,20 @@ export class Partition implements Proposing {
   readonly #own: OwnOperations;
   readonly #apply: Apply;
   readonly #digest: DigestCheck;
-  /** Log time while others stamp the log. */
+  /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
   readonly #followedLine: TimeLine;
-  /** While it leads. */
+  /** Set while this replica is the leader. */
   #leadership: Leadership | undefined;
-  /** The log's role or term may have changed since the last {@link #observe}. */
+  /** Whether the log's role or term may have changed since the last {@link #observe}. */
   #changed = true;
   #stopped = false;
-  /** Another object replaces it, now or soon: this one applies and proposes nothing more. */
+  /** Whether another object replaces this one, which then applies and proposes nothing more. */
   #replaced = false;
-  /** This run of the node has begun to write, and its initial operations are done. */
+  /** Whether this process is registered as a writer and its initial operations have completed. */
   #hasBegun = false;
-  /** Consecutive looks that found no leader. */
-  #leaderlessLooks = 0;
+  /** The number of consecutive ticks without a known leader. */
+  #leaderlessTicks = 0;
   readonly #onTimeChange = (): void => {
     this.#leadership?.timeChanged();
     this.waiters.timeChanged();
@@ -163,7 +163,7 @@ export class Partition implements Proposing {
     poppedElsewhere: (queue, count) => this.waiters.poppedElsewhere(queue, count),
   };
 
-  /** `before`: the replaced object, whose waiters move here. */
+  /** `before` is the object being replaced. Its waiters move to the new one. */
   constructor(parts: PartitionParts, before?: Partition) {
     this.id = parts.id;
     this.log = parts.log;
@@ -220,13 +220,13 @@ export class Partition implements Proposing {
     });
   }
 
-  /** Throws TrubaError NOTLEADER without a replica: an empty state would answer "not found". */
+  /** Throws TrubaError NOTLEADER without a replica: an empty state would report "not found". */
   get stack(): MachineStack {
     if (this.isAbsent) throw errorOf(this.#noReplica());
     return this.#stack;
   }
 
-  /** Why operations are refused before the log; `undefined` = they are not. */
+  /** The reason why new operations are rejected, or `undefined` if they are accepted. */
   get refusal(): WriteRefusal | undefined {
     return this.#refusal;
   }
@@ -254,7 +254,7 @@ export class Partition implements Proposing {
     return this.#moment.timestamp;
   }
 
-  /** Equal on all replicas that have applied the same. */
+  /** The state's digest. It is equal on all replicas that have applied the same entries. */
   get digest(): number {
     return this.#apply.digest;
   }
@@ -269,28 +269,30 @@ export class Partition implements Proposing {
     return [...this.#writers.living];
   }
 
-  /** Whether operations have gathered that no batch holds yet. */
+  /** Whether any gathered operations are not sealed into a batch yet. */
   get gathered(): boolean {
     return this.#gather.count > 0;
   }
 
-  /** Whether every operation taken was answered. */
+  /** Whether every accepted operation has received its outcome. */
   get idle(): boolean {
     return this.#gather.count === 0 && this.#outbox.count === 0;
   }
 
-  /** Whether it leads, and a batch of its own is not applied yet. */
+  /** Whether this replica leads and one of its own batches is not applied yet. */
   get isCommitting(): boolean {
     return this.#leadership !== undefined && this.#outbox.count > 0;
   }
 
-  /** Whether it takes operations, or at least serves correct reads while it may not write. */
+  /**
+   * Whether this replica accepts operations, or at least serves reads while writes are rejected.
+   */
   get serves(): boolean {
     if (this.#hasBegun) return true;
     return this.#leadership !== undefined && !this.admitsOwn && this.#newKinds === undefined;
   }
 
-  /** The term that it leads, until it notices that its log has stopped leading; 0 = none. */
+  /** The term in which this replica leads, or 0. It may lag behind the log's loss of leadership. */
   get ledTerm(): number {
     return this.#leadership?.term ?? 0;
   }
@@ -299,7 +301,7 @@ export class Partition implements Proposing {
     return this.#leadership === undefined ? this.#followedLine : this.#parts.logClock;
   }
 
-  /** Corrects a follower's estimate, which in an idle partition follows its own clocks. */
+  /** Corrects a follower's estimate of log time, which drifts while the partition is idle. */
   heardTime(logMs: number): void {
     this.#followed.stamped(logMs, this.#followed.moment(), true);
   }
@@ -308,43 +310,45 @@ export class Partition implements Proposing {
     return this.#leadership === undefined ? unstamped : this.#parts.logClock;
   }
 
-  /** The configured kinds of sessions, if they differ from the state's for this node. */
+  /** The configured session kinds, if they differ from those that the state has for this node. */
   get #newKinds(): readonly KindSettings[] | undefined {
     const { kinds, node } = this.#parts;
     return kinds !== undefined && this.#stack.sessions.kindsDiffer(kinds, node) ? kinds : undefined;
   }
 
-  /** Loads the checkpoint; the log goes on from there. Throws TrubaError DATADAMAGED. */
+  /** Loads the checkpoint and positions the log after it. Throws TrubaError DATADAMAGED. */
   async load(): Promise<void> {
     const loaded = await this.checkpointer.load();
     this.log.readFrom(this.#moment.position, loaded?.token, loaded?.installed);
   }
 
-  /** As {@link load}, for a peer's checkpoint: the running log is reset to continue after it. */
+  /** Like {@link load}, for a peer's checkpoint: the running log is reset to continue after it. */
   async loadInstalled(): Promise<void> {
-    const loaded = must(await this.checkpointer.load(), "a peer's checkpoint has a token");
+    const loaded = must(await this.checkpointer.load(), "a peer's checkpoint lacks a token");
     await this.log.resetTo(this.#moment.position, loaded.token);
-    const text = "the write was done, and what it answered went with a state that was replaced";
+    const text = "the write was applied, but its result was lost when a checkpoint was installed";
     this.#outbox.replaced(this.#writers, errorOutcome("UNKNOWNOUTCOME", text));
   }
 
-  /** This object has replaced its predecessor. A read released earlier would see the old state. */
+  /** Releases pending reads. Call it after the takeover, or they would see the old state. */
   releaseReads(): void {
     this.#barriers.applied(this.#moment.position);
   }
 
-  /** As {@link load}, in the place of an abandoned state: the log may go back. */
+  /** Like {@link load}, but replaces an abandoned state, so the log's position may go back. */
   async loadAnew(): Promise<void> {
     const loaded = await this.checkpointer.load();
     this.#barriers.applied(this.#moment.position);
     await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
     if (this.#newKinds === undefined) return;
-    // The log may have lost this node's kinds. Clients must not hear that there are none.
+    // The log may have lost this node's session kinds. Stop serving until they are written again.
     this.#hasBegun = false;
-    this.#gather.refuse(must(this.#whyNotTaken()));
+    this.#gather.refuse(must(this.#whyRejected()));
   }
 
-  /** Whether the node's own operations are allowed: on a full disk too, since they end waits. */
+  /**
+   * Whether the node's own operations are allowed. They are on a full disk, as they release work.
+   */
   get admitsOwn(): boolean {
     return this.#refusal === undefined || this.#refusal.admits !== undefined;
   }
@@ -354,17 +358,17 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Why an operation is refused now, or `undefined`. Call it before writing the operation, and
-   * after checking the node's room (node/room.ts).
+   * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
+   * operation, and after checking the node's capacity (node/room.ts).
    */
   admit(growth: Growth = growths.data, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {
-      // A repeated request adds nothing, and its client needs the first answer.
+      // A retried request adds no data, and its client needs the original response.
       const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
       const needed = isRepeat ? Math.min(growth, growths.settings) : growth;
       if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
     }
-    const refusal = this.#whyNotTaken();
+    const refusal = this.#whyRejected();
     if (refusal !== undefined) return refusal;
     const { idRoom } = this.#parts;
     if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
@@ -373,9 +377,9 @@ export class Partition implements Proposing {
   }
 
   /**
-   * A linearizable read: resolves when the state holds every write acknowledged before the call.
-   * Another object may hold the state by then. Rejects with TrubaError NOTLEADER, NOQUORUM or
-   * STOPPED.
+   * A barrier for linearizable reads: resolves once the state holds every write acknowledged before
+   * the call. Another object may own the state by then. Rejects with TrubaError NOTLEADER, NOQUORUM
+   * or STOPPED.
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
@@ -389,7 +393,7 @@ export class Partition implements Proposing {
     this.wake();
   }
 
-  /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
+  /** Submits an operation. Its outcome goes to `sink`, synchronously if it is rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth = this.#refusal === undefined ? growths.data : growthOfOperation(operation);
     const refusal =
@@ -399,7 +403,7 @@ export class Partition implements Proposing {
     this.enqueue(sink, tag);
   }
 
-  /** As {@link submit}, for a forwarded operation or group. */
+  /** Like {@link submit}, for an operation or group that another node encoded and forwarded. */
   submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
     const refusal = this.admit(growth, requestIdIn(bytes)) ?? this.whyUnsupported(level);
     if (refusal !== undefined) return sink.settle(tag, refusal);
@@ -407,7 +411,9 @@ export class Partition implements Proposing {
     this.enqueue(sink, tag);
   }
 
-  /** As {@link submit}, for rare operations. Rejects with a TrubaError if it is refused. */
+  /**
+   * A promise form of {@link submit}, for rare operations. Rejects with a TrubaError on failure.
+   */
   async execute(operation: Operation): Promise<Outcome> {
     const outcome = await new Promise<Outcome>((resolve) => {
       this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
@@ -416,7 +422,7 @@ export class Partition implements Proposing {
     return outcome;
   }
 
-  /** As {@link submit}: the outcome is `group`, `aborted` or `error`. */
+  /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth = this.#refusal === undefined ? growths.data : growthOfGroup(group.operations());
     let refusal = this.admit(growth, requestId);
@@ -428,20 +434,20 @@ export class Partition implements Proposing {
     this.enqueue(onlyReads ? readingSink(sink) : sink, tag);
   }
 
-  /** The writer for an operation after {@link admit}; {@link enqueue} must follow in this turn. */
+  /** Returns the writer for an admitted operation. {@link enqueue} must follow in the same turn. */
   open(): OperationWriter {
     this.#gather.open();
     return this.#gather.writer;
   }
 
-  /** The operation just written waits for its outcome. */
+  /** Registers the sink for the outcome of the operation just written. */
   enqueue(sink: OutcomeSink | undefined, tag: number): void {
     this.#gather.add(sink, tag);
     if (this.#gather.full) this.seal();
     this.#parts.wake();
   }
 
-  /** Closes the batch that has gathered and hands it to the log, if that takes it. */
+  /** Closes the open batch and sends it to the log, unless the log cannot accept it now. */
   seal(): void {
     if (this.#gather.count === 0 || !this.#outbox.isOpen) return;
     this.batches.observe(this.#gather.count);
@@ -450,13 +456,13 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Applies committed entries while another one like the last would end before `deadlineMs`
-   * (monotonic). Returns whether all are applied.
+   * Applies committed entries until another step as slow as the last one would miss `deadlineMs`
+   * (monotonic time). Returns whether all entries are applied.
    */
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
     this.hasNews = false;
     if (this.#replaced) return true;
-    // A leader takes entries one by one, so that a slow entry does not bring others along.
+    // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
     const { clock } = this.#parts;
     for (let sinceMs = startMs, nowMs = sinceMs; ; sinceMs = nowMs) {
@@ -475,48 +481,48 @@ export class Partition implements Proposing {
     return true;
   }
 
-  /** Called every second: resends lost batches, and refuses operations that find no leader. */
+  /** Called every second. Resends lost batches, and rejects operations if there is no leader. */
   look(): void {
     if (this.#stopped || this.#replaced) return;
     this.#gather.writer.arenas.clear();
     this.#outbox.look(this.#leadership !== undefined, this.#stamps);
-    this.#leaderlessLooks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessLooks + 1;
-    // A database that is away comes back within a failover, so there the writes wait for it.
+    this.#leaderlessTicks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
+    // An unavailable database returns after its failover, so with a database sent writes wait.
     if (this.#isLeaderless && this.log.outage === undefined) this.#outbox.dismiss(undecided);
     if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
     const { watch, onCutOff } = this.#parts;
-    // One look may fall into an ordinary election.
-    if (this.#leaderlessLooks === Math.max(2, Math.ceil((watch?.deadAfterLooks ?? Infinity) / 2)))
+    // Wait for at least two ticks: a single leaderless tick may be an ordinary election.
+    if (this.#leaderlessTicks === Math.max(2, Math.ceil((watch?.deadAfterLooks ?? Infinity) / 2)))
       onCutOff?.(this.id, false);
     if (this.#leadership === undefined) return;
     const { writers } = this;
     for (const silent of this.#leadership.look(writers)) this.propose(ended(silent));
     if (!this.mayPropose) return;
     for (const operation of this.#levelChanges()) this.propose(operation);
-    // Writers are the quorum of a dispute about the digest, so a former replica must not count.
+    // Writers form the quorum in a digest dispute, so a former replica must not remain one.
     for (const writer of writers)
       if (this.level >= 2 && watch?.hasReplica?.(writer.node, this.id) === false)
         this.propose(writerLeft(writer));
   }
 
-  /** Proposes nothing any more, and leads no more. */
+  /** Stops proposing and leading, and rejects all waiters. */
   stop(): void {
     this.#halt();
     this.waiters.refuseAll(stopped);
   }
 
-  /** The node has stopped: gathered operations get STOPPED, those in the log UNKNOWNOUTCOME. */
+  /** Stops the partition. Gathered operations get STOPPED, and sent ones UNKNOWNOUTCOME. */
   fail(): void {
     this.stop();
     this.#gather.refuse(
-      errorOutcome("STOPPED", "the node has stopped; the operation was not done"),
+      errorOutcome("STOPPED", "the node has stopped; the operation was not applied"),
     );
     this.#outbox.giveUp(
       errorOutcome("UNKNOWNOUTCOME", "the node stopped before the write was confirmed"),
     );
   }
 
-  /** Pauses until an object with a peer's state replaces this one. Operations gather meanwhile. */
+  /** Pauses until an object with a peer's state replaces this one. New operations accumulate. */
   freeze(): void {
     this.#replaced = true;
     this.#parts.logClock.unwatch(this.#onTimeChange);
@@ -525,7 +531,9 @@ export class Partition implements Proposing {
     this.checkpointer.stop();
   }
 
-  /** As {@link freeze}, when the log does not continue this state: batches and reads end here. */
+  /**
+   * Like {@link freeze}, if the log does not continue this state. Pending writes and reads fail.
+   */
   abandon(): void {
     this.freeze();
     const text = "the node had to load a checkpoint before the write was confirmed";
@@ -533,19 +541,17 @@ export class Partition implements Proposing {
     this.#barriers.rejectAll(errorOf(this.#noLeader()));
   }
 
-  /** This replica goes: answers all that is in hand, applies and writes nothing any more. */
+  /** Retires this replica: fails all pending operations, and applies and writes nothing more. */
   retire(why: string): void {
     if (this.waiters.isForwarded) this.#halt();
     else this.stop();
     this.freeze();
     this.#parts.idRoom.note(this.id, 0);
     this.#gather.refuse(errorOutcome("NOTLEADER", why, limits.notLeaderRetryAfterMs));
-    this.#outbox.giveUp(
-      errorOutcome("UNKNOWNOUTCOME", `${why} before it was known whether the write was confirmed`),
-    );
+    this.#outbox.giveUp(errorOutcome("UNKNOWNOUTCOME", `${why} before the write was confirmed`));
   }
 
-  /** Asks for a turn, in which {@link applyCommitted} makes the pending proposals. */
+  /** Requests a turn, in which {@link applyCommitted} makes the pending proposals. */
   wake(): void {
     this.hasNews = true;
     this.#parts.wake();
@@ -553,7 +559,7 @@ export class Partition implements Proposing {
 
   mustTake(): void {
     if (this.serves && !this.#stopped) return;
-    throw errorOf(must(this.#whyNotTaken(), "a partition that serves nobody says why"));
+    throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
   }
 
   #halt(): void {
@@ -586,7 +592,7 @@ export class Partition implements Proposing {
     this.#outbox.noteWriters(this.#writers, this.#stamps);
     if (before > 0 && this.#outbox.writer === 0) this.#parts.onCutOff?.(this.id, true);
     if (this.#outbox.writer > 0 && this.#outbox.writer !== before)
-      this.#own.begin(this.#beginnings());
+      this.#own.begin(this.#initialOperations());
   }
 
   #propose(): void {
@@ -596,7 +602,7 @@ export class Partition implements Proposing {
     this.#leadership?.propose();
   }
 
-  /** Reacts to a change of leadership. Called once all entries given by the log are applied. */
+  /** Reacts to a change of leadership. Called once all entries returned by the log are applied. */
   #observe(): void {
     this.#changed = false;
     if (this.#stopped) return;
@@ -621,18 +627,20 @@ export class Partition implements Proposing {
       });
     }
     const { reachedTerm } = this.log;
-    if (reachedTerm > 0) this.#leaderlessLooks = 0;
+    if (reachedTerm > 0) this.#leaderlessTicks = 0;
     if (this.admitsOwn) this.#outbox.reached(reachedTerm, this.#stamps);
     else this.#changed = true;
   }
 
-  /** Before a node serves: releases its earlier runs' work, and sets the level and its kinds. */
-  #beginnings(): OwnOperation[] {
+  /**
+   * The initial operations: release work held before a restart, set the level and session kinds.
+   */
+  #initialOperations(): OwnOperation[] {
     const { node, run } = this.#parts;
     const kinds = this.#newKinds;
     const { queues, sessions } = this.#stack;
     const holds = queues.totals.leased + sessions.totals.active > 0;
-    // That work is released by the rules of the level at which it was taken.
+    // Release first: the work must be released by the rules of the level at which it was taken.
     const operations = [...(holds ? [restarted(node, run)] : []), ...this.#levelChanges()];
     if (kinds !== undefined) operations.push(kindsOperation(kinds, node));
     return operations;
@@ -643,40 +651,40 @@ export class Partition implements Proposing {
     return target > this.level ? [levelOperation(target)] : [];
   }
 
-  /** Until the partition has applied a level, its log may be read by versions without it. */
+  /** Rejects an operation above the applied feature level, as older versions may read the log. */
   whyUnsupported(needed: number): ErrorOutcome | undefined {
     if (needed <= this.level) return undefined;
     const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
     return errorOutcome("NOTSUPPORTED", text);
   }
 
-  /** Nobody has led for longer than operations wait for it. */
+  /** Whether there has been no leader for longer than operations wait for one. */
   get #isLeaderless(): boolean {
-    return this.#leaderlessLooks >= limits.leaderlessMaxLooks;
+    return this.#leaderlessTicks >= limits.leaderlessMaxLooks;
   }
 
-  #whyNotTaken(): ErrorOutcome | undefined {
+  #whyRejected(): ErrorOutcome | undefined {
     if (this.#stopped) return stopped;
     if (this.isAbsent) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
     if (!this.serves)
       return errorOutcome(
         "LOADING",
-        `this copy of partition ${this.id} is being brought up to date`,
+        `this replica of partition ${this.id} is still catching up`,
         limits.notLeaderRetryAfterMs,
       );
     if (!this.#gather.full || this.#outbox.isOpen) return undefined;
-    const text = `partition ${this.id} has as much in hand as it may while its log takes nothing; nothing of the request was done`;
+    const text = `too many pending writes: the log of partition ${this.id} is not accepting entries; nothing was done`;
     return errorOutcome("OVERLOADED", text, limits.overloadedRetryAfterMs);
   }
 
   #noReplica(): ErrorOutcome {
-    const text = `this node has no copy of partition ${this.id}`;
+    const text = `this node has no replica of partition ${this.id}`;
     return errorOutcome("NOTLEADER", text, limits.notLeaderRetryAfterMs);
   }
 
   #noLeader(): ErrorOutcome {
-    const noMajority = `partition ${this.id} has no leader: a majority of its copies cannot be reached`;
+    const noMajority = `partition ${this.id} has no leader: a majority of its replicas cannot be reached`;
     const text = `${this.log.outage ?? noMajority}; nothing was done`;
     return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
   }

@@ -1,4 +1,4 @@
-/** A partition, as seen by its parts that propose operations. */
+/** The interface of a partition for the components that propose operations. */
 import type { Growth } from "../machines/growth.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { OperationWriter } from "../machines/operation.ts";
@@ -7,32 +7,33 @@ import type { TimeLine } from "./log-alarm.ts";
 
 export interface Proposing {
   /**
-   * Throws TrubaError NOTLEADER, LOADING or STOPPED if waiters are refused. No leader is needed.
+   * Throws TrubaError NOTLEADER, LOADING or STOPPED unless the partition accepts waiters. It needs
+   * no leader for that.
    */
   mustTake(): void;
-  /** Operations may be proposed now, and go to the log at once. */
+  /** Whether operations may be proposed now, and would go to the log immediately. */
   readonly mayPropose: boolean;
-  /** Log time, as far as it is known here. */
+  /** This replica's estimate of log time. */
   readonly time: TimeLine;
   open(): OperationWriter;
   enqueue(sink: OutcomeSink, tag: number): void;
-  /** Ends the entry, so that a slow operation does not hold up later ones. */
+  /** Closes the current batch, so that a slow operation does not delay later ones. */
   seal(): void;
-  /** Asks for a turn, in which pending proposals are made. */
+  /** Requests a turn, in which pending proposals are made. */
   wake(): void;
 }
 
-/** An operation or a group that another node has encoded, with what its admission needs. */
+/** An operation or group encoded by another node, with the facts needed to admit it. */
 export interface EncodedOperation {
   readonly bytes: Buffer;
   readonly growth: Growth;
-  /** The feature level that it needs. */
+  /** The feature level that the operation requires. */
   readonly level: number;
 }
 
-/** Why a partition takes no operations, as its node says. */
+/** The node's reason why a partition must reject operations. */
 export interface WriteRefusal {
   readonly outcome: ErrorOutcome;
-  /** Operations up to this growth are still done; `undefined`: none is. */
+  /** Operations up to this growth are still accepted. If `undefined`, none are. */
   readonly admits: Growth | undefined;
 }

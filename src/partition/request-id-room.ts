@@ -1,9 +1,9 @@
 /**
- * A node's memory budget for request ids. No id is forgotten early, so when it is full, new
- * requests with ids wait. If it stays full they are refused before the log, surely not done.
+ * A node's memory budget for request ids. Ids never expire early, so when the budget is exhausted,
+ * new requests with ids wait. If it stays exhausted, they are rejected before they reach the log.
  *
- * An eighth is reserved for the ids of Truba's library, which are small and made all the time. So
- * workers go on acknowledging when other clients have filled the rest.
+ * An eighth is reserved for the ids of Truba's client library, which are small and frequent. This
+ * lets workers keep acknowledging tasks when other clients have used up the rest.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -16,9 +16,9 @@ export class RequestIdRoom {
   readonly #clock: Clock;
   readonly #maxBytes: number;
   #bytes = 0;
-  /** By partition. */
-  readonly #parts: number[] = [];
-  /** Monotonic time since when ids of others have no room; Infinity while they have. */
+  /** The bytes used by each partition. */
+  readonly #bytesByPartition: number[] = [];
+  /** The monotonic time since which the unreserved budget is exhausted; Infinity if it is not. */
   #fullSinceMs = Infinity;
   #waiting: (() => void)[] = [];
   readonly #id = new RequestIdReader();
@@ -28,12 +28,12 @@ export class RequestIdRoom {
     this.#maxBytes = maxBytes;
   }
 
-  /** Whether {@link isFull} has to be asked. */
+  /** Whether the unreserved budget is exhausted, so that {@link isFull} must be checked. */
   get isTight(): boolean {
     return this.#fullSinceMs < Infinity;
   }
 
-  /** Whether this id, if new, must {@link wait}. Requests already admitted are still taken. */
+  /** Whether a new request with this id must {@link wait}. Admitted requests are not affected. */
   isFull(id: string | Buffer): boolean {
     if (!this.isTight) return false;
     if (this.#bytes >= this.#maxBytes) return true;
@@ -42,10 +42,10 @@ export class RequestIdRoom {
     return this.#id.counter === 0;
   }
 
-  /** Records the bytes that a partition's ids take now. */
+  /** Records how many bytes a partition's ids currently use. */
   note(partition: number, bytes: number): void {
-    this.#bytes += bytes - (this.#parts[partition] ?? 0);
-    this.#parts[partition] = bytes;
+    this.#bytes += bytes - (this.#bytesByPartition[partition] ?? 0);
+    this.#bytesByPartition[partition] = bytes;
     if (this.#bytes >= this.#maxBytes * (1 - libraryShare)) {
       if (!this.isTight) this.#fullSinceMs = this.#clock.monotonicMs();
       return;
@@ -54,30 +54,32 @@ export class RequestIdRoom {
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const go of waiting) go();
+    for (const resume of waiting) resume();
   }
 
-  /** Resolves when there is room, or after {@link limits.requestIdWaitMaxMs} without any. */
+  /**
+   * Resolves when capacity is available, or after {@link limits.requestIdWaitMaxMs} without any.
+   */
   wait(): Promise<void> {
     const leftMs = this.#fullSinceMs + limits.requestIdWaitMaxMs - this.#clock.monotonicMs();
     if (!this.isTight || leftMs <= 0) return Promise.resolve();
     return new Promise((resolve) => {
-      const go = (): void => {
+      const resume = (): void => {
         timer.cancel();
         resolve();
       };
       const timer = this.#clock.after(leftMs, () => {
-        this.#waiting = this.#waiting.filter((each) => each !== go);
+        this.#waiting = this.#waiting.filter((each) => each !== resume);
         resolve();
       });
-      this.#waiting.push(go);
+      this.#waiting.push(resume);
     });
   }
 
   refusal(): ErrorOutcome {
     return errorOutcome(
       "OVERLOADED",
-      `the request ids of the last ten minutes take ${this.#bytes} bytes; the limit (request-ids-bytes) is ${this.#maxBytes}. Nothing of the request was done`,
+      `the request ids of the last ten minutes use ${this.#bytes} bytes; the limit (request-ids-bytes) is ${this.#maxBytes}; nothing was done`,
       limits.requestIdRetryAfterMs,
     );
   }

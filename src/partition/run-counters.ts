@@ -1,6 +1,7 @@
 /**
- * Starts and ends of runs in the partitions that this node leads. So the counts of all nodes add
- * up, and the replay of the log after a restart counts nothing again.
+ * Counts workflow runs that start and end in the partitions that this node leads. Only leaders
+ * count, so the counts of all nodes can be summed, and replaying the log after a restart counts
+ * nothing twice.
  */
 import type { RunEvent } from "../machines/workflows/run-events.ts";
 

@@ -1,15 +1,15 @@
 /**
- * A partition's waiters: subscriptions, and pops and takes that found nothing. They wait in the
- * memory of their client's node and cost the log nothing. When work arrives their pops are
+ * A partition's waiters: subscriptions, and pops and takes that found no work. They wait in the
+ * memory of their client's node and write nothing to the log. When work arrives their pops are
  * proposed, and all pops of a turn share one entry and one sync
  * (docs/ARCHITECTURE.md#waiters-cost-the-log-nothing).
  *
- * Each source has a wait queue, first come first served. No more items are requested than exist:
- * those of proposed but unapplied pops count as gone.
+ * Each source has a first-come, first-served wait queue. No more items are requested than exist:
+ * items requested by pops that are not applied yet count as taken.
  *
- * All waiters come in by {@link Waiters.enter}. Every replica proposes for its own waiters; a
- * waiter that loses the race gets nothing and keeps waiting (fair-share.ts). A node without a
- * replica does the same through its route, and knows of the work by hints.
+ * All waiters are added through {@link Waiters.enter}. Every replica proposes for its own waiters;
+ * a waiter that loses the race gets nothing and keeps waiting (fair-share.ts). A node without a
+ * replica does the same through its route, and learns about work from hints.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -25,21 +25,21 @@ import { Watchers } from "./watchers.ts";
 import { type WorkSource, type WorkView, hostLost, keyOf, localWork } from "./work-view.ts";
 
 export interface Waiter {
-  /** How many items it would take now; with 0 it stays in the wait queue. */
+  /** How many items the waiter would accept now. With 0, it still stays in the wait queue. */
   wanted(): number;
-  /** The pop or take of so many. */
+  /** Creates the pop or take operation for `count` items. */
   operation(count: number): Operation;
-  /** So many were asked for on its behalf. */
+  /** Called when `count` items were requested on the waiter's behalf. */
   asked(count: number): void;
-  /** The request's outcome: `tasks`, `sessions` or an error. Returns whether it keeps waiting. */
+  /** Receives the outcome: `tasks`, `sessions` or an error. Returns whether to keep waiting. */
   settled(count: number, outcome: Outcome): boolean;
-  /** It waits in vain: nobody will ask on its behalf any more. */
+  /** Called when the wait ends with an error. Nothing more is requested for this waiter. */
   refused(outcome: ErrorOutcome): void;
-  /** The work of its source has become known, and the waiter has had its turn. */
+  /** Called once the source's available work is known and has been offered to this waiter. */
   informed?(): void;
 }
 
-/** Where pops go, and what is known of the work there. */
+/** The partition that pops are sent to, and a view of its work. */
 interface WorkPlace {
   readonly partition: Proposing;
   readonly work: WorkView;
@@ -47,11 +47,11 @@ interface WorkPlace {
 
 interface WaitQueue {
   readonly source: WorkSource;
-  /** In the order of their turns. */
+  /** In the order in which they will be served. */
   readonly waiters: Set<Waiter>;
-  /** Asked for and not settled. */
+  /** The number of items requested by pops or takes that have no outcome yet. */
   claimed: number;
-  /** Its waiters have been served since the work became known. */
+  /** Whether the waiters have been offered the source's work since it became known. */
   isInformed: boolean;
 }
 
@@ -62,20 +62,20 @@ interface Asked {
 }
 
 export class Waiters implements OutcomeSink {
-  /** Reads that wait. Like waiters, they outlast a state that is replaced. */
+  /** Blocking reads. Like waiters, they survive a replacement of the state. */
   readonly watchers = new Watchers();
-  /** The node is about to stop: waiters stay, and get nothing more. */
+  /** Set when the node is about to stop. Waiters keep waiting, but receive no more work. */
   isPaused = false;
   /** Called, while an operation is applied, if a local queue may have more ready tasks. */
   onReady: ((queue: string) => void) | undefined;
   #local: WorkPlace;
   #forwarded: WorkPlace | undefined;
-  /** Rings when sessions are due that somebody waits for. */
+  /** Rings when a session is due that a waiter can take. */
   readonly #due: LogAlarm;
   readonly #share: FairShare;
   readonly #waitQueues = new Map<string, WaitQueue>();
   /** Wait queues whose source may have changed. */
-  readonly #noted = new Set<WaitQueue>();
+  readonly #pending = new Set<WaitQueue>();
   readonly #asked = new Map<number, Asked>();
   #nextTag = 1;
   #count = 0;
@@ -90,20 +90,20 @@ export class Waiters implements OutcomeSink {
     this.standAt(partition, stack);
   }
 
-  /** The state was replaced; the waiters keep waiting. */
+  /** Attaches the waiters to a partition's state, initially or after the state was replaced. */
   standAt(partition: Proposing, stack: MachineStack): void {
     this.#local = { partition, work: localWork(stack) };
-    for (const waitQueue of this.#waitQueues.values()) this.#noted.add(waitQueue);
+    for (const waitQueue of this.#waitQueues.values()) this.#pending.add(waitQueue);
     this.watchers.standAt(stack);
     stack.queues.onReady = (queue) => {
       this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;
       const waitQueue = this.#waitQueues.get(keyOf({ queue }));
-      if (waitQueue !== undefined) this.#noted.add(waitQueue);
+      if (waitQueue !== undefined) this.#pending.add(waitQueue);
     };
   }
 
-  /** Pops go to a host from now on; with `undefined`, to the local replica again. */
+  /** Sends future pops to a host, or with `undefined` to the local replica again. */
   forwardTo(place: WorkPlace | undefined): void {
     this.#forwarded = place;
     this.watchers.wakeAll();
@@ -118,17 +118,17 @@ export class Waiters implements OutcomeSink {
     return (this.#forwarded ?? this.#local).work;
   }
 
-  /** Whether anybody waits for this source. */
+  /** Whether any waiter is waiting for this source. */
   isAwaited(source: WorkSource): boolean {
     return this.#waitQueues.has(keyOf(source));
   }
 
-  /** Whether the waiters of this source have been offered the work that there is. */
+  /** Whether the waiters of this source have been offered its available work. */
   isInformed(source: WorkSource): boolean {
     return this.#waitQueues.get(keyOf(source))?.isInformed !== false;
   }
 
-  /** Whether anybody waits. */
+  /** Whether there are waiters to serve, or stale watchers to wake. */
   get waits(): boolean {
     return this.#waitQueues.size > 0 || this.watchers.isStale;
   }
@@ -139,8 +139,9 @@ export class Waiters implements OutcomeSink {
   }
 
   /**
-   * Adds a waiter to the end of the wait queue of `source`. It is served until it leaves, at once
-   * if items are ready. Throws TrubaError NOTLEADER or STOPPED if waiters are refused here.
+   * Adds a waiter to the end of the wait queue of `source`. It is served until it leaves, starting
+   * immediately if items are ready. Throws TrubaError NOTLEADER or STOPPED if this partition does
+   * not accept waiters.
    */
   enter(source: WorkSource, waiter: Waiter): void {
     this.#partition.mustTake();
@@ -152,12 +153,12 @@ export class Waiters implements OutcomeSink {
     }
     if (!waitQueue.waiters.has(waiter)) this.#count++;
     waitQueue.waiters.add(waiter);
-    // The hint may be there already, and then no other one comes.
-    if (!waitQueue.isInformed) this.#noted.add(waitQueue);
+    // The host's hint may have arrived already, in which case no further hint will come.
+    if (!waitQueue.isInformed) this.#pending.add(waitQueue);
     this.ask(source);
   }
 
-  /** Asks now for the waiters of this source, before another partition does. */
+  /** Serves the waiters of this source now, before another partition does. */
   ask(source: WorkSource): void {
     const waitQueue = this.#waitQueues.get(keyOf(source));
     if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now());
@@ -166,8 +167,8 @@ export class Waiters implements OutcomeSink {
   }
 
   /**
-   * This node is about to append so many tasks, ahead of its next batch. Asking now saves a commit.
-   * If they do not come, the pops find nothing, as after a lost race.
+   * Pops `count` tasks that this node is about to append ahead of its next batch, which saves a
+   * commit. If the tasks do not arrive, the pops find nothing, as after a lost race.
    */
   expect(queue: string, count: number): void {
     const waitQueue = this.#waitQueues.get(keyOf({ queue }));
@@ -175,7 +176,7 @@ export class Waiters implements OutcomeSink {
       this.#serve(waitQueue, this.#partition.time.now(), count);
   }
 
-  /** As {@link expect}, for a session of this kind that this node has just proposed. */
+  /** Like {@link expect}, for a session of this kind that this node has just proposed. */
   expectSession(kind: string): void {
     const waitQueue = this.#waitQueues.get(keyOf({ kinds: [kind] }));
     if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now(), 1);
@@ -190,18 +191,18 @@ export class Waiters implements OutcomeSink {
     this.#maybeForget(key, waitQueue);
   }
 
-  /** A waiter of this source wants more than it did. */
+  /** Schedules this source to be served again, because a waiter can accept more items. */
   note(source: WorkSource): void {
     const waitQueue = this.#waitQueues.get(keyOf(source));
-    if (waitQueue !== undefined) this.#noted.add(waitQueue);
+    if (waitQueue !== undefined) this.#pending.add(waitQueue);
     this.#partition.wake();
   }
 
-  /** All that was known of the work is void. */
+  /** Schedules all sources to be served again, because the view of the work is outdated. */
   noteAll(): void {
     for (const waitQueue of this.#waitQueues.values()) {
       waitQueue.isInformed = false;
-      this.#noted.add(waitQueue);
+      this.#pending.add(waitQueue);
     }
     this.#partition.wake();
   }
@@ -210,9 +211,9 @@ export class Waiters implements OutcomeSink {
   serve(): void {
     if (this.watchers.isStale) this.watchers.wakeAll();
     const nowMs = this.#partition.time.now();
-    const noted = [...this.#noted];
-    this.#noted.clear();
-    for (const waitQueue of noted) {
+    const pending = [...this.#pending];
+    this.#pending.clear();
+    for (const waitQueue of pending) {
       const missing = this.work.missing(waitQueue.source);
       if (missing === undefined) this.#serve(waitQueue, nowMs);
       else {
@@ -222,28 +223,28 @@ export class Waiters implements OutcomeSink {
     }
     for (const waitQueue of this.#waitQueues.values())
       if ("kinds" in waitQueue.source) this.#serve(waitQueue, nowMs);
-    for (const waitQueue of noted) if (!waitQueue.isInformed) this.#maybeInform(waitQueue);
+    for (const waitQueue of pending) if (!waitQueue.isInformed) this.#maybeInform(waitQueue);
     this.#setDue();
   }
 
-  /** A pop of another node got `count` tasks. */
+  /** Records that another node's pop received `count` tasks. */
   poppedElsewhere(queue: string, count: number): void {
     this.#share.poppedElsewhere(queue, { count, ready: this.#local.work.readyCount(queue) });
   }
 
-  /** Log time has jumped: the alarm was set by a clock that knows nothing of it. */
+  /** Resets the alarm after log time has jumped, since timers do not follow the jump. */
   timeChanged(): void {
     this.#due.clear();
     this.#setDue();
   }
 
-  /** Ends all waiting with `outcome`. */
+  /** Rejects all waiters and watchers with `outcome`. */
   refuseAll(outcome: ErrorOutcome): void {
     this.watchers.wakeAll(outcome);
     this.#due.clear();
     const waitQueues = [...this.#waitQueues.values()];
     this.#waitQueues.clear();
-    this.#noted.clear();
+    this.#pending.clear();
     for (const waitQueue of waitQueues) this.#refuseWaiters(waitQueue, outcome);
   }
 
@@ -253,12 +254,12 @@ export class Waiters implements OutcomeSink {
     waitQueue.claimed -= count;
     if ("queue" in waitQueue.source && outcome.kind === "tasks" && outcome.tasks.length > 0)
       this.#share.won(waitQueue.source.queue);
-    // What a lost pop has got returns when its lease ends.
+    // Treat a lost pop as empty. Any work that it took is released when its lease expires.
     const settled = outcome === hostLost ? nothingOf(waitQueue.source) : outcome;
     if (!waiter.settled(count, settled)) this.#remove(waitQueue, waiter);
     const key = keyOf(waitQueue.source);
     if (this.#waitQueues.get(key) === waitQueue) {
-      this.#noted.add(waitQueue);
+      this.#pending.add(waitQueue);
       this.#maybeForget(key, waitQueue);
     }
   }
@@ -287,15 +288,17 @@ export class Waiters implements OutcomeSink {
   #maybeForget(key: string, waitQueue: WaitQueue): void {
     if (waitQueue.waiters.size > 0 || waitQueue.claimed > 0) return;
     this.#waitQueues.delete(key);
-    this.#noted.delete(waitQueue);
+    this.#pending.delete(waitQueue);
   }
 
-  /** No alarm while proposing is barred, or it would ring in a loop; {@link serve} comes later. */
+  /**
+   * Sets no alarm while proposing is blocked: it would ring in a loop. {@link serve} sets it later.
+   */
   #setDue(): void {
     this.#due.set(this.#partition.mayPropose && !this.isPaused ? this.#nextDue() : Infinity);
   }
 
-  /** Log time at which an awaited session is next due, as known now; Infinity = none. */
+  /** The log time at which the next awaited session is due, or Infinity if none is known. */
   #nextDue(): number {
     let next = Infinity;
     for (const waitQueue of this.#waitQueues.values()) {
@@ -310,13 +313,13 @@ export class Waiters implements OutcomeSink {
     const partition = this.#partition;
     if (this.isPaused) return;
     if (!partition.mayPropose) {
-      // Tasks that are ready already cause no further note, so the source must stay noted.
-      this.#noted.add(waitQueue);
+      // Tasks that are already ready trigger no further notification, so keep the source pending.
+      this.#pending.add(waitQueue);
       return;
     }
     let available = this.#available(waitQueue, nowMs) + expected;
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
-      // To the end of the wait queue, whatever its turn brings.
+      // Move the waiter to the end of the wait queue, whether or not it gets work.
       const waiter = must(waitQueue.waiters.values().next().value);
       waitQueue.waiters.delete(waiter);
       waitQueue.waiters.add(waiter);
@@ -340,7 +343,7 @@ export class Waiters implements OutcomeSink {
       return ready > 0 && this.#share.passes(source.queue) ? 0 : ready;
     }
     if (this.work.nextStored(source.kinds) > nowMs) return 0;
-    // A waiter's credit serves all partitions, so too large a take holds up the others.
+    // A waiter's credit is shared by all partitions, so an oversized take would starve the others.
     const due = this.work.dueCount?.(source.kinds, nowMs);
     if (due !== undefined) return Math.max(0, due - waitQueue.claimed);
     return waitQueue.claimed > 0 ? 0 : limits.takeMaxCount;

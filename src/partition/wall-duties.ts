@@ -1,6 +1,7 @@
 /**
- * A leader's duties by the wall clock: steps of schedules, and tasks that wait for a moment. The
- * clock is read here and its reading goes into the log, so applying stays deterministic.
+ * A leader's duties that follow the wall clock: advancing schedules, and releasing tasks delayed
+ * until a given time. The clock is read here and the reading is written to the log, so applying
+ * stays deterministic.
  */
 import type { Clock } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -21,7 +22,7 @@ export interface WallParts {
   readonly partition: Proposing & { readonly refusal: WriteRefusal | undefined };
 }
 
-/** Bounds of one round of steps, so that many schedules with one due time hold nobody up. */
+/** Limits on one round of steps, so that many schedules due at once do not delay other requests. */
 const roundMaxSteps = 64;
 const roundMaxMs = 1;
 
@@ -29,13 +30,13 @@ export class WallDuties implements OutcomeSink {
   readonly #parts: WallParts;
   readonly #wall: TimeLine;
   readonly #alarm: LogAlarm;
-  /** Operations of ours that are not answered yet. */
+  /** The number of proposed operations that have no outcome yet. */
   #proposed = 0;
 
   constructor(parts: WallParts) {
     const { clock, logClock, partition } = parts;
     this.#parts = parts;
-    // In a cluster log time does not follow a single clock that runs ahead, and neither does this.
+    // Capped at log time, which in a cluster does not follow a single clock that runs ahead.
     this.#wall = { now: () => Math.min(clock.wallMs(), logClock.now()), restMs: 0 };
     this.#alarm = new LogAlarm(
       clock,
@@ -44,7 +45,7 @@ export class WallDuties implements OutcomeSink {
     );
   }
 
-  /** Called whenever everything is applied and may be proposed. */
+  /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
   propose(): void {
     if (this.#proposed > 0) return;
     const nextAtMs = this.#nextAtMs;
@@ -56,7 +57,7 @@ export class WallDuties implements OutcomeSink {
     if (this.#mayFire) this.#proposeSteps(wallMs);
   }
 
-  /** Called every second: timers know nothing of a wall clock that was set. */
+  /** Called every second, because timers do not notice when the wall clock is set. */
   look(): void {
     const nextAtMs = this.#nextAtMs;
     if (nextAtMs !== Infinity && nextAtMs <= this.#wall.now()) this.#parts.partition.wake();
@@ -66,14 +67,17 @@ export class WallDuties implements OutcomeSink {
     this.#alarm.clear();
   }
 
-  /** An operation that was not done leaves its schedule due, so it is proposed again. */
+  /** A failed operation leaves its schedule due, so it is proposed again. */
   settle(_tag: number, outcome: Outcome): void {
     this.#proposed--;
     if (outcome.kind === "error")
-      this.#parts.logger.warn({ code: outcome.code }, `a due time has to wait: ${outcome.text}`);
+      this.#parts.logger.warn(
+        { code: outcome.code },
+        `postponed a due schedule or task: ${outcome.text}`,
+      );
   }
 
-  /** A firing adds data, so it waits while the node takes no writes. */
+  /** Firing a schedule adds data, so it is postponed while the node rejects writes. */
   get #mayFire(): boolean {
     return this.#parts.partition.refusal === undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Reads that wait at this replica for an event of a queue or of one task, or for the end of a run.
- * They are only woken, and read again once the apply turn is over. So a wake-up by a group that is
- * undone does no harm.
+ * Blocking reads on this replica that wait for an event of a queue or task, or for a workflow run
+ * to end. A watcher is only woken, and reads again after the turn's entries are applied. So a
+ * wake-up caused by a group that is later rolled back is harmless.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
@@ -10,16 +10,16 @@ import type { RunName } from "../machines/workflows/run-refusals.ts";
 export interface Watcher {
   /** The name of a queue, or {@link subjectOfRun}. */
   readonly subject: string;
-  /** 0 = any event of the subject. */
+  /** The task to watch, or 0 for any event of the subject. */
   readonly task: number;
-  /** Called while an operation is applied: must only take a note. A refusal ends the wait. */
+  /** Called while an operation is applied, so it must not read yet. A `refusal` ends the wait. */
   wake(refusal?: ErrorOutcome): void;
 }
 
 export class Watchers {
-  /** By subject, then by task. */
+  /** The watchers, indexed by subject and then by task. */
   readonly #watchers = new Map<string, Map<number, Set<Watcher>>>();
-  /** The state was replaced while some waited. */
+  /** Whether the state was replaced while watchers were waiting. */
   isStale = false;
 
   standAt({ queues, workflows }: MachineStack): void {
@@ -55,7 +55,7 @@ export class Watchers {
   }
 }
 
-/** No queue has a blank in its name. */
+/** The subject of a workflow run. It cannot collide with a queue name, which has no spaces. */
 export function subjectOfRun({ workflow, id }: RunName): string {
   return `${workflow} ${id}`;
 }

@@ -1,32 +1,32 @@
-/** What waiters know of the work in a partition: from the local state, or from a host's hints. */
+/** The waiters' view of the work in a partition, based on the local state or on a host's hints. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
 import { noQueue } from "../machines/queues/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
 
-/** The queue, or kinds of sessions, that a waiter takes from. */
+/** The queue or session kinds that a waiter takes work from. */
 export type WorkSource = { readonly queue: string } | { readonly kinds: readonly string[] };
 
 export interface WorkView {
-  /** Whether the other answers about this source mean anything yet. */
+  /** Whether the other methods have information about this source yet. */
   isKnown(source: WorkSource): boolean;
-  /** Why the waiters of this source wait in vain, if they do. */
+  /** The error for this source's waiters if the source does not exist. */
   missing(source: WorkSource): ErrorOutcome | undefined;
   readyCount(queue: string): number;
   mayPrefetchNext(queue: string): boolean;
   /** Log time at which the first stored session of these kinds is due; Infinity if none. */
   nextStored(kinds: readonly string[]): number;
-  /** Due sessions of these kinds, as far as one take needs to know. Hints do not count them. */
+  /** Counts the due sessions of these kinds, capped per kind at one take. Hints lack this count. */
   dueCount?(kinds: readonly string[], nowMs: number): number;
 }
 
-/** The outcome of a forwarded write whose link broke. A waiter treats it as an empty pop. */
+/** The outcome of a forwarded write whose connection broke. A waiter treats it as an empty pop. */
 export const hostLost = errorOutcome(
   "UNKNOWNOUTCOME",
-  "the write was forwarded to another node, and the link to it ended before the answer came",
+  "the write was forwarded to another node, and the connection was lost before the response arrived",
 );
 
-/** A local waiter has been checked when it entered, so only a deletion concerns it. */
+/** A view of the local state. Sources are validated on entry, so only deletions are reported. */
 export function localWork({ queues, sessions }: MachineStack): WorkView {
   return {
     isKnown: () => true,
@@ -44,7 +44,7 @@ export function queueDeleted(queue: string): ErrorOutcome {
   return errorOutcome("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
 }
 
-/** NOQUEUE or NOKIND, if the state lacks the source. */
+/** Returns NOQUEUE or NOKIND if the source does not exist in the state. */
 export function missingIn(stack: MachineStack, source: WorkSource): ErrorOutcome | undefined {
   if ("queue" in source)
     return isMissing(stack.queues, source.queue) ? noQueue(source.queue) : undefined;
@@ -60,7 +60,7 @@ export function keyOf(source: WorkSource): string {
   return "queue" in source ? `queue ${source.queue}` : `kinds ${source.kinds.join(",")}`;
 }
 
-/** `default` is created by its first push. */
+/** The `default` queue is never missing, because its first push creates it. */
 function isMissing(queues: MachineStack["queues"], queue: string): boolean {
   return queue !== "default" && !queues.has(queue);
 }

@@ -1,37 +1,37 @@
 /**
- * The log's writers and their sequences, so that each batch is applied once despite loss,
- * duplication and reordering. Part of the state, and the same on every replica.
+ * The log's writers and their sequence numbers. They ensure that each batch is applied once despite
+ * loss, duplication and reordering. They are part of the state, and the same on every replica.
  *
  *     begin   a running replica gets this entry's position as its unique writer number;
  *             earlier writers of its node end
- *     take    a batch is applied only if it is the next one of a living writer:
+ *     take    a batch is applied only if it is the next one of a live writer:
  *             after sequence 7, batch 8 is applied, and 7 or 9 is skipped
- *     end     a node is declared dead; if it was only silent, it begins anew
+ *     end     a node is declared dead; if it was only silent, it begins again as a new writer
  */
 import { TrubaError } from "../base/errors.ts";
 import type { OperationReader, OperationWriter } from "../machines/operation.ts";
 
 export interface Writer {
-  /** Position of the entry with which it began. */
+  /** The position of the entry that registered the writer. */
   readonly number: number;
   readonly node: number;
-  /** A random number by which the writer recognizes itself. */
+  /** A random number by which a replica recognizes its own writer. */
   readonly name: number;
-  /** Of its last batch that was applied; 0 = none. */
+  /** The sequence number of the writer's last applied batch, or 0 if there is none. */
   sequence: number;
 }
 
-/** A writer and the last batch that was seen of it. */
+/** A writer and the sequence number of its last seen batch. */
 export type Silent = Pick<Writer, "number" | "node" | "sequence">;
 
 export class Writers {
   readonly #writers = new Map<number, Writer>();
-  /** The last batch's writer, cached: it usually writes the next one too. */
+  /** The writer of the last batch, cached because it usually writes the next one too. */
   #last: Writer | undefined;
-  /** Changes whenever somebody begins or ends. */
+  /** Incremented whenever the set of writers changes. */
   changes = 0;
 
-  /** A writer that has already begun keeps its number. */
+  /** Registers a writer under `number`. A writer that is already registered keeps its number. */
   begin(operation: OperationReader, number: number): void {
     const node = operation.f64();
     const name = operation.f64();
@@ -43,7 +43,7 @@ export class Writers {
     this.changes++;
   }
 
-  /** Whether a batch is to be applied: then it counts as done. */
+  /** Returns whether a batch is its writer's next one, and if so records it as applied. */
   take(number: number, sequence: number): boolean {
     const writer = this.#last?.number === number ? this.#last : this.#writers.get(number);
     if (writer === undefined || sequence !== writer.sequence + 1) return false;
@@ -52,7 +52,9 @@ export class Writers {
     return true;
   }
 
-  /** Ends a writer unless it wrote since `sequence`. Returns whether its node has none now. */
+  /**
+   * Ends a writer unless it wrote after `sequence`. Returns whether its node has no writer left.
+   */
   end({ number, node, sequence }: Silent): boolean {
     const writer = this.#writers.get(number);
     if (writer?.sequence === sequence) {
@@ -68,23 +70,23 @@ export class Writers {
     return this.#writers.values();
   }
 
-  /** The number of living writers: one per running replica of the partition. */
+  /** The number of live writers: one per running replica of the partition. */
   get count(): number {
     return this.#writers.size;
   }
 
-  /** `undefined` if that writer has not begun, or has ended. */
+  /** The node of a writer; `undefined` if the writer has not begun or has ended. */
   nodeOf(number: number): number | undefined {
     return this.#writers.get(number)?.node;
   }
 
-  /** `undefined` if it has not begun, or has ended. */
+  /** The writer with this name; `undefined` if it has not begun or has ended. */
   named(name: number): Writer | undefined {
     for (const writer of this.#writers.values()) if (writer.name === name) return writer;
     return undefined;
   }
 
-  /** Part of the digest of the state; 0 while nobody has begun. */
+  /** The writers' share of the state digest; 0 if there are none. */
   get digest(): number {
     let sum = 0;
     for (const { number, sequence } of this.#writers.values())
@@ -92,7 +94,7 @@ export class Writers {
     return sum;
   }
 
-  /** As it stands in a manifest: `number node name sequence`, with a comma between writers. */
+  /** The form stored in a manifest: `number node name sequence`, with commas between writers. */
   toString(): string {
     return [...this.#writers.values()]
       .map(({ number, node, name, sequence }) => `${number} ${node} ${name} ${sequence}`)
@@ -109,13 +111,16 @@ export class Writers {
       const fields = part.split(" ").map(Number);
       const [number = 0, node = 0, name = 0, sequence = 0] = fields;
       if (fields.length !== 4 || !fields.every(Number.isSafeInteger))
-        throw new TrubaError("DATADAMAGED", `${JSON.stringify(part)} is no writer of a partition`);
+        throw new TrubaError(
+          "DATADAMAGED",
+          `malformed writer in a manifest: ${JSON.stringify(part)}`,
+        );
       this.#writers.set(number, { number, node, name, sequence });
     }
   }
 }
 
-/** The body of the operation with which somebody begins to write: f64 node, f64 name. */
+/** Writes the body of the operation that registers a writer: f64 node, f64 name. */
 export function writeBeginning(writer: OperationWriter, node: number, name: number): void {
   writer.f64(node);
   writer.f64(name);

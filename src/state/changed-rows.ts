@@ -1,14 +1,15 @@
 /**
- * The addresses of a table's rows that changed since the last checkpoint. Each row knows its place
- * in the list, so it is replaced or removed in constant time. A checkpoint takes the whole list.
+ * The addresses of a table's rows that changed since the last checkpoint. Each row stores its
+ * position in the list, so it can be replaced or removed in constant time. A checkpoint takes the
+ * whole list.
  */
 export class ChangedRows {
   /**
-   * Holes form a free list in place: each holds -(next hole's place + 1), or 0 at the end. A
-   * separate list of holes would have to be moved as it grows.
+   * Holes form a free list within the array: each holds -(position of the next hole + 1), or 0 at
+   * the end. A separate array of holes would have to be copied as it grows.
    */
   #addresses: number[] = [];
-  /** The newest hole's place + 1; 0 = none. */
+  /** The position of the newest hole + 1, or 0 if there is none. */
   #hole = 0;
   #count = 0;
 
@@ -16,12 +17,14 @@ export class ChangedRows {
     return this.#count;
   }
 
-  /** The row at a place; no address or another row's if the place is one of an earlier list. */
+  /**
+   * The address at a position. A position from an earlier list yields another row or no address.
+   */
   at(place: number): number | undefined {
     return this.#addresses[place];
   }
 
-  /** Returns the row's place. */
+  /** Adds a row and returns its position in the list. */
   add(address: number): number {
     this.#count++;
     let place = this.#addresses.length;
@@ -43,7 +46,7 @@ export class ChangedRows {
     this.#hole = place + 1;
   }
 
-  /** Takes the list, in which only values above 0 are addresses; a new one begins. */
+  /** Returns the list and starts a new one. Only its positive values are addresses. */
   take(): readonly number[] {
     const taken = this.#addresses;
     this.#addresses = [];

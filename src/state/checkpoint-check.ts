@@ -1,6 +1,6 @@
 /**
- * Reads a partition's whole current checkpoint and reports damage. It changes nothing, not even the
- * leftovers of a crash, so a directory can be inspected before any repair.
+ * Reads a partition's entire current checkpoint and reports damage. It changes nothing, not even
+ * files left over from a crash, so a directory can be inspected before any repair.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
@@ -12,20 +12,20 @@ import type { RunInfo } from "./run-format.ts";
 import { RunReader } from "./run-reader.ts";
 
 export interface CheckpointDamage {
-  /** DATADAMAGED or DATAVERSION; names file, and block and offset where they are known. */
+  /** DATADAMAGED or DATAVERSION. The message names the file, and the block and offset if known. */
   readonly error: TrubaError;
-  /** The data lost with it, in words. */
+  /** A description of the data that is lost. */
   readonly lost: string;
 }
 
 export interface CheckpointReport {
-  /** `undefined` when there is none, or none that can be read. */
+  /** `undefined` if the manifest is missing or unreadable. */
   readonly manifest: Manifest | undefined;
-  /** Rows in whole runs, deletions included. */
+  /** The number of rows in intact runs, including deletions. */
   readonly rows: number;
-  /** Bytes of the runs that were read. */
+  /** The total size of the intact runs. */
   readonly bytes: number;
-  /** Files that nothing names; the next start removes them. */
+  /** Files that the manifest does not refer to. The next start removes them. */
   readonly leftovers: readonly string[];
   readonly damage: readonly CheckpointDamage[];
 }
@@ -35,11 +35,11 @@ export interface CheckpointCheckOptions {
   /** The partition's directory; if it is missing, the partition has no checkpoint. */
   readonly directory: string;
   readonly partition: number;
-  /** Told now and then how many more bytes of runs have been read. */
+  /** Progress callback: receives the number of bytes read since its last call. */
   readonly onBytes?: (bytes: number) => void;
 }
 
-/** Throws only the file system's errors. */
+/** Damage is returned in the report; only file system errors are thrown. */
 export async function checkCheckpoints(options: CheckpointCheckOptions): Promise<CheckpointReport> {
   const { files, directory, partition } = options;
   const names = files.existsSync(directory) ? files.listSync(directory) : [];
@@ -50,7 +50,7 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
     if (manifest === undefined) checkNoRuns(directory, names);
   } catch (error) {
     const lost = "every record of the partition that is not in the log";
-    damage.push({ error: mustBeKnown(error), lost });
+    damage.push({ error: asTrubaError(error), lost });
     return { manifest: undefined, rows: 0, bytes: 0, leftovers: [], damage };
   }
   let rows = 0;
@@ -62,7 +62,7 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
       bytes += run.bytes;
     } catch (error) {
       const lost = `up to ${run.rows.toLocaleString("en-US")} rows: records, deletions and request ids`;
-      damage.push({ error: mustBeKnown(error), lost });
+      damage.push({ error: asTrubaError(error), lost });
     }
   }
   const incoming = `${directory}/${incomingName}`;
@@ -72,31 +72,34 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
   return { manifest, rows, bytes, leftovers, damage };
 }
 
-/** The first manifest is durable before the first run is begun. */
+/** Runs without a manifest mean that it was lost: it is durable before the first run is created. */
 function checkNoRuns(directory: string, names: readonly string[]): void {
   const run = names.find((name) => runIdOf(name) !== undefined);
   if (run === undefined) return;
-  const text = `the manifest is missing, and there are run files (${run}) that only it can name`;
+  const text = `the manifest is missing, although run files exist (${run})`;
   throw damaged(`${directory}/${manifestName}`, text);
 }
 
-/** Reads a whole run. Throws TrubaError DATADAMAGED or DATAVERSION unless intact and as named. */
+/**
+ * Reads an entire run. Throws TrubaError DATADAMAGED or DATAVERSION unless it is intact and matches
+ * `run`.
+ */
 export async function checkWholeRun(options: CheckpointCheckOptions, run: RunInfo): Promise<void> {
   const { files, directory, partition, onBytes } = options;
   const reader = new RunReader(files, directory, partition, run);
-  let told = 0;
+  let reported = 0;
   let blocks = 0;
   try {
     while (await reader.nextBlock()) {
       while (reader.nextRow());
       blocks++;
-      // Blocks are of about one size; the rest is told at the end.
+      // Estimate progress from the usual block size; the remainder is reported at the end.
       const read = Math.min(run.bytes, blocks * limits.runBlockBytes);
-      onBytes?.(read - told);
-      told = read;
+      onBytes?.(read - reported);
+      reported = read;
     }
   } finally {
-    onBytes?.(run.bytes - told);
+    onBytes?.(run.bytes - reported);
     await reader.close();
   }
 }
@@ -108,7 +111,7 @@ function leftoversOf(manifest: Manifest | undefined, names: readonly string[]): 
   );
 }
 
-function mustBeKnown(error: unknown): TrubaError {
+function asTrubaError(error: unknown): TrubaError {
   if (error instanceof TrubaError) return error;
   throw error;
 }

@@ -1,10 +1,10 @@
 /**
- * One partition's checkpoints on disk: immutable runs, and a manifest naming the current ones. One
- * `addDelta` and one `maybeMerge` may run at once; such a delta stays after the merged run.
+ * One partition's checkpoints on disk: immutable runs, and a manifest that lists the current ones.
+ * One `addDelta` and one `maybeMerge` may run concurrently; the delta follows the merged run.
  *
  * Invariants
- * 1. Every run named by the manifest on disk is whole; if that is in doubt, by either manifest.
- * 2. A run's id is used once, whatever became of the attempt.
+ * 1. Every run in the manifest on disk is complete; after an uncertain replacement, in either one.
+ * 2. A run id is never reused, even after a failed attempt.
  * 3. After an error the store is as it was before the call.
  */
 import { dirname } from "node:path";
@@ -27,14 +27,14 @@ import { lookAround, makeDirectoryDurably } from "./store-directory.ts";
 import { StrayFiles } from "./stray-files.ts";
 import { TimeSlice } from "./time-slice.ts";
 
-/** Free space per byte of a merge's result: blocks have headers, and the log keeps growing. */
-const mergeRoomRatio = 1.25;
+/** Free space needed per byte of a merge's output, allowing for block headers and log growth. */
+const mergeSpaceRatio = 1.25;
 
 export interface CheckpointStoreOptions {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The partition's own; made if it is not there. */
+  /** The partition's directory. It is created if it does not exist. */
   readonly directory: string;
   readonly partition: number;
 }
@@ -55,7 +55,7 @@ export class CheckpointStore {
   #adopting: Promise<void> | undefined;
   #checking: Promise<void> | undefined;
   readonly #exports = new Set<ExportedCheckpoint>();
-  /** Open receivers, each with its checkpoint once complete. */
+  /** The open receivers, each with its checkpoint once that is complete. */
   readonly #receivers = new Map<CheckpointReceiver, ReceivedCheckpoint | undefined>();
   #closed = false;
 
@@ -80,9 +80,9 @@ export class CheckpointStore {
   }
 
   /**
-   * Opens or makes the directory, and checks the manifest's runs (no `manifest`: no checkpoint).
-   * Throws system errors, or TrubaError DATADAMAGED (naming the file) or DATAVERSION, having
-   * changed nothing.
+   * Opens or creates the directory, and checks the manifest's runs. `manifest` is undefined if
+   * there is no checkpoint. Throws system errors, or TrubaError DATADAMAGED (naming the file) or
+   * DATAVERSION without changing anything.
    */
   static async open(
     options: CheckpointStoreOptions,
@@ -90,43 +90,43 @@ export class CheckpointStore {
     const { files, directory, partition } = options;
     makeDirectoryDurably(files, directory);
     const { manifest, nextRun, leftovers } = lookAround(files, directory, partition);
-    // A killed process may have left the manifest's name unsynced, or before that the directory's.
-    // The start relies on it being durable, and trims the log.
+    // A killed process may have left the manifest's or the directory's name unsynced. Sync it now:
+    // startup trims the log on the assumption that the checkpoint is durable.
     await files.syncDirectory(manifest === undefined ? dirname(directory) : directory);
     const store = new CheckpointStore(options, manifest, nextRun);
     for (const path of leftovers) store.#strays.add(path);
     return { store, manifest: manifest?.state === null ? undefined : manifest };
   }
 
-  /** Removes a crash's leftovers. Not part of {@link open}: a refused start changes nothing. */
+  /** Removes a crash's leftovers. Separate from {@link open}, so a failed start changes nothing. */
   removeLeftovers(): Promise<void> {
     return this.#strays.removeAll();
   }
 
-  /** Oldest first: the base, then deltas. */
+  /** The current runs, oldest first: the base, then the deltas. */
   get runs(): readonly RunInfo[] {
     return this.#current.runs;
   }
 
-  /** Bytes of all runs that count. */
+  /** The total size of the current runs. */
   get runBytes(): number {
     return this.runs.reduce((bytes, run) => bytes + run.bytes, 0);
   }
 
-  /** The state beside the tables; `undefined` before the first checkpoint. */
+  /** The state stored in the manifest; `undefined` before the first checkpoint. */
   get state(): Readonly<Record<string, unknown>> | undefined {
     return this.#current.manifest?.state ?? undefined;
   }
 
   /**
-   * Gives all rows to `sink` in time slices, oldest run first: a key's later row wins. Throws
-   * TrubaError DATADAMAGED naming file, block and offset; then discard the sink's rows.
+   * Passes all rows to `sink` in time slices, oldest run first, so a key's last row wins. Throws
+   * TrubaError DATADAMAGED with file, block and offset; the caller must then discard the rows.
    */
   load(sink: RowSink): Promise<void> {
-    assert(!this.#closed, "a closed checkpoint store loads nothing");
-    assert(this.#loading === undefined, "one load at a time");
-    assert(this.#merging === undefined, "no load during a merge");
-    assert(this.#adopting === undefined, "no load during an adoption");
+    assert(!this.#closed, "the checkpoint store is closed");
+    assert(this.#loading === undefined, "a load is already in progress");
+    assert(this.#merging === undefined, "cannot load during a merge");
+    assert(this.#adopting === undefined, "cannot load during an adoption");
     this.#loading = this.#load(sink).finally(() => {
       this.#loading = undefined;
     });
@@ -135,35 +135,35 @@ export class CheckpointStore {
 
   /**
    * Makes rows and their `state` (JSON, copied) durable: writes a run if there are rows, then
-   * replaces the manifest. The first run omits deletions, since nothing lies below it.
+   * replaces the manifest. The first run omits deletions, since there are no older rows to hide.
    *
-   * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and these and all later
-   * rows must be given again. After a crash the new state may be on disk all the same.
+   * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and the next call must
+   * include these rows again. After a crash the new state may nevertheless be on disk.
    */
   addDelta(source: RowSource, state: object): Promise<void> {
     return this.#begin(source, state, false);
   }
 
-  /** The same with all live rows: replaces all runs without reading them. Not during a merge. */
+  /** Like {@link addDelta}, but with all live rows, replacing all runs. Not during a merge. */
   addBase(source: RowSource, state: object): Promise<void> {
-    assert(this.#merging === undefined, "no new base during a merge");
+    assert(this.#merging === undefined, "cannot add a base during a merge");
     return this.#begin(source, state, true);
   }
 
-  #begin(source: RowSource, state: object, whole: boolean): Promise<void> {
-    assert(!this.#closed, "a closed checkpoint store takes no rows");
-    assert(this.#adding === undefined, "one delta at a time");
-    assert(this.#adopting === undefined, "no delta during an adoption");
+  #begin(source: RowSource, state: object, isBase: boolean): Promise<void> {
+    assert(!this.#closed, "the checkpoint store is closed");
+    assert(this.#adding === undefined, "a delta is already being written");
+    assert(this.#adopting === undefined, "cannot add a delta during an adoption");
     const copied = copyOf(state);
-    this.#adding = this.#add(source, copied, whole).finally(() => {
+    this.#adding = this.#add(source, copied, isBase).finally(() => {
       this.#adding = undefined;
     });
     return this.#adding;
   }
 
   /**
-   * Verifies all runs, or those of `only`; they may be replaced meanwhile. A checkpoint must exist.
-   * Throws TrubaError DATADAMAGED naming file, block and offset.
+   * Verifies all runs, or those that `only` selects, even if they are replaced meanwhile. A
+   * checkpoint must exist. Throws TrubaError DATADAMAGED with file, block and offset.
    */
   check(only: (run: RunInfo) => boolean = () => true): Promise<void> {
     this.#checking ??= this.#check(this.runs.filter(only)).finally(() => {
@@ -173,12 +173,12 @@ export class CheckpointStore {
   }
 
   /**
-   * Merges runs that are too large or too many; returns whether it did. `liveBytes` counts the live
-   * rows' keys, bodies and `runRowHeaderBytes`. Called after each delta, it keeps runs below 2 ×
-   * `liveBytes` + `mergeMinBytes`; below 3 × with its own output, not counting newer deltas.
+   * Merges runs if they are too large or too many; resolves with whether it did. `liveBytes` counts
+   * the live rows' keys, bodies and `runRowHeaderBytes`. If called after each delta, it keeps runs
+   * below 2 × `liveBytes` + `mergeMinBytes`, or 3 × during a merge, not counting newer deltas.
    *
-   * Also `false` during another merge, a load or an adoption, without disk space, or on `close`.
-   * Throws TrubaError DATADAMAGED, or as {@link addDelta} does; then nothing has changed.
+   * Does nothing during another merge, a load or an adoption, without disk space, or on `close`.
+   * Throws TrubaError DATADAMAGED or system errors, in which case nothing has changed.
    */
   maybeMerge(liveBytes: number): Promise<boolean> {
     const busy = this.#merging !== undefined || this.#loading !== undefined;
@@ -188,10 +188,10 @@ export class CheckpointStore {
     const merged = this.runs.slice(plan.from, plan.to);
     const withOldest = plan.from === 0;
     const bytes = merged.reduce((sum, run) => sum + run.bytes, 0);
-    // On a full disk, shrinking live data eventually fits beside the runs that it replaces.
+    // Estimate from live bytes, so that deleting data eventually allows a merge on a full disk.
     const resultBytes = withOldest ? Math.min(bytes, liveBytes) : bytes;
     const freeBytes = this.#files.freeBytesSync(this.#directory);
-    if (freeBytes < resultBytes * mergeRoomRatio) return Promise.resolve(false);
+    if (freeBytes < resultBytes * mergeSpaceRatio) return Promise.resolve(false);
     this.#merging = this.#merge(merged, withOldest).finally(() => {
       this.#merging = undefined;
     });
@@ -203,9 +203,9 @@ export class CheckpointStore {
    * merge, a later checkpoint or an adoption replaces them.
    */
   exportFiles(): Promise<ExportedCheckpoint> {
-    assert(!this.#closed, "a closed checkpoint store gives nothing out");
-    const manifest = must(this.#current.manifest, "a checkpoint is made before it is given out");
-    assert(manifest.state !== null, "a checkpoint is made before it is given out");
+    assert(!this.#closed, "the checkpoint store is closed");
+    const manifest = must(this.#current.manifest, "there is no checkpoint to export");
+    assert(manifest.state !== null, "there is no checkpoint to export");
     const { runs } = manifest;
     for (const run of runs) this.#strays.pin(this.#current.pathOf(run));
     const files = runs.map(({ id, bytes }) => ({ name: runFileName(id), bytes }));
@@ -215,7 +215,7 @@ export class CheckpointStore {
       () => {
         this.#exports.delete(exported);
         for (const run of runs) this.#strays.unpin(this.#current.pathOf(run));
-        // A manifest in doubt may still name these files.
+        // After an uncertain replacement, the manifest on disk may still list these files.
         if (!this.#closed && !this.#current.isInDoubt) void this.#strays.removeAll();
       },
     );
@@ -223,9 +223,9 @@ export class CheckpointStore {
     return Promise.resolve(exported);
   }
 
-  /** Receives a checkpoint, kept apart until it is adopted. Run ids go on from `minRun` or more. */
+  /** Starts receiving a checkpoint, kept apart until adopted. Its run ids are at least `minRun`. */
   receive(minRun = 0): CheckpointReceiver {
-    assert(!this.#closed, "a closed checkpoint store receives nothing");
+    assert(!this.#closed, "the checkpoint store is closed");
     const receiver = new CheckpointReceiver({
       files: this.#files,
       directory: this.#directory,
@@ -242,17 +242,17 @@ export class CheckpointStore {
   /**
    * Atomically replaces this checkpoint with a received one, then removes the old runs. `fields`
    * override its state; the default marks it as installed. No delta or load may run meanwhile; a
-   * merge is cancelled. After a crash either checkpoint is found, whole.
+   * merge is cancelled. After a crash, either the old or the new checkpoint is found intact.
    *
    * Throws system errors; the store is then unchanged, and the checkpoint must be received again.
    */
   adopt(received: ReceivedCheckpoint, fields: object = { installed: 1 }): Promise<void> {
-    assert(!this.#closed, "a closed checkpoint store adopts nothing");
-    assert(this.#adopting === undefined, "one adoption at a time");
-    assert(this.#adding === undefined, "no adoption during a delta");
-    assert(this.#loading === undefined, "no adoption during a load");
+    assert(!this.#closed, "the checkpoint store is closed");
+    assert(this.#adopting === undefined, "an adoption is already in progress");
+    assert(this.#adding === undefined, "cannot adopt while a delta is being written");
+    assert(this.#loading === undefined, "cannot adopt during a load");
     const receiver = [...this.#receivers].find(([, checkpoint]) => checkpoint === received)?.[0];
-    must(receiver, "a checkpoint is adopted once, by the store that received it").adopted();
+    must(receiver, "the checkpoint was already adopted, or is another store's").adopted();
     const state = copyOf({ ...received.state, ...fields });
     this.#adopting = this.#adopt(received.runs, state).finally(() => {
       this.#adopting = undefined;
@@ -261,7 +261,7 @@ export class CheckpointStore {
   }
 
   /**
-   * Cancels a merge, waits for a running delta, load, check or adoption, gives up transfers, and
+   * Cancels a merge, waits for a running delta, load, check or adoption, aborts transfers, and
    * closes all files. Never throws.
    */
   async close(): Promise<void> {
@@ -291,10 +291,10 @@ export class CheckpointStore {
   async #add(
     source: RowSource,
     state: Readonly<Record<string, unknown>>,
-    whole: boolean,
+    isBase: boolean,
   ): Promise<void> {
     await this.#makeFirstManifest();
-    const first = whole || this.runs.length === 0;
+    const first = isBase || this.runs.length === 0;
     let run: RunInfo | undefined;
     if (source.next()) {
       run = await this.#writeRun(first ? "base" : "delta", (writer, slice) =>
@@ -303,7 +303,7 @@ export class CheckpointStore {
     }
     const added = run === undefined ? [] : [run];
     await this.#current.replace(added, (runs) => ({
-      runs: whole ? added : [...runs, ...added],
+      runs: isBase ? added : [...runs, ...added],
       state,
     }));
   }
@@ -318,7 +318,7 @@ export class CheckpointStore {
     }
   }
 
-  /** Precedes the first run, so that runs without a manifest prove that it was lost. */
+  /** Writes an empty manifest before the first run, so that runs without one prove it was lost. */
   async #makeFirstManifest(): Promise<void> {
     if (this.#current.manifest !== undefined) return;
     await this.#current.replace([], (runs) => ({ runs, state: null }));
@@ -327,7 +327,7 @@ export class CheckpointStore {
   async #adopt(runs: readonly RunInfo[], state: Readonly<Record<string, unknown>>): Promise<void> {
     const incoming = `${this.#directory}/${incomingName}`;
     try {
-      // A merge cancels itself; a result that it has already installed is replaced below.
+      // A running merge cancels itself. If it has already installed its result, that is replaced.
       await this.#merging?.catch(() => {});
       await this.#makeFirstManifest();
       for (const run of runs)
@@ -367,14 +367,14 @@ export class CheckpointStore {
       state,
     }));
     const bytes = merged.reduce((sum, info) => sum + info.bytes, 0);
-    const told = { partition: this.#partition, runs: merged.length, bytes, into: into.bytes };
-    this.#logger.debug(told, "checkpoint runs merged");
+    const facts = { partition: this.#partition, runs: merged.length, bytes, into: into.bytes };
+    this.#logger.debug(facts, "checkpoint runs merged");
     return true;
   }
 
   /**
-   * Writes a run under a new id and syncs it, but not its name. `undefined` if `fill` declines. On
-   * any failure the file is removed and never written again.
+   * Writes a run under a new id and syncs the file, but not the directory. Returns `undefined` if
+   * `fill` returns false. On any failure the file is removed and never written again.
    */
   async #writeRun(
     kind: RunInfo["kind"],

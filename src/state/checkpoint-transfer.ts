@@ -1,6 +1,6 @@
 /**
- * Both ends of a checkpoint transfer between copies: exporter and receiver, without the transport.
- * See "Transfer" in docs/inside/checkpoint-format.md.
+ * Both ends of a checkpoint transfer between replicas: exporter and receiver, without the
+ * transport. See "Transfer" in docs/inside/checkpoint-format.md.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -31,19 +31,19 @@ export interface ExportedFile {
  * An exported checkpoint. Its files stay until {@link release}, even if the store replaces them.
  */
 export class ExportedCheckpoint {
-  /** To be handed to {@link CheckpointReceiver.begin}. */
+  /** The encoded manifest, to be passed to {@link CheckpointReceiver.begin}. */
   readonly manifest: Buffer;
-  /** In the order in which they are to be written. */
+  /** The run files, in the order in which the receiver must write them. */
   readonly files: readonly ExportedFile[];
   readonly #source: { readonly files: FileSystem; readonly directory: string };
   readonly #onRelease: () => void;
   readonly #handles = new Map<string, FileHandle>();
-  /** Reads under way. */
+  /** The reads in progress. */
   readonly #reading = new Set<Promise<unknown>>();
   #released = false;
   #closed = false;
 
-  /** Made by `CheckpointStore.exportFiles`. */
+  /** Use `CheckpointStore.exportFiles` to create one. */
   constructor(
     source: { readonly files: FileSystem; readonly directory: string },
     content: { readonly manifest: Buffer; readonly files: readonly ExportedFile[] },
@@ -56,12 +56,12 @@ export class ExportedCheckpoint {
   }
 
   /**
-   * `length` bytes from `offset` in one of {@link files}, or fewer at its end. The receiver
-   * verifies them. Reads may overlap. Throws TrubaError NOTFOUND for an unknown file, STOPPED after
-   * a release, and system errors.
+   * Reads `length` bytes at `offset` from one of the {@link files}, or fewer at its end. The
+   * receiver verifies them. Reads may overlap. Throws TrubaError NOTFOUND for an unknown file,
+   * STOPPED after a release, and system errors.
    */
   async read(name: string, offset: number, length: number): Promise<Buffer> {
-    if (this.#released) throw new TrubaError("STOPPED", "this checkpoint is no longer given out");
+    if (this.#released) throw new TrubaError("STOPPED", "the exported checkpoint was released");
     const file = this.files.find((one) => one.name === name);
     if (file === undefined) throw new TrubaError("NOTFOUND", `the checkpoint has no file ${name}`);
     assert(offset >= 0, "an offset must not be negative");
@@ -78,23 +78,23 @@ export class ExportedCheckpoint {
       return target.subarray(0, await reading);
     } finally {
       this.#reading.delete(reading);
-      this.#closeIfOver();
+      this.#closeIfReleased();
     }
   }
 
-  /** The files may go once running reads have ended. Idempotent. */
+  /** Allows the files to be deleted once the reads in progress have finished. Idempotent. */
   release(): void {
     this.#released = true;
-    this.#closeIfOver();
+    this.#closeIfReleased();
   }
 
-  /** Releases it and waits for reads under way. Never throws. */
+  /** Releases the checkpoint and waits for the reads in progress. Never throws. */
   async end(): Promise<void> {
     this.release();
     await Promise.allSettled(this.#reading);
   }
 
-  #closeIfOver(): void {
+  #closeIfReleased(): void {
     if (!this.#released || this.#reading.size > 0 || this.#closed) return;
     this.#closed = true;
     for (const handle of this.#handles.values()) handle.closeSync();
@@ -103,41 +103,41 @@ export class ExportedCheckpoint {
   }
 }
 
-/** Another copy's checkpoint, whole and durable here, for the receiving store to adopt. */
+/** Another replica's checkpoint, complete and durable on this node, and ready to be adopted. */
 export interface ReceivedCheckpoint {
-  /** The sender's state beside the tables. */
+  /** The state stored in the sender's manifest. */
   readonly state: Readonly<Record<string, unknown>>;
-  /** Under ids of this store. */
+  /** The runs, renumbered with ids of this store. */
   readonly runs: readonly RunInfo[];
 }
 
-/** The parts of its store that a receiver uses. */
+/** The parts of the checkpoint store that a receiver uses. */
 export interface ReceiverStore {
   readonly files: FileSystem;
   readonly directory: string;
   readonly partition: number;
-  /** An id that no run of the store has had. */
+  /** Returns an unused run id. */
   nextRun(): number;
-  /** Removes a file, later if not now. */
+  /** Removes a file. A failed removal is retried later. */
   remove(path: string): Promise<void>;
-  /** All of it is there. */
+  /** Called when the entire checkpoint has been received and verified. */
   received(checkpoint: ReceivedCheckpoint): void;
-  /** The receiver is through: nothing of it is open, and its files are gone or the store's. */
+  /** Called when the receiver is finished: its files are closed, and either removed or adopted. */
   ended(): void;
 }
 
-/** A run that arrives. */
+/** A run that is being received. */
 interface Arrival {
   readonly sent: RunInfo;
-  /** Its id here. */
+  /** The run's id in this store. */
   readonly id: number;
   written: number;
 }
 
 /**
- * Writes an arriving checkpoint into `incoming/`, under this store's run ids. One call at a time:
- * `begin`, `write` for every piece of every file in order, then `finish`. After any error the
- * checkpoint must be fetched again; `abandon` or the next start removes the files.
+ * Writes an incoming checkpoint into `incoming/`, under this store's run ids. Calls must not
+ * overlap: first `begin`, then `write` for every piece of every file in order, then `finish`. After
+ * any error the checkpoint must be fetched again; `abandon` or the next start removes the files.
  */
 export class CheckpointReceiver {
   readonly #store: ReceiverStore;
@@ -149,28 +149,29 @@ export class CheckpointReceiver {
   #working: Promise<unknown> | undefined;
   #state: "arriving" | "received" | "ended" = "arriving";
 
-  /** Made by `CheckpointStore.receive`. */
+  /** Use `CheckpointStore.receive` to create one. */
   constructor(store: ReceiverStore) {
     this.#store = store;
     this.#directory = `${store.directory}/${incomingName}`;
   }
 
   /**
-   * Takes the sender's manifest. Throws TrubaError DATADAMAGED or DATAVERSION if it is unreadable
-   * or has no state.
+   * Starts the transfer with the sender's manifest. Throws TrubaError DATADAMAGED or DATAVERSION if
+   * the manifest is unreadable or has no state.
    */
   begin(manifest: Uint8Array): Promise<void> {
     return this.#work(async () => this.#begin(manifest));
   }
 
   /**
-   * A file's next piece. Throws system errors, or TrubaError DATADAMAGED on a manifest mismatch.
+   * Writes a file's next piece. Throws system errors, or TrubaError DATADAMAGED if the piece does
+   * not match the manifest.
    */
   write(name: string, chunk: Uint8Array): Promise<void> {
     return this.#work(() => this.#write(name, chunk));
   }
 
-  /** Rereads, verifies and syncs all. Throws TrubaError DATADAMAGED, naming damage and place. */
+  /** Rereads, verifies and syncs all files. Throws TrubaError DATADAMAGED with the location. */
   finish(): Promise<ReceivedCheckpoint> {
     return this.#work(() => this.#finish());
   }
@@ -186,17 +187,20 @@ export class CheckpointReceiver {
     this.#store.ended();
   }
 
-  /** Its files are the store's from now on. Called by the store. */
+  /** Called by the store when it takes ownership of the files. */
   adopted(): void {
-    assert(this.#state === "received", "a checkpoint is adopted once, when all of it is there");
+    assert(
+      this.#state === "received",
+      "only a fully received checkpoint can be adopted, and only once",
+    );
     this.#state = "ended";
     this.#store.ended();
   }
 
   #work<T>(step: () => Promise<T>): Promise<T> {
-    assert(this.#working === undefined, "a receiver does one thing at a time");
+    assert(this.#working === undefined, "calls to a checkpoint receiver must not overlap");
     if (this.#state !== "arriving")
-      return Promise.reject(new TrubaError("STOPPED", "the checkpoint is received no longer"));
+      return Promise.reject(new TrubaError("STOPPED", "the checkpoint transfer has ended"));
     const working = step().finally(() => {
       this.#working = undefined;
     });
@@ -205,19 +209,15 @@ export class CheckpointReceiver {
   }
 
   #begin(bytes: Uint8Array): void {
-    assert(this.#manifest === undefined, "a receiver begins once");
+    assert(this.#manifest === undefined, "the transfer has already begun");
     const { files, partition } = this.#store;
     if (bytes.length > limits.manifestMaxBytes) {
       const text = `it has ${bytes.length} bytes; the limit is ${limits.manifestMaxBytes}`;
-      throw damaged("the manifest that was received", text);
+      throw damaged("the received manifest", text);
     }
-    const manifest = decodeManifest(
-      Buffer.from(bytes),
-      "the manifest that was received",
-      partition,
-    );
+    const manifest = decodeManifest(Buffer.from(bytes), "the received manifest", partition);
     if (manifest.state === null)
-      throw damaged("the manifest that was received", "it is of a partition without a checkpoint");
+      throw damaged("the received manifest", "it contains no checkpoint");
     this.#manifest = manifest;
     this.#arrivals = manifest.runs.map((sent) => ({ sent, id: this.#store.nextRun(), written: 0 }));
     files.makeDirectorySync(this.#directory);
@@ -225,11 +225,10 @@ export class CheckpointReceiver {
 
   async #write(name: string, chunk: Uint8Array): Promise<void> {
     const arrival = this.#arrivals.find(({ sent }) => runFileName(sent.id) === name);
-    if (arrival === undefined)
-      throw damaged(name, "the manifest that was received has no such run");
+    if (arrival === undefined) throw damaged(name, "the received manifest does not list this run");
     const { sent, written } = arrival;
     if (written + chunk.length > sent.bytes) {
-      const text = `${written + chunk.length} bytes were received; the manifest names ${sent.bytes}`;
+      const text = `${written + chunk.length} bytes were received; the manifest specifies ${sent.bytes}`;
       throw damaged(name, text);
     }
     const handle = this.#handleOf(arrival);
@@ -244,7 +243,7 @@ export class CheckpointReceiver {
     const open = this.#open;
     if (open?.arrival === arrival) return open.handle;
     if (open !== undefined || arrival.written > 0)
-      throw damaged(runFileName(arrival.sent.id), "files were not received one after the other");
+      throw damaged(runFileName(arrival.sent.id), "the pieces of different files were interleaved");
     const handle = this.#store.files.openSync(this.#pathOf(arrival.id), "create");
     this.#open = { arrival, handle };
     return handle;
@@ -255,7 +254,7 @@ export class CheckpointReceiver {
     await handle.syncData();
   }
 
-  /** Gives the run its local id. Only the id and the checksums of header and footer change. */
+  /** Rewrites the run with its local id. Only the id and the header and footer checksums change. */
   async #complete({ sent, id }: Arrival, handle: FileHandle): Promise<void> {
     const { partition } = this.#store;
     const path = this.#pathOf(id);
@@ -277,11 +276,11 @@ export class CheckpointReceiver {
 
   async #finish(): Promise<ReceivedCheckpoint> {
     const { files, partition } = this.#store;
-    const manifest = must(this.#manifest, "a receiver begins before it finishes");
+    const manifest = must(this.#manifest, "begin() must be called before finish()");
     const runs: RunInfo[] = [];
     for (const { sent, id, written } of this.#arrivals) {
       if (written < sent.bytes) {
-        const text = `${written} bytes were received; the manifest names ${sent.bytes}`;
+        const text = `${written} bytes were received; the manifest specifies ${sent.bytes}`;
         throw damaged(runFileName(sent.id), text);
       }
       const run = { ...sent, id, checksum: this.#checksumOf(sent, id) };
@@ -289,16 +288,16 @@ export class CheckpointReceiver {
       runs.push(run);
     }
     await files.syncDirectory(this.#directory);
-    // A receiver that was abandoned meanwhile has nothing to give.
+    // The receiver may have been abandoned during the awaits above.
     if (this.#state !== "arriving")
-      throw new TrubaError("STOPPED", "the checkpoint is received no longer");
+      throw new TrubaError("STOPPED", "the checkpoint transfer has ended");
     this.#state = "received";
     const checkpoint = { state: must(manifest.state), runs };
     this.#store.received(checkpoint);
     return checkpoint;
   }
 
-  /** The checksum that ends the file here. */
+  /** Reads the footer checksum of the local file. */
   #checksumOf(sent: RunInfo, id: number): number {
     const footer = Buffer.alloc(runFooterBytes);
     const handle = this.#store.files.openSync(this.#pathOf(id), "read");

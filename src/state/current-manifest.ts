@@ -1,6 +1,6 @@
 /**
- * A partition's current manifest, and its replacement. Every new state becomes durable here, in one
- * atomic step; leftovers of a crash or an error are removed later.
+ * Holds and replaces a partition's current manifest. Every new checkpoint becomes durable here, in
+ * one atomic step. Files left over from a crash or an error are removed later.
  */
 import type { FileSystem } from "../base/files/file-system.ts";
 import { type Manifest, commitManifest, prepareManifest } from "./manifest.ts";
@@ -13,7 +13,7 @@ export interface CurrentManifestParts {
   readonly files: FileSystem;
   readonly directory: string;
   readonly partition: number;
-  /** `undefined` before the first. */
+  /** `undefined` before the first manifest is written. */
   readonly manifest: Manifest | undefined;
   readonly strays: StrayFiles;
   /** The id of the next run. */
@@ -24,7 +24,7 @@ export class CurrentManifest {
   readonly #parts: CurrentManifestParts;
   #manifest: Manifest | undefined;
   #isInDoubt = false;
-  /** Settles when the replacement that was begun last is over. */
+  /** Settles when the most recently started replacement has finished. */
   #replaced: Promise<void> = Promise.resolve();
 
   constructor(parts: CurrentManifestParts) {
@@ -32,7 +32,7 @@ export class CurrentManifest {
     this.#manifest = parts.manifest;
   }
 
-  /** The manifest on disk; while {@link isInDoubt}, the older one. `undefined` before the first. */
+  /** The manifest on disk, if any. While {@link isInDoubt}, the older of the two candidates. */
   get manifest(): Manifest | undefined {
     return this.#manifest;
   }
@@ -41,7 +41,7 @@ export class CurrentManifest {
     return this.#manifest?.runs ?? [];
   }
 
-  /** The last replacement failed in a way that leaves open which manifest is on disk. */
+  /** Whether the last replacement failed at a point where either manifest may be on disk. */
   get isInDoubt(): boolean {
     return this.#isInDoubt;
   }
@@ -51,8 +51,9 @@ export class CurrentManifest {
   }
 
   /**
-   * Replaces the manifest with the result of `change`, one call after another, then removes files
-   * no longer named. On a system error nothing has changed, and the `added` runs are removed.
+   * Replaces the manifest with the result of `change`, then removes the files that it no longer
+   * lists. Calls are serialized. On a system error nothing has changed, and the `added` runs are
+   * removed.
    */
   replace(
     added: readonly RunInfo[],
@@ -83,7 +84,7 @@ export class CurrentManifest {
     try {
       await commitManifest(files, directory);
     } catch (error) {
-      // The new manifest may be on disk: keep its runs until another one surely is.
+      // The new manifest may be on disk, so keep its runs until a later manifest is durable.
       for (const run of added) strays.add(this.pathOf(run));
       this.#isInDoubt = true;
       throw error;

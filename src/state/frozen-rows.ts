@@ -1,9 +1,10 @@
 /**
- * A partition's changed rows at one moment, sorted for a run: by table, order hash and key. The
- * blocks stay unchanged until the freeze ends, so sorting and writing can run in slices.
+ * A snapshot of a partition's changed rows, sorted for a run by table, order hash and key. The
+ * rows' memory stays unchanged until the freeze ends, so sorting and writing can run in time
+ * slices.
  *
- * Rows are bucketed by the hash's highest byte to keep each sort short: a million rows are 256
- * sorts of four thousand.
+ * Rows are bucketed by the hash's highest byte to keep each sort short: a million rows need 256
+ * sorts of about four thousand rows.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -41,7 +42,7 @@ export class FrozenRows implements RowSource {
     this.parts = parts;
   }
 
-  /** Must be done before the first {@link next}. */
+  /** Sorts the rows. Must complete before the first call of {@link next}. */
   async sort(clock: Clock): Promise<void> {
     const slice = new TimeSlice(clock);
     this.#sorted = [];
@@ -92,7 +93,7 @@ export class FrozenRows implements RowSource {
     for (let bucket = 1; bucket <= bucketCount; bucket++)
       ends[bucket] = (ends[bucket] as number) + (ends[bucket - 1] as number);
     const next = ends.slice(0, bucketCount);
-    /** Places in `addresses`, grouped by bucket. */
+    /** Indexes into `addresses`, grouped by bucket. */
     const grouped = new Uint32Array(rows);
     for (let i = 0; i < addresses.length; i++) {
       if ((i & 255) === 255 && slice.isOver()) await slice.rest();
@@ -133,7 +134,8 @@ export class FrozenRows implements RowSource {
       let end = i + 1;
       while (end < places.length && Math.floor((keys[end] as number) / 2 ** 29) === hash) end++;
       if (end - i > 1) {
-        // The order hash has no seed, so clients can make keys collide: no quadratic sort here.
+        // The order hash is unseeded, so clients can craft collisions. This sort must not be
+        // quadratic.
         sorted.subarray(from + i, from + end).sort((a, b) => this.#compareKeys(a, b));
       }
       i = end;

@@ -1,6 +1,7 @@
 /**
- * The manifest: a partition's current runs, and the small state beside the tables. Drawn in
- * docs/inside/checkpoint-format.md. It is replaced atomically, so it is valid even after a crash.
+ * The manifest lists a partition's current runs, and holds the small part of its state that is not
+ * in tables. docs/inside/checkpoint-format.md shows the format. It is replaced atomically, so it is
+ * valid even after a crash.
  */
 import { assert } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
@@ -16,51 +17,51 @@ export const manifestNewName = "manifest.new";
 
 export interface Manifest {
   readonly partition: number;
-  /** No run has had this id or a larger one. */
+  /** Greater than every run id used so far. */
   readonly nextRun: number;
   /** Oldest first: a base, then deltas. */
   readonly runs: readonly RunInfo[];
-  /** The owner's state beside the tables; `null` before its first checkpoint. */
+  /** The state that is not in tables; `null` before the first checkpoint. */
   readonly state: Readonly<Record<string, unknown>> | null;
 }
 
-/** The bytes of a manifest: one line of JSON, one line of checksum. */
+/** Encodes a manifest as one line of JSON, followed by one line with its checksum. */
 export function encodeManifest({ partition, nextRun, runs, state }: Manifest): Buffer {
   const json = sortedJson({ format: manifestFormatVersion, partition, nextRun, runs, state });
   const line = Buffer.from(json, "utf8");
   const bytes = Buffer.concat([line, Buffer.from(`\n${checksumText(line)}\n`, "latin1")]);
-  assert(bytes.length <= limits.manifestMaxBytes, "a manifest stays below its limit");
+  assert(bytes.length <= limits.manifestMaxBytes, "the manifest exceeds its size limit");
   return bytes;
 }
 
 /**
- * Throws TrubaError DATADAMAGED if any bit differs or the manifest is another partition's, and
- * DATAVERSION if a later version wrote it.
+ * Throws TrubaError DATADAMAGED if the manifest is corrupt or belongs to another partition, and
+ * DATAVERSION if a newer version wrote it.
  */
 export function decodeManifest(bytes: Buffer, path: string, partition: number): Manifest {
   const end = bytes.indexOf(0x0a);
   const line = bytes.subarray(0, Math.max(end, 0));
   if (end < 0 || !bytes.subarray(end).equals(Buffer.from(`\n${checksumText(line)}\n`, "latin1"))) {
-    throw damaged(path, "the checksum of the manifest does not hold");
+    throw damaged(path, "manifest checksum mismatch");
   }
   const content = parseObject(line, path);
   if (content["format"] !== manifestFormatVersion) {
     const found = JSON.stringify(content["format"]);
-    const text = `${path}: manifest format ${found}; this version reads ${manifestFormatVersion}`;
+    const text = `${path}: the manifest has format ${found}; this version reads ${manifestFormatVersion}`;
     throw new TrubaError("DATAVERSION", text);
   }
   if (content["partition"] !== partition) {
     const found = JSON.stringify(content["partition"]);
-    throw damaged(path, `a manifest of partition ${found}, not of ${partition}`);
+    throw damaged(path, `the manifest belongs to partition ${found}, not ${partition}`);
   }
   const { nextRun, runs, state } = content;
-  if (!isCount(nextRun)) throw damaged(path, "nextRun is not a whole number");
-  if (!isRunList(runs, nextRun)) throw damaged(path, "the list of runs makes no sense");
+  if (!isCount(nextRun)) throw damaged(path, "nextRun is not a non-negative integer");
+  if (!isRunList(runs, nextRun)) throw damaged(path, "the list of runs is invalid");
   if (state !== null && !isObject(state)) throw damaged(path, "the state is not an object");
   return { partition, nextRun, runs, state };
 }
 
-/** The directory's manifest, or `undefined`. Throws as {@link decodeManifest} does. */
+/** Reads the directory's manifest, if any. Throws the same errors as {@link decodeManifest}. */
 export function readManifest(
   files: FileSystem,
   directory: string,
@@ -78,7 +79,7 @@ export function readManifest(
       );
     }
     const bytes = Buffer.alloc(size);
-    if (handle.readSync(bytes, 0) !== size) throw damaged(path, "the manifest ends too early");
+    if (handle.readSync(bytes, 0) !== size) throw damaged(path, "the manifest is truncated");
     return decodeManifest(bytes, path, partition);
   } catch (error) {
     if (systemErrorCode(error) !== "EIO") throw error;
@@ -89,8 +90,8 @@ export function readManifest(
 }
 
 /**
- * Writes and syncs a manifest beside the current one, which stays in force. Throws system errors,
- * and then leaves nothing that matters.
+ * Writes and syncs a new manifest next to the current one, which stays in effect. Throws system
+ * errors, in which case the current checkpoint is unaffected.
  */
 export async function prepareManifest(
   files: FileSystem,
@@ -107,7 +108,7 @@ export async function prepareManifest(
     } finally {
       handle.closeSync();
     }
-    // The names of the new manifest and of the runs it names.
+    // Make the directory entries of the new manifest and its runs durable.
     await files.syncDirectory(directory);
   } catch (error) {
     // If this fails, the next attempt removes the file.
@@ -116,18 +117,18 @@ export async function prepareManifest(
   }
 }
 
-/** Puts the prepared manifest in place. When this throws, either may be there after a crash. */
+/** Activates the prepared manifest. If this throws, a crash may leave the old or the new one. */
 export async function commitManifest(files: FileSystem, directory: string): Promise<void> {
   await files.rename(`${directory}/${manifestNewName}`, `${directory}/${manifestName}`);
   await files.syncDirectory(directory);
 }
 
-/** JSON without spaces, the names of every object sorted, so that equal content is equal text. */
+/** Serializes to compact JSON with sorted keys, so that equal content produces equal text. */
 export function sortedJson(value: unknown): string {
   return JSON.stringify(value, (_name, inner: unknown) => {
-    assert(isJson(inner), "a manifest holds JSON only");
+    assert(isJson(inner), "a manifest may contain only JSON values");
     if (!isObject(inner)) return inner;
-    // Without a prototype, so that `__proto__` is a name like any other.
+    // The object has no prototype, so that `__proto__` is an ordinary key.
     const sorted: Record<string, unknown> = Object.create(null);
     for (const name of Object.keys(inner).sort()) sorted[name] = inner[name];
     return sorted;

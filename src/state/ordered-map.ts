@@ -1,6 +1,6 @@
 /**
  * An ordered map with number pairs as keys, for deadlines: (due, number) → row address. A thin
- * wrapper, so that only this file knows `sorted-btree`.
+ * wrapper, so that only this file depends on `sorted-btree`.
  */
 import sortedBtree from "sorted-btree";
 
@@ -8,13 +8,13 @@ const BTree = sortedBtree.default;
 
 type Pair = readonly [number, number];
 
-/** About the heap that one entry takes. */
+/** The approximate heap size of one entry. */
 export const mapEntryBytes = 160;
 
 export class OrderedMap {
   readonly #tree = new BTree<Pair, number>(undefined, (a, b) => a[0] - b[0] || a[1] - b[1]);
 
-  /** Kept here, since every turn asks. */
+  /** Cached, because it is read in every turn. */
   #lowest = Infinity;
 
   get size(): number {
@@ -31,12 +31,12 @@ export class OrderedMap {
     if (first === this.#lowest) this.#lowest = this.#tree.minKey()?.[0] ?? Infinity;
   }
 
-  /** The lowest first number; Infinity if the map is empty. */
+  /** The first number of the lowest key; Infinity if the map is empty. */
   lowest(): number {
     return this.#lowest;
   }
 
-  /** The value of the lowest pair. */
+  /** The value of the lowest key. */
   lowestValue(): number | undefined {
     const key = this.#tree.minKey();
     return key === undefined ? undefined : this.#tree.get(key);

@@ -10,21 +10,23 @@
  * displacements. A scan goes upwards with a hash as its cursor. The cursor survives resizing, and a
  * row that is present throughout is visited exactly once.
  *
- * A slot number is 16 bits of directory index, then 16 bits of place in the part.
+ * A slot number is 16 bits of directory index, then 16 bits of position in the part.
  */
 import { assert, must } from "../base/assert.ts";
 
 const slotsMinBits = 4;
-/** A full part of this size is split, bounding the rows one insertion moves. Tests may vary it. */
+/** A full part of this size (log2) is split, which bounds the rows that one insertion moves. */
 const partDefaultBits = 12;
-/** A part grows up to this size when the directory is at its limit, or many hashes are equal. */
+/**
+ * The largest part size (log2), reached if the directory is at its limit or many hashes collide.
+ */
 const slotsMaxBits = 16;
 const directoryMaxBits = 16;
-/** Two parts of the least size with no more rows than this are joined. */
+/** Two minimum-size parts are joined if together they hold at most this many rows. */
 const joinedMaxCount = 5;
 
 class Part {
-  /** How many first bits all its hashes share. */
+  /** The length in bits of the prefix that all hashes in this part share. */
   readonly depth: number;
   /** Slot i: word 2i = hash, word 2i + 1 = address (0 = empty). */
   slots: Uint32Array;
@@ -52,7 +54,7 @@ class Part {
     this.count++;
   }
 
-  /** Calls `visit` for every row, in no order. */
+  /** Calls `visit` for every row, in no particular order. */
   each(visit: (hash: number, address: number) => void): void {
     const { slots } = this;
     for (let at = 0; at < slots.length; at += 2)
@@ -62,7 +64,8 @@ class Part {
 
 export class RowIndex {
   /**
-   * Indexed by a hash's first `#depth` bits; a part with a shorter prefix fills adjacent places.
+   * The directory, indexed by a hash's first `#depth` bits. A part with a shorter prefix occupies
+   * several adjacent entries.
    */
   #parts: Part[] = [new Part(0, slotsMinBits)];
   #depth = 0;
@@ -82,7 +85,7 @@ export class RowIndex {
     return this.#memoryBytes;
   }
 
-  /** The first slot that holds this hash; -1: none does. */
+  /** Returns the first slot that holds this hash, or -1 if there is none. */
   find(hash: number): number {
     const index = this.#indexOf(hash);
     const { slots, depth, bits } = this.#parts[index] as Part;
@@ -93,7 +96,7 @@ export class RowIndex {
     }
   }
 
-  /** The next one behind `slot`, which holds this hash too. */
+  /** Returns the next slot after `slot` that holds the same hash, or -1 if there is none. */
   next(hash: number, slot: number): number {
     const { slots } = this.#parts[slot >>> slotsMaxBits] as Part;
     const mask = (slots.length >>> 1) - 1;
@@ -118,7 +121,7 @@ export class RowIndex {
     if ((part.count + 1) * 10 > (part.slots.length >>> 1) * 7) {
       if (part.bits < this.#partBits || part.depth === directoryMaxBits)
         this.#resize(part, part.bits + 1);
-      else this.#divide(part, hash);
+      else this.#split(part, hash);
       part = this.#parts[this.#indexOf(hash)] as Part;
     }
     part.place(hash, address);
@@ -147,15 +150,15 @@ export class RowIndex {
 
   /**
    * Visits the rows with a hash of at least `fromHash`, in order of home slot, until at least
-   * `count` are visited. Returns the hash to go on from, or 0 at the end.
+   * `count` are visited. Returns the hash to continue from, or 0 at the end.
    */
   scan(fromHash: number, count: number, visit: (address: number) => void): number {
-    let met = 0;
+    let visited = 0;
     for (let next = fromHash; next < 2 ** 32;) {
       const part = this.#parts[this.#indexOf(next)] as Part;
       const { slots } = part;
       const size = slots.length >>> 1;
-      /** Hashes with the same home. */
+      /** The number of hash values that share one home slot. */
       const step = 2 ** (32 - part.depth - part.bits);
       let home = part.home(next);
       next -= next % step;
@@ -164,22 +167,22 @@ export class RowIndex {
           const hash = slots[at * 2] as number;
           if (part.home(hash) !== home || hash < fromHash) continue;
           visit(slots[at * 2 + 1] as number);
-          met++;
+          visited++;
         }
         next += step;
-        if (met >= count && next < 2 ** 32) return next;
+        if (visited >= count && next < 2 ** 32) return next;
       }
     }
     return 0;
   }
 
-  /** Calls `visit` for every address, in no order. */
+  /** Calls `visit` for every address, in no particular order. */
   each(visit: (address: number) => void): void {
     for (const part of new Set(this.#parts)) part.each((_hash, address) => visit(address));
   }
 
   #indexOf(hash: number): number {
-    // In two steps, for a shift by 32 does nothing.
+    // Shift in two steps, because a shift by 32 has no effect.
     return (hash >>> 1) >>> (31 - this.#depth);
   }
 
@@ -191,8 +194,8 @@ export class RowIndex {
     part.bits = bits;
   }
 
-  /** Makes two of the part that has `hash`: by the next bit of its hashes. */
-  #divide(part: Part, hash: number): void {
+  /** Splits the part that contains `hash` in two, by the next bit of the hashes. */
+  #split(part: Part, hash: number): void {
     if (part.depth === this.#depth) {
       this.#parts = this.#parts.flatMap((each) => [each, each]);
       this.#depth++;
@@ -200,7 +203,7 @@ export class RowIndex {
     const shift = 31 - part.depth;
     let ones = 0;
     part.each((each) => (ones += (each >>> shift) & 1));
-    // One more comes to one of them.
+    // Leave space in both halves for the row that is about to be inserted.
     const low = new Part(part.depth + 1, bitsFor(part.count - ones + 1));
     const high = new Part(part.depth + 1, bitsFor(ones + 1));
     part.each((each, address) => (((each >>> shift) & 1) === 0 ? low : high).place(each, address));
@@ -234,13 +237,13 @@ export class RowIndex {
     for (let index = first; index < first + places; index++) this.#parts[index] = part;
   }
 
-  /** Where a part, which stands at `index`, begins in the directory. */
+  /** The first directory entry of the part found at `index`. */
   #firstOf(index: number, part: Part): number {
     return index - (index % 2 ** (this.#depth - part.depth));
   }
 }
 
-/** A part with so many rows is at most seven tenths full. */
+/** The size (log2) of the smallest part that `count` rows fill to at most 70%. */
 function bitsFor(count: number): number {
   return Math.max(slotsMinBits, Math.ceil(Math.log2((count * 10) / 7)));
 }

@@ -1,8 +1,8 @@
 /**
- * A row as a block of a slab. Rows in a table are immutable: a change is a new block.
+ * The layout of a row in a slab block. Rows are immutable: a change allocates a new block.
  *
- *      0  u32  bytes of the block that count: header, key and body
- *      4  u32  place in the table's list of changed rows
+ *      0  u32  used bytes of the block: header, key and body
+ *      4  u32  position in the table's list of changed rows
  *      8  u32  hash of key length, key and body: the row's share of the digest
  *     12  u8   flags: 1 deleted, 2 fresh (the key was not on disk when the row entered that list),
  *              4 heir (took its predecessor's place in that list)
@@ -20,7 +20,7 @@ export const rowDeleted = 1;
 export const rowFresh = 2;
 export const rowHeir = 4;
 
-/** A block with the header of a row; key and body are still to be written. */
+/** Allocates a block and writes a row header. The caller must write the key and body. */
 export function allocateRow(slab: Slab, keyBytes: number, bodyBytes: number): number {
   assert(keyBytes <= rowKeyMaxBytes, "a row's key is too long");
   const bytes = rowHeaderBytes + keyBytes + bodyBytes;
@@ -42,7 +42,8 @@ export function hashRow(slab: Slab, address: number, table: number): void {
   const words = slab.words(address);
   const first = slab.offset(address) >> 2;
   const bytes = (words[first] as number) - rowHeaderBytes;
-  // Include the word with flags (still zero) and key length, so the key/body boundary counts.
+  // Hash the word with the flags (still zero) and key length too, so that moving the boundary
+  // between key and body changes the hash.
   words[first + 2] = rowHash(words, first + 3, bytes + 4, table);
 }
 
@@ -54,23 +55,23 @@ export function isDeleted(slab: Slab, address: number): boolean {
   return (flagsOf(slab, address) & rowDeleted) !== 0;
 }
 
-/** Its place in a list of changed rows, which may be an earlier list. */
+/** The row's position in a list of changed rows, which may be an earlier list than the current. */
 export function placeOf(slab: Slab, address: number): number {
   return slab.words(address)[(slab.offset(address) >> 2) + 1] as number;
 }
 
-/** Places of a key that have words of their own in {@link keyHash}. */
+/** How many byte positions of a key have their own table of random words in {@link keyHash}. */
 const hashedPlaces = 32;
 
-/** Random words for {@link keyHash}, others with each seed: one for each byte at each place. */
+/** Derives the random words for {@link keyHash} from a seed: one per byte value and position. */
 export function keyHashWords(seed: number): Uint32Array {
   return new Uint32Array(hashedPlaces * 256).map((_, i) => finish(seed + Math.imul(i, 0x9e3779b9)));
 }
 
 /**
- * Hash of a key for a table's index (simple tabulation hashing, Zobrist). The seed differs in each
- * run, so nobody can choose colliding keys. Hashes that only mix the seed in, like MurmurHash, have
- * known keys that collide under every seed.
+ * Hashes a key for a table's index (simple tabulation hashing, Zobrist). The seed differs in each
+ * process, so a client cannot choose colliding keys. Hashes that only mix the seed in, such as
+ * MurmurHash, have known keys that collide under every seed.
  */
 export function keyHash(
   source: Uint8Array,
@@ -87,7 +88,9 @@ export function keyHash(
   return hash >>> 0;
 }
 
-/** Hash of `bytes` bytes in `words`, zero-padded to whole words. Equal on every node. */
+/**
+ * Hashes `bytes` bytes of `words`, zero-padded to whole words. The result is equal on all nodes.
+ */
 export function rowHash(words: Int32Array, firstWord: number, bytes: number, seed: number): number {
   let hash = seed ^ bytes;
   const end = firstWord + ((bytes + 3) >>> 2);

@@ -1,5 +1,5 @@
 /**
- * The bytes of a run file, drawn in docs/inside/checkpoint-format.md; no other file knows them.
+ * The binary format of a run file. docs/inside/checkpoint-format.md shows it in full.
  *
  *     header 32 | block: header 24, rows | block … | footer 48
  *
@@ -14,9 +14,9 @@ export const runFormatVersion = 1;
 export const runHeaderBytes = 32;
 export const blockHeaderBytes = 24;
 export const runFooterBytes = 48;
-/** A row's bytes besides key and body. A partition's live bytes include them. */
+/** The size of a row's header in a run. A partition's live bytes include it. */
 export const runRowHeaderBytes = 10;
-/** In the place of the body's length: the row is deleted. */
+/** Stored instead of the body length to mark a deleted row. */
 export const deletedBody = 0xffff_ffff;
 export const keyMaxBytes = 255;
 export const tableMaxNumber = 255;
@@ -26,27 +26,27 @@ const blockMagic = 0x4b4c_4254;
 const footerMagic = 0x544f_4f46;
 
 /**
- * One checkpoint's rows, ordered by (table, order hash, key), each key at most once. The fields are
- * valid until the next call of `next()`. Key and body may lie apart in `source`, but copying is
- * cheaper when the body follows the key.
+ * A cursor over one checkpoint's rows, ordered by (table, order hash, key), each key at most once.
+ * The fields are valid until the next call of `next()`. Key and body need not be adjacent in
+ * `source`, but copying is cheaper when the body follows the key.
  */
 export interface RowSource {
   next(): boolean;
-  /** 0 to 255. */
+  /** The table id, 0 to 255. */
   readonly table: number;
   /** {@link orderHash} of the key. */
   readonly orderHash: number;
   readonly source: Buffer;
   readonly keyStart: number;
-  /** 0 to 255. */
+  /** The key's length, 0 to 255. */
   readonly keyBytes: number;
   readonly bodyStart: number;
   readonly bodyBytes: number;
-  /** The key is gone; there is no body. */
+  /** Whether the row marks a deleted key. Such a row has no body. */
   readonly deleted: boolean;
 }
 
-/** Takes one row of a run. The buffer is valid until it returns. */
+/** Receives one row of a run. The buffer is valid only during the call. */
 export type RowSink = (
   table: number,
   buffer: Buffer,
@@ -60,22 +60,22 @@ export type RowSink = (
 /** A run as the manifest describes it. */
 export interface RunInfo {
   readonly id: number;
-  /** A base stands alone and holds no deletions; a delta counts over all that is older. */
+  /** A base is self-contained and has no deletions. A delta overrides all older runs. */
   readonly kind: "base" | "delta";
-  /** Rows, deletions included. */
+  /** The number of rows, including deletions. */
   readonly rows: number;
   /** Length of the file. */
   readonly bytes: number;
-  /** The checksum that ends the file; it covers, through those below it, every byte of rows. */
+  /** The footer's checksum. Through the block checksums, it covers every byte of every row. */
   readonly checksum: number;
-  /** Of a run that was loaded from a database: its key there. */
+  /** The run's key in the database, if it was loaded from one. */
   readonly key?: string;
 }
 
-/** The partition's subdirectory for runs that arrive from another copy. */
+/** The partition's subdirectory for runs received from another replica. */
 export const incomingName = "incoming";
 
-/** FNV-1a, 32 bit, of the key: the order of rows within a table. */
+/** The 32-bit FNV-1a hash of a key. It determines the order of a table's rows in a run. */
 export function orderHash(source: Uint8Array, start: number, bytes: number): number {
   let hash = 0x811c_9dc5;
   for (let i = start; i < start + bytes; i++)
@@ -83,12 +83,12 @@ export function orderHash(source: Uint8Array, start: number, bytes: number): num
   return hash >>> 0;
 }
 
-/** `00000012.run`. */
+/** The file name of a run, such as `00000012.run`. */
 export function runFileName(id: number): string {
   return `${String(id).padStart(8, "0")}.run`;
 }
 
-/** The id in a run's file name; `undefined` if it is no such name. */
+/** Parses the id from a run's file name; `undefined` for any other name. */
 export function runIdOf(fileName: string): number | undefined {
   const digits = /^(\d{8,15})\.run$/.exec(fileName)?.[1];
   if (digits === undefined) return undefined;
@@ -96,7 +96,7 @@ export function runIdOf(fileName: string): number | undefined {
   return runFileName(id) === fileName ? id : undefined;
 }
 
-/** The error for a file that has changed since it was written. */
+/** Creates the DATADAMAGED error for a corrupt file. */
 export function damaged(path: string, what: string, cause?: unknown): TrubaError {
   return new TrubaError("DATADAMAGED", `${path}: ${what}`, { cause });
 }
@@ -117,7 +117,7 @@ export function writeRunHeader(target: Buffer, { id, partition }: RunIdentity): 
 
 /** Throws TrubaError DATADAMAGED or DATAVERSION unless the bytes are the header of this run. */
 export function checkRunHeader(bytes: Buffer, path: string, { id, partition }: RunIdentity): void {
-  assert(bytes.length === runHeaderBytes, "a run header has its length");
+  assert(bytes.length === runHeaderBytes, "wrong buffer size for a run header");
   if (
     checksum(bytes.subarray(0, 28)) !== bytes.readUInt32LE(28) ||
     !bytes.subarray(0, 8).equals(runMagic)
@@ -128,13 +128,13 @@ export function checkRunHeader(bytes: Buffer, path: string, { id, partition }: R
   if (version !== runFormatVersion) {
     throw new TrubaError(
       "DATAVERSION",
-      `${path}: run format ${version}; this version reads ${runFormatVersion}`,
+      `${path}: the run file has format ${version}; this version reads ${runFormatVersion}`,
     );
   }
   if (bytes.readUInt32LE(12) !== partition) {
     throw damaged(
       path,
-      `offset 12: a run of partition ${bytes.readUInt32LE(12)}, not of ${partition}`,
+      `offset 12: the run belongs to partition ${bytes.readUInt32LE(12)}, not ${partition}`,
     );
   }
   if (readU64(bytes, 16) !== id)
@@ -142,12 +142,12 @@ export function checkRunHeader(bytes: Buffer, path: string, { id, partition }: R
 }
 
 export interface BlockHeader {
-  /** Bytes of rows that follow the header. */
+  /** The size of the rows that follow the header. */
   readonly bytes: number;
   readonly rows: number;
-  /** From 0. */
+  /** The block's index in the run, starting at 0. */
   readonly number: number;
-  /** Of the rows. */
+  /** The checksum of the rows. */
   readonly checksum: number;
 }
 
@@ -176,10 +176,10 @@ export function readBlockHeader(source: Buffer, offset: number): BlockHeader | u
 export interface RunFooter {
   readonly blocks: number;
   readonly rows: number;
-  /** Of the file, this footer included. */
+  /** The size of the file, including this footer. */
   readonly bytes: number;
   readonly id: number;
-  /** Over the checksums of the rows of all blocks, 4 bytes each, in order. */
+  /** A checksum over the row checksums of all blocks, 4 bytes each, in order. */
   readonly blocksChecksum: number;
 }
 
@@ -197,9 +197,9 @@ export function writeRunFooter(target: Buffer, offset: number, footer: RunFooter
   return sum;
 }
 
-/** Throws TrubaError DATADAMAGED unless the footer is whole and matches the manifest's run. */
+/** Throws TrubaError DATADAMAGED unless the footer is intact and matches the manifest's run. */
 export function readRunFooter(bytes: Buffer, path: string, expected: RunInfo): RunFooter {
-  assert(bytes.length === runFooterBytes, "a run footer has its length");
+  assert(bytes.length === runFooterBytes, "wrong buffer size for a run footer");
   const offset = expected.bytes - runFooterBytes;
   const sum = checksum(bytes.subarray(0, 44));
   if (sum !== bytes.readUInt32LE(44) || bytes.readUInt32LE(0) !== footerMagic) {
@@ -218,9 +218,6 @@ export function readRunFooter(bytes: Buffer, path: string, expected: RunInfo): R
     footer.rows === expected.rows &&
     footer.bytes === expected.bytes;
   if (!same)
-    throw damaged(
-      path,
-      `offset ${offset}: the footer is whole but not that of the run which the manifest names`,
-    );
+    throw damaged(path, `offset ${offset}: the footer is intact but does not match the manifest`);
   return footer;
 }

@@ -1,10 +1,12 @@
 /**
- * Plans and runs merges: file to file, in one pass; the newest row of each key wins. Two reasons:
+ * Plans and executes merges of runs, from file to file in one pass. The newest row of each key
+ * wins. A merge has one of two triggers:
  *
- * - Space: the runs exceed twice the live bytes. All become one base, without deletions.
- * - Count: too many deltas. The newest runs that together outweigh an older one are merged with it.
- *   So a row is rewritten about once per doubling, and small deltas leave a large base alone. Such
- *   a merge may free nothing, so while the deltas are large it waits for twice as many.
+ * - Space: the runs exceed twice the live bytes. All are merged into one base, without deletions.
+ * - Count: there are too many deltas. The newest runs that together outweigh an older one are
+ *   merged with it. So a row is rewritten about once per doubling, and small deltas leave a large
+ *   base alone. Such a merge may free nothing, so twice as many deltas are allowed while they are
+ *   large.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -13,16 +15,16 @@ import type { RunReader } from "./run-reader.ts";
 import type { RunWriter } from "./run-writer.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
-/** Rows between two looks at the clock. */
-const rowsPerLook = 16;
+/** The number of rows processed between two checks of the clock. */
+const rowsPerClockCheck = 16;
 
-/** A stretch of runs, from the place `from` on, `to` not included. */
+/** The runs to merge: those at indexes [`from`, `to`). */
 export interface MergePlan {
   readonly from: number;
   readonly to: number;
 }
 
-/** The runs to merge now, if any. `liveBytes`: keys, bodies and headers of the live rows. */
+/** The runs to merge now, if any. `liveBytes` counts keys, bodies and headers of the live rows. */
 export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePlan | undefined {
   if (runs.length < 2) return undefined;
   const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
@@ -34,28 +36,28 @@ export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePla
     newer -= run.bytes;
     if (run.bytes < newer) return bounded(place, runs.length);
   }
-  // Each run outweighs all newer ones together: so there are few, whatever the limit says.
+  // Each run outweighs all newer ones together, so their number is logarithmic and needs no merge.
   return undefined;
 }
 
-/** Where many merges have failed, the oldest runs first. */
+/** Limits a merge to its oldest runs, in case failed merges have let many runs accumulate. */
 function bounded(from: number, to: number): MergePlan {
   return { from, to: Math.min(to, from + limits.mergeRunsMaxCount) };
 }
 
 export interface RunMerge {
-  /** Oldest first, none of them begun. */
+  /** One reader per run, oldest first, each positioned at the start. */
   readonly readers: readonly RunReader[];
   readonly writer: RunWriter;
-  /** Only when the oldest run is among the readers: then a deletion hides nothing below. */
+  /** Allowed only if the oldest run is being merged, since deletions then have nothing to hide. */
   readonly dropDeleted: boolean;
   readonly slice: TimeSlice;
   isCancelled(): boolean;
 }
 
 /**
- * Writes the merged rows; `false` if cancelled. Throws DATADAMAGED or file system errors. The
- * writer is neither finished nor abandoned.
+ * Writes the merged rows, and returns `false` if cancelled. Throws DATADAMAGED or file system
+ * errors. The caller must finish or abandon the writer.
  */
 export async function mergeRuns(merge: RunMerge): Promise<boolean> {
   const { writer, slice } = merge;
@@ -65,7 +67,7 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
     await heads.refill();
     if (slice.isOver()) await slice.rest();
     if (!heads.writeSome(merge)) return true;
-    // Also when a reader needs its next block: with rows above half a block, that is every row.
+    // Check this even if a reader ran out of rows: with large rows, that happens after every row.
     if (!writer.isFull()) continue;
     await writer.flush();
     slice.restart();
@@ -75,7 +77,7 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
 /** The next row of each run. */
 class Heads {
   readonly #readers: readonly RunReader[];
-  /** The order of each reader's row; Infinity at the end of its run. */
+  /** The sort order of each reader's current row; Infinity at the end of its run. */
   readonly #orders: Float64Array;
   /** Readers that need their next block. */
   #waiting: number[] = [];
@@ -91,9 +93,9 @@ class Heads {
     this.#waiting = [];
   }
 
-  /** Writes until a block ends, the writer is full or the slice is over; `false` at the end. */
+  /** Writes rows until a block ends, the writer is full or the slice is over; `false` when done. */
   writeSome({ writer, dropDeleted, slice }: RunMerge): boolean {
-    for (let looked = 1; ; looked++) {
+    for (let count = 1; ; count++) {
       const newest = this.#lowest();
       if (newest < 0) return false;
       const row = this.#at(newest);
@@ -111,11 +113,14 @@ class Heads {
       }
       this.#advance(newest);
       if (this.#waiting.length > 0 || writer.isFull()) return true;
-      if (looked % rowsPerLook === 0 && slice.isOver()) return true;
+      if (count % rowsPerClockCheck === 0 && slice.isOver()) return true;
     }
   }
 
-  /** The reader with the lowest key's newest row; skips the key's older rows. -1 at the end. */
+  /**
+   * Returns the reader with the newest row of the lowest key, and skips that key's older rows.
+   * Returns -1 at the end.
+   */
   #lowest(): number {
     const orders = this.#orders;
     let best = -1;

@@ -1,9 +1,9 @@
 /**
- * Reads a run file in order, one verified block at a time. Only the end shows whether the file is
- * whole, so the caller must be ready to discard earlier rows.
+ * Reads a run file in order, one verified block at a time. Only the end shows whether the whole
+ * file is intact, so the caller must be prepared to discard earlier rows.
  *
  * One buffer is consumed while the other is filled. When a block straddles two reads, its first
- * part is copied into the room that each buffer reserves in front.
+ * part is copied into the space that each buffer reserves at its front.
  */
 import { assert } from "../base/assert.ts";
 import { checksum, checksumNext } from "../base/checksum.ts";
@@ -25,12 +25,12 @@ import {
 import type { RowSink, RunFooter, RunInfo } from "./run-format.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
-/** Room at a buffer's front for the first part of a block of usual size. */
+/** Space reserved at a buffer's front for the first part of a block of the usual size. */
 const frontBytes = limits.runBlockBytes + blockHeaderBytes;
-/** Rows between two looks at the clock. */
-const rowsPerLook = 64;
+/** The number of rows processed between two checks of the clock. */
+const rowsPerClockCheck = 64;
 
-interface Ahead {
+interface ReadAhead {
   readonly buffer: Buffer;
   readonly bytes: number;
   readonly read: Promise<number>;
@@ -45,7 +45,7 @@ export class RunReader {
   /** The row that {@link nextRow} moved to; valid until {@link nextBlock}. */
   table = 0;
   orderHash = 0;
-  /** Table and order hash as one number: the order of rows but for keys of one hash. */
+  /** Table and order hash as one number. Rows sort by it, and by key when it is equal. */
   order = -1;
   buffer: Buffer;
   keyStart = 0;
@@ -54,16 +54,16 @@ export class RunReader {
   bodyBytes = 0;
   deleted = false;
 
-  /** [#next, #end) of `buffer`: read, not yet given out as a block. */
+  /** [#next, #end) of `buffer` is read from the file but not yet consumed as a block. */
   #next: number;
   #end: number;
   #spare: Buffer;
-  #ahead: Ahead | undefined;
-  /** Where in the file the next read begins. */
+  #ahead: ReadAhead | undefined;
+  /** The file offset of the next read. */
   #readPosition = runHeaderBytes;
-  /** Where in the file the blocks end and the footer begins. */
+  /** The file offset at which the blocks end and the footer begins. */
   readonly #blocksEnd: number;
-  /** Where in the file the next block begins. */
+  /** The file offset of the next block. */
   #blockPosition = runHeaderBytes;
 
   #rowAt = 0;
@@ -75,7 +75,7 @@ export class RunReader {
 
   /**
    * Opens the run and checks its length, header and footer. Throws TrubaError DATADAMAGED if it is
-   * missing or differs from the manifest, and DATAVERSION if a later version wrote it.
+   * missing or differs from the manifest, and DATAVERSION if a newer version wrote it.
    */
   constructor(files: FileSystem, directory: string, partition: number, info: RunInfo) {
     this.info = info;
@@ -95,28 +95,30 @@ export class RunReader {
     this.#end = frontBytes;
   }
 
-  /** Verifies and enters the next block; `false` at the end of a whole run. Throws DATADAMAGED. */
+  /**
+   * Verifies and enters the next block; `false` at the end of an intact run. Throws DATADAMAGED.
+   */
   async nextBlock(): Promise<boolean> {
-    assert(this.#rowsLeft === 0, "all rows of a block are read before the next block");
+    assert(this.#rowsLeft === 0, "all rows of a block must be read before the next block");
     const left = this.#blocksEnd - this.#blockPosition;
     if (left === 0) {
-      this.#checkWhole();
+      this.#checkTotals();
       return false;
     }
-    if (left < blockHeaderBytes) throw this.#damage("there is no room for a block");
+    if (left < blockHeaderBytes) throw this.#damage("the block header is truncated");
     if (this.#end - this.#next < blockHeaderBytes) await this.#fill(blockHeaderBytes);
     const header = readBlockHeader(this.buffer, this.#next);
     if (header === undefined) throw this.#damage("the header is damaged");
     if (header.number !== this.#blocks)
-      throw this.#damage(`the header is that of block ${header.number}`);
+      throw this.#damage(`the header belongs to block ${header.number}`);
     const bytes = blockHeaderBytes + header.bytes;
-    if (bytes > left) throw this.#damage(`${bytes} bytes where ${left} are left`);
+    if (bytes > left) throw this.#damage(`the block has ${bytes} bytes, but only ${left} remain`);
     if (this.#end - this.#next < bytes) await this.#fill(bytes);
     this.#rowAt = this.#next + blockHeaderBytes;
     this.#rowsEnd = this.#next + bytes;
     this.#rowsLeft = header.rows;
     if (checksum(this.buffer.subarray(this.#rowAt, this.#rowsEnd)) !== header.checksum) {
-      throw this.#damage("the checksum of the rows does not hold");
+      throw this.#damage("row checksum mismatch");
     }
     this.#blocksChecksum = checksumNext(
       this.#blocksChecksum,
@@ -133,12 +135,12 @@ export class RunReader {
   nextRow(): boolean {
     if (this.#rowsLeft === 0) {
       if (this.#rowAt !== this.#rowsEnd)
-        throw this.#damageBefore("bytes are left behind the last row");
+        throw this.#damageBefore("trailing bytes after the last row");
       return false;
     }
     const at = this.#rowAt;
     const buffer = this.buffer;
-    if (this.#rowsEnd - at < runRowHeaderBytes) throw this.#damageBefore("a row is cut off");
+    if (this.#rowsEnd - at < runRowHeaderBytes) throw this.#damageBefore("a row is truncated");
     const body = buffer.readUInt32LE(at);
     const hash = buffer.readUInt32LE(at + 4);
     const table = buffer[at + 8] as number;
@@ -151,7 +153,7 @@ export class RunReader {
     this.keyStart = at + runRowHeaderBytes;
     this.bodyStart = this.keyStart + keyBytes;
     this.#rowAt = this.bodyStart + this.bodyBytes;
-    if (this.#rowAt > this.#rowsEnd) throw this.#damageBefore("a row is cut off");
+    if (this.#rowAt > this.#rowsEnd) throw this.#damageBefore("a row is truncated");
     const order = table * 0x1_0000_0000 + hash;
     if (order < this.order) throw this.#damageBefore("rows are out of order");
     this.order = order;
@@ -159,9 +161,9 @@ export class RunReader {
     return true;
   }
 
-  /** Gives the block's rows to the sink until none is left (`true`) or the slice is over. */
+  /** Passes the block's rows to the sink. Returns `false` if the time slice ended first. */
   deliver(sink: RowSink, slice: TimeSlice): boolean {
-    for (let looked = 1; this.nextRow(); looked++) {
+    for (let count = 1; this.nextRow(); count++) {
       sink(
         this.table,
         this.buffer,
@@ -171,28 +173,28 @@ export class RunReader {
         this.bodyBytes,
         this.deleted,
       );
-      if (looked % rowsPerLook === 0 && slice.isOver()) return false;
+      if (count % rowsPerClockCheck === 0 && slice.isOver()) return false;
     }
     return true;
   }
 
-  /** Resolves when nothing of the file is in use any more. */
+  /** Waits for a pending read-ahead, then closes the file. */
   async close(): Promise<void> {
     try {
       await this.#ahead?.read;
     } catch {
-      // The read-ahead is no longer needed.
+      // The read-ahead's result is not needed, so neither is its error.
     }
     this.#ahead = undefined;
     this.#handle.closeSync();
   }
 
-  /** Reads on until `bytes` bytes from `#next` on are in the buffer. */
+  /** Reads until the buffer holds `bytes` bytes from `#next` onwards. */
   async #fill(bytes: number): Promise<void> {
     while (this.#end - this.#next < bytes) {
       this.#readAhead();
       const ahead = this.#ahead;
-      assert(ahead !== undefined, "the file has as many bytes as its blocks need");
+      assert(ahead !== undefined, "a block must not extend beyond the file's blocks");
       this.#ahead = undefined;
       const position = this.#readPosition - ahead.bytes;
       const got = await this.#read(ahead, position);
@@ -203,7 +205,7 @@ export class RunReader {
     }
   }
 
-  async #read(ahead: Ahead, position: number): Promise<number> {
+  async #read(ahead: ReadAhead, position: number): Promise<number> {
     try {
       return await ahead.read;
     } catch (error) {
@@ -212,8 +214,8 @@ export class RunReader {
     }
   }
 
-  /** Joins the buffer's remaining bytes with the new ones, towards `neededBytes` in one piece. */
-  #append({ buffer: read, bytes }: Ahead, neededBytes: number): void {
+  /** Appends new bytes to the unconsumed ones, so that `neededBytes` end up contiguous. */
+  #append({ buffer: read, bytes }: ReadAhead, neededBytes: number): void {
     const tail = this.#end - this.#next;
     if (tail <= frontBytes) {
       this.buffer.copy(read, frontBytes - tail, this.#next, this.#end);
@@ -224,7 +226,7 @@ export class RunReader {
       this.#end = frontBytes + bytes;
       return;
     }
-    // Within a row larger than a block. Its beginning moves once, however many reads it spans.
+    // The row is larger than a block. Its beginning is copied once, however many reads it spans.
     if (this.#end + bytes > this.buffer.length) {
       const joined = Buffer.allocUnsafe(neededBytes + limits.runReadBytes);
       this.buffer.copy(joined, 0, this.#next, this.#end);
@@ -236,7 +238,7 @@ export class RunReader {
     this.#spare = read;
   }
 
-  /** Starts the next read into the spare buffer, unless one is under way or all was read. */
+  /** Starts the next read into the spare buffer, unless one is pending or everything was read. */
   #readAhead(): void {
     const bytes = Math.min(limits.runReadBytes, this.#blocksEnd - this.#readPosition);
     if (this.#ahead !== undefined || bytes === 0) return;
@@ -245,19 +247,19 @@ export class RunReader {
       buffer.subarray(frontBytes, frontBytes + bytes),
       this.#readPosition,
     );
-    // The error surfaces when the read is awaited; until then it must not end the process.
+    // Avoid an unhandled rejection. The error is raised when the read is awaited.
     read.catch(() => {});
     this.#readPosition += bytes;
     this.#ahead = { buffer, bytes, read };
   }
 
-  #checkWhole(): void {
+  #checkTotals(): void {
     const footer = this.#footer;
-    const whole =
+    const matches =
       footer.blocks === this.#blocks &&
       footer.rows === this.#rows &&
       footer.blocksChecksum === this.#blocksChecksum;
-    if (!whole) throw damaged(this.path, "the blocks are not those which the footer counts");
+    if (!matches) throw damaged(this.path, "the blocks do not match the footer");
   }
 
   #damage(what: string): Error {
@@ -272,7 +274,7 @@ export class RunReader {
   }
 }
 
-/** Checks a run's length, header and footer against the manifest. Throws as {@link RunReader}. */
+/** Checks a run's length, header and footer against the manifest. Throws like {@link RunReader}. */
 export function checkRun(
   files: FileSystem,
   directory: string,
@@ -293,14 +295,14 @@ function openRun(files: FileSystem, path: string): FileHandle {
     return files.openSync(path, "read");
   } catch (error) {
     if (systemErrorCode(error) !== "ENOENT") throw error;
-    throw damaged(path, "the run file is missing, and the manifest names it", error);
+    throw damaged(path, "the run file is listed in the manifest but missing", error);
   }
 }
 
 function checkEnds(handle: FileHandle, path: string, partition: number, info: RunInfo): RunFooter {
   const size = handle.sizeSync();
   if (size !== info.bytes) {
-    throw damaged(path, `the run file has ${size} bytes; the manifest names ${info.bytes}`);
+    throw damaged(path, `the run file has ${size} bytes; the manifest specifies ${info.bytes}`);
   }
   const header = readPiece(handle, path, { position: 0, bytes: runHeaderBytes });
   checkRunHeader(header, path, { id: info.id, partition });

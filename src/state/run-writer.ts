@@ -1,6 +1,6 @@
 /**
- * Writes one run file: rows are encoded into blocks, which leave in large asynchronous writes.
- * After a failure the caller abandons the file and starts another under a new id.
+ * Writes one run file. Rows are encoded into blocks, which are written in large asynchronous
+ * writes. After a failure the caller abandons the file and starts another under a new id.
  */
 import { assert } from "../base/assert.ts";
 import { checksum, checksumNext } from "../base/checksum.ts";
@@ -22,16 +22,19 @@ import {
 import type { RowSource, RunIdentity, RunInfo } from "./run-format.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
-/** Up to this many bytes a loop is faster than the call that copies. */
+/** Up to this many bytes, a loop is faster than `Buffer.copy`. */
 const copyByLoopMaxBytes = 48;
-/** Rows between two looks at the clock. */
-const rowsPerLook = 16;
+/** The number of rows processed between two checks of the clock. */
+const rowsPerClockCheck = 16;
 
 export class RunWriter {
   readonly path: string;
   readonly #identity: RunIdentity;
   readonly #handle: FileHandle;
-  /** [0, #sealed): whole, unwritten. [#sealed, #end): the open block, its header still empty. */
+  /**
+   * [0, #sealed) holds complete, unwritten blocks. [#sealed, #end) is the open block, whose header
+   * is filled in when it is sealed.
+   */
   #buffer: Buffer = Buffer.allocUnsafe(limits.runWriteBytes + 2 * limits.runBlockBytes);
   #sealed = runHeaderBytes;
   #end = runHeaderBytes + blockHeaderBytes;
@@ -54,7 +57,7 @@ export class RunWriter {
     writeRunHeader(this.#buffer, identity);
   }
 
-  /** So much is waiting that {@link flush} should be called before the next row. */
+  /** Whether enough is buffered that {@link flush} should be called before the next row. */
   isFull(): boolean {
     return this.#sealed >= limits.runWriteBytes;
   }
@@ -74,8 +77,8 @@ export class RunWriter {
     bodyBytes: number,
     deleted: boolean,
   ): void {
-    assert(table >= 0 && table <= tableMaxNumber, "a table number is one byte");
-    assert(keyBytes <= keyMaxBytes, "a key is at most 255 bytes");
+    assert(table >= 0 && table <= tableMaxNumber, "a table id must fit in one byte");
+    assert(keyBytes <= keyMaxBytes, "a key must be at most 255 bytes");
     const body = deleted ? 0 : bodyBytes;
     const rowBytes = runRowHeaderBytes + keyBytes + body;
     if (
@@ -84,7 +87,7 @@ export class RunWriter {
     ) {
       this.#seal();
     }
-    this.#makeRoom(rowBytes);
+    this.#reserve(rowBytes);
     this.#checkOrder(table * 0x1_0000_0000 + orderHash, source, keyStart, keyBytes);
     const buffer = this.#buffer;
     let at = this.#end;
@@ -103,7 +106,7 @@ export class RunWriter {
     this.#blockRows++;
   }
 
-  /** Writes all whole blocks. Throws system errors; then the file must be abandoned. */
+  /** Writes all complete blocks. Throws system errors, after which the file must be abandoned. */
   async flush(): Promise<void> {
     const bytes = this.#sealed;
     if (bytes === 0) return;
@@ -114,15 +117,15 @@ export class RunWriter {
     this.#end -= bytes;
     this.#sealed = 0;
     if (this.#unsynced < limits.runSyncEveryBytes) return;
-    // Little by little: hundreds of megabytes synced at once would hold up the log's own syncs.
+    // Sync incrementally: syncing hundreds of megabytes at once would delay the log's own syncs.
     await this.#handle.syncData();
     this.#unsynced = 0;
   }
 
-  /** Writes the rest, syncs the file and closes it. Throws as {@link flush} does. */
+  /** Writes the rest, syncs the file and closes it. Throws the same errors as {@link flush}. */
   async finish(kind: RunInfo["kind"]): Promise<RunInfo> {
     if (this.#blockRows > 0) this.#seal();
-    this.#makeRoom(runFooterBytes);
+    this.#reserve(runFooterBytes);
     const bytes = this.#written + this.#sealed + runFooterBytes;
     const id = this.#identity.id;
     const sum = writeRunFooter(this.#buffer, this.#sealed, {
@@ -140,12 +143,12 @@ export class RunWriter {
     return { id, kind, rows: this.#rows, bytes, checksum: sum };
   }
 
-  /** Closes the file of an attempt that failed. */
+  /** Closes the file after a failed attempt. */
   abandon(): void {
     try {
       this.#handle.closeSync();
     } catch {
-      // Nothing depends on its content; it is removed, now or at the next start.
+      // Nothing depends on the file's content. It is removed now or at the next start.
     }
   }
 
@@ -164,12 +167,12 @@ export class RunWriter {
     this.#rows += this.#blockRows;
     this.#blockRows = 0;
     this.#sealed = this.#end;
-    this.#makeRoom(blockHeaderBytes);
+    this.#reserve(blockHeaderBytes);
     this.#end += blockHeaderBytes;
   }
 
-  /** Only rows larger than a block make the buffer grow. */
-  #makeRoom(bytes: number): void {
+  /** Grows the buffer if needed, which happens only for rows larger than a block. */
+  #reserve(bytes: number): void {
     const needed = this.#end + bytes;
     if (needed <= this.#buffer.length) return;
     const larger = Buffer.allocUnsafe(needed + limits.runBlockBytes);
@@ -178,7 +181,7 @@ export class RunWriter {
   }
 
   #checkOrder(order: number, source: Buffer, keyStart: number, keyBytes: number): void {
-    assert(order >= this.#lastOrder, "rows of a run come in the order of table and order hash");
+    assert(order >= this.#lastOrder, "rows must be sorted by table and order hash");
     if (order === this.#lastOrder) {
       const compared = source.compare(
         this.#lastKey,
@@ -187,7 +190,7 @@ export class RunWriter {
         keyStart,
         keyStart + keyBytes,
       );
-      assert(compared > 0, "rows of one order hash come in the order of their keys, each key once");
+      assert(compared > 0, "rows with equal order hashes must have strictly ascending keys");
     }
     this.#lastOrder = order;
     this.#lastKeyBytes = keyBytes;
@@ -196,7 +199,7 @@ export class RunWriter {
 }
 
 interface Encoding {
-  /** Stands on its first row. */
+  /** Must be positioned on its first row. */
   readonly source: RowSource;
   readonly writer: RunWriter;
   readonly slice: TimeSlice;
@@ -204,7 +207,8 @@ interface Encoding {
 }
 
 /**
- * Adds the source's rows, in slices; `false` if it added none. Throws as {@link RunWriter.flush}.
+ * Adds the source's rows in time slices. Returns `false` if it added none. Throws the same errors
+ * as {@link RunWriter.flush}.
  */
 export async function encodeRows(encoding: Encoding): Promise<boolean> {
   const { writer, slice } = encoding;
@@ -219,9 +223,9 @@ export async function encodeRows(encoding: Encoding): Promise<boolean> {
   return writer.hasRows();
 }
 
-/** Encodes until the writer is full or the slice over. Returns whether the source is on a row. */
+/** Encodes rows until the writer is full or the slice is over. Returns whether rows remain. */
 function encodeSome({ source, writer, slice, dropDeleted }: Encoding): boolean {
-  for (let looked = 1; ; looked++) {
+  for (let count = 1; ; count++) {
     if (!(dropDeleted && source.deleted)) {
       writer.add(
         source.table,
@@ -235,7 +239,7 @@ function encodeSome({ source, writer, slice, dropDeleted }: Encoding): boolean {
       );
     }
     if (!source.next()) return false;
-    if (writer.isFull() || (looked % rowsPerLook === 0 && slice.isOver())) return true;
+    if (writer.isFull() || (count % rowsPerClockCheck === 0 && slice.isOver())) return true;
   }
 }
 

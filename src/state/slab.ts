@@ -1,10 +1,10 @@
 /**
- * Row memory outside the JavaScript heap. A million rows cost the garbage collector nothing, and a
- * row costs its bytes rather than an object, a string and a map entry.
+ * Row memory outside the JavaScript heap. Rows add no work for the garbage collector, and a row
+ * needs only its bytes instead of an object, a string and a map entry.
  *
  * A chunk holds as many blocks of one size class as fit into 64 KiB; a larger block is its own
  * chunk. Freed blocks are reused, and empty chunks are released. Addresses count 8-byte words and
- * fit in 32 bits (32 GiB per slab); 0 is none.
+ * fit in 32 bits (32 GiB per slab); 0 is the null address.
  *
  *     address = chunk number × 8192 + offset in the chunk / 8
  */
@@ -17,8 +17,8 @@ const smallMaxBytes = 8_192;
 const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
 
 /**
- * Size classes: steps of 8 bytes up to 256, then 16 per doubling, and 32 from 8 KiB on. So rounding
- * loses at most 6 %, and then 3 %.
+ * Size classes: steps of 8 bytes up to 256, then 16 classes per doubling, and 32 from 8 KiB.
+ * Rounding up therefore wastes at most 6%, and 3% from 8 KiB.
  */
 const classBytes: readonly number[] = makeClasses();
 const classOfWords = makeClassTable();
@@ -45,50 +45,54 @@ function makeClassTable(): Uint8Array {
   return table;
 }
 
-/** Chunks of small blocks are equal, so that the allocator can reuse one for any other. */
+/**
+ * All chunks for small blocks have the same size, so the system allocator can reuse their memory.
+ */
 function chunkBytesOf(sizeClass: number): number {
   const size = must(classBytes[sizeClass]);
   return size <= smallMaxBytes ? chunkBytes : chunkBytes - (chunkBytes % size);
 }
 
-/** Blocks of bytes by address. Not cleared when allocated. */
+/** Allocates blocks of bytes, identified by address. New blocks are not zeroed. */
 export class Slab {
   /** Each chunk's memory; empty if released. Chunk 0 is unused, so that no block has address 0. */
   readonly #chunks: Buffer[] = [Buffer.alloc(0)];
   readonly #words: Int32Array[] = [new Int32Array(0)];
   readonly #views: DataView[] = [new DataView(new ArrayBuffer(0))];
   /**
-   * Per chunk: size class, live blocks, head of its free list (byte offset, -1 = none), first
-   * unused byte, place in `#roomy` (-1 = not in it, or `draining`).
+   * Per chunk: size class, live blocks, head of its free list (byte offset, -1 if empty), first
+   * unused byte, and index in `#available` (-1 if not listed, or `draining`).
    */
   readonly #class: number[] = [largeClass];
   readonly #live: number[] = [0];
   readonly #free: number[] = [-1];
   readonly #fresh: number[] = [0];
   readonly #place: number[] = [-1];
-  /** Per size class: chunks with room. */
-  readonly #roomy: number[][] = classBytes.map(() => []);
+  /** Per size class: the chunks that have free blocks. */
+  readonly #available: number[][] = classBytes.map(() => []);
   readonly #emptyNumbers: number[] = [];
   #chunkMemoryBytes = 0;
 
-  /** Memory taken from the system, in bytes. */
+  /** The bytes allocated from the system. */
   get memoryBytes(): number {
     return this.#chunkMemoryBytes;
   }
 
   /**
-   * Marks the last chunks with free blocks of each size class as draining, as many as the others
-   * have capacity for, and returns their bytes. They get no new blocks until {@link endDraining}.
-   * Chunks with adjacent numbers tend to be adjacent in memory, so the allocator gets ranges back
-   * that large values fit into.
+   * Marks as draining the highest-numbered chunks of each size class whose blocks fit into the
+   * other chunks, and returns their total size. They get no new blocks until {@link endDraining}.
+   * Chunks with adjacent numbers tend to be adjacent in memory, so the system allocator regains
+   * ranges that can hold large values.
    */
   beginDraining(): number {
     let bytes = 0;
-    for (const [sizeClass, roomy] of this.#roomy.entries()) {
+    for (const [sizeClass, available] of this.#available.entries()) {
       const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
-      const live = roomy.reduce((sum, chunk) => sum + must(this.#live[chunk]), 0);
-      const sparse = roomy.sort((a, b) => a - b).splice(Math.max(1, Math.ceil(live / capacity)));
-      for (const [place, chunk] of roomy.entries()) this.#place[chunk] = place;
+      const live = available.reduce((sum, chunk) => sum + must(this.#live[chunk]), 0);
+      const sparse = available
+        .sort((a, b) => a - b)
+        .splice(Math.max(1, Math.ceil(live / capacity)));
+      for (const [place, chunk] of available.entries()) this.#place[chunk] = place;
       for (const chunk of sparse) this.#place[chunk] = draining;
       bytes += sparse.length * chunkBytesOf(sizeClass);
     }
@@ -103,36 +107,37 @@ export class Slab {
     for (const [chunk, place] of this.#place.entries()) {
       if (place !== draining) continue;
       if (this.#live[chunk] === 0) this.#release(chunk);
-      else this.#place[chunk] = must(this.#roomy[must(this.#class[chunk])]).push(chunk) - 1;
+      else this.#place[chunk] = must(this.#available[must(this.#class[chunk])]).push(chunk) - 1;
     }
   }
 
-  /** The memory a block lies in; valid until the block is freed. */
+  /** The buffer that contains a block. Valid until the block is freed. */
   buffer(address: number): Buffer {
     return this.#chunks[address >>> 13] as Buffer;
   }
 
-  /** The same memory as 32-bit words. */
+  /** The same memory as {@link buffer}, as 32-bit words. */
   words(address: number): Int32Array {
     return this.#words[address >>> 13] as Int32Array;
   }
 
-  /** The same memory, for numbers at any offset. */
+  /** The same memory as {@link buffer}, for reading numbers at any offset. */
   view(address: number): DataView {
     return this.#views[address >>> 13] as DataView;
   }
 
-  /** Where in {@link buffer} the block begins, in bytes. */
+  /** The block's byte offset in its {@link buffer}. */
   offset(address: number): number {
     return (address & (wordsPerChunk - 1)) << 3;
   }
 
-  /** A block of at least `bytes` bytes, on a multiple of 8. */
+  /** Allocates a block of at least `bytes` bytes, aligned to 8 bytes. */
   allocate(bytes: number): number {
     if (bytes > chunkBytes) return this.#allocateLarge(bytes);
     const sizeClass = must(classOfWords[(bytes + 7) >>> 3]);
-    const roomy = must(this.#roomy[sizeClass]);
-    const chunk = roomy.length > 0 ? must(roomy[roomy.length - 1]) : this.#addChunk(sizeClass);
+    const available = must(this.#available[sizeClass]);
+    const chunk =
+      available.length > 0 ? must(available[available.length - 1]) : this.#addChunk(sizeClass);
     const size = must(classBytes[sizeClass]);
     this.#live[chunk] = must(this.#live[chunk]) + 1;
     let offset = must(this.#free[chunk]);
@@ -143,11 +148,11 @@ export class Slab {
       this.#fresh[chunk] = offset + size;
     }
     if (must(this.#free[chunk]) < 0 && must(this.#fresh[chunk]) + size > chunkBytes)
-      this.#leaveRoomy(chunk, roomy);
+      this.#removeFromAvailable(chunk, available);
     return chunk * wordsPerChunk + (offset >>> 3);
   }
 
-  /** A new block with the first `bytes` bytes of another, rounded up to a word. */
+  /** Copies the first `bytes` bytes of a block, rounded up to a multiple of 8, into a new block. */
   duplicate(address: number, bytes: number): number {
     const copy = this.allocate(bytes);
     const start = this.offset(address);
@@ -160,20 +165,20 @@ export class Slab {
     return copy;
   }
 
-  /** Gives a block back. Its address must not be used again. */
+  /** Frees a block. Its address must not be used again. */
   free(address: number): void {
     const chunk = address >>> 13;
     const sizeClass = must(this.#class[chunk]);
     const live = must(this.#live[chunk]) - 1;
-    assert(live >= 0, "a block is freed twice");
+    assert(live >= 0, "a block was freed twice");
     this.#live[chunk] = live;
     if (sizeClass === largeClass) {
       this.#release(chunk);
       return;
     }
-    const roomy = must(this.#roomy[sizeClass]);
-    if (live === 0 && roomy.length > 1) {
-      if (must(this.#place[chunk]) >= 0) this.#leaveRoomy(chunk, roomy);
+    const available = must(this.#available[sizeClass]);
+    if (live === 0 && available.length > 1) {
+      if (must(this.#place[chunk]) >= 0) this.#removeFromAvailable(chunk, available);
       this.#release(chunk);
       return;
     }
@@ -181,8 +186,8 @@ export class Slab {
     must(this.#words[chunk])[offset >> 2] = must(this.#free[chunk]);
     this.#free[chunk] = offset;
     if (this.#place[chunk] === -1) {
-      this.#place[chunk] = roomy.length;
-      roomy.push(chunk);
+      this.#place[chunk] = available.length;
+      available.push(chunk);
     }
   }
 
@@ -194,15 +199,15 @@ export class Slab {
 
   #addChunk(sizeClass: number): number {
     const chunk = this.#takeNumber(sizeClass, chunkBytesOf(sizeClass));
-    const roomy = must(this.#roomy[sizeClass]);
-    this.#place[chunk] = roomy.length;
-    roomy.push(chunk);
+    const available = must(this.#available[sizeClass]);
+    this.#place[chunk] = available.length;
+    available.push(chunk);
     return chunk;
   }
 
   #takeNumber(sizeClass: number, bytes: number): number {
     const chunk = this.#emptyNumbers.pop() ?? this.#chunks.length;
-    assert(chunk < chunksMaxCount, "a slab holds more than 32 GiB");
+    assert(chunk < chunksMaxCount, "a slab cannot hold more than 32 GiB");
     const buffer = Buffer.allocUnsafeSlow(bytes);
     this.#chunks[chunk] = buffer;
     this.#words[chunk] = new Int32Array(buffer.buffer, 0, bytes >>> 2);
@@ -216,11 +221,11 @@ export class Slab {
     return chunk;
   }
 
-  #leaveRoomy(chunk: number, roomy: number[]): void {
+  #removeFromAvailable(chunk: number, available: number[]): void {
     const place = must(this.#place[chunk]);
-    const last = must(roomy.pop());
+    const last = must(available.pop());
     if (last !== chunk) {
-      roomy[place] = last;
+      available[place] = last;
       this.#place[last] = place;
     }
     this.#place[chunk] = -1;

@@ -1,6 +1,6 @@
 /**
  * One partition's state: its tables, their row memory, the undo list of a running group, and the
- * digest. Only applying log entries changes it, and that goes on while a checkpoint is written.
+ * digest. It changes only by applying log entries, which continues while a checkpoint is written.
  */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -15,7 +15,7 @@ import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
 
 export class State {
-  /** Decides the order in which a scan visits rows. */
+  /** Determines the order in which a scan visits rows. */
   readonly seed: number;
   readonly slab: Slab;
   readonly undo = new UndoList();
@@ -24,18 +24,20 @@ export class State {
   readonly #tables = new Map<number, Table>();
   #frozen = false;
 
-  /** `seed` spreads keys over the indexes: random per process, with no effect on the content. */
+  /**
+   * `seed` is for the indexes' hash function. It is random per process and does not affect data.
+   */
   constructor(seed: number, slab = new Slab()) {
     this.seed = seed;
     this.#hashWords = keyHashWords(seed);
     this.slab = slab;
   }
 
-  /** Adds a table. Its id, 1 to 255, stands in checkpoints and must keep its meaning for ever. */
+  /** Adds a table. Its id, 1 to 255, is stored in checkpoints and must never change its meaning. */
   addTable(id: number): Table {
-    assert(!this.#tables.has(id), "a table id is used twice");
-    assert(id >= 1, "a table id is at least 1");
-    assert(id <= 255, "a table id is at most 255");
+    assert(!this.#tables.has(id), "the table id is already in use");
+    assert(id >= 1, "a table id must be at least 1");
+    assert(id <= 255, "a table id must be at most 255");
     const table = new Table({
       id,
       slab: this.slab,
@@ -47,7 +49,9 @@ export class State {
     return table;
   }
 
-  /** As {@link addTable}, for an owner that keeps no addresses between operations. */
+  /**
+   * Like {@link addTable}, but rows may move: the owner must keep no address between operations.
+   */
   addMovableTable(id: number): Table {
     const table = this.addTable(id);
     table.onMove = () => {};
@@ -63,7 +67,7 @@ export class State {
     return this.#sum.value;
   }
 
-  /** The size of all live rows in a run. */
+  /** The size that all live rows would have in a run. */
   get liveBytes(): number {
     return this.#sum.liveBytes + this.rows * runRowHeaderBytes;
   }
@@ -81,14 +85,14 @@ export class State {
     return bytes;
   }
 
-  /** Rows that changed since the last checkpoint. */
+  /** The number of rows that changed since the last checkpoint. */
   get changedRows(): number {
     let rows = 0;
     for (const table of this.#tables.values()) rows += table.changedCount;
     return rows;
   }
 
-  /** About the bytes that a checkpoint would write now for keys that an earlier one holds. */
+  /** Estimates the bytes that a checkpoint would write now for keys already in an earlier one. */
   get rewrittenBytes(): number {
     let bytes = 0;
     for (const table of this.#tables.values()) bytes += table.rewrittenBytes;
@@ -120,9 +124,9 @@ export class State {
   }
 
   /**
-   * Empties sparsely used chunks of the slab, in slices, if that frees a twentieth of it. A chunk
-   * serves one size class, so only an empty one is memory for values of any size. A checkpoint that
-   * begins ends the compaction.
+   * Moves rows out of sparsely used slab chunks, in time slices, if that frees at least 5% of the
+   * slab. A chunk serves one size class, so it must be empty before its memory can hold values of
+   * other sizes. A checkpoint that starts meanwhile aborts the compaction.
    */
   async compact(clock: Clock): Promise<void> {
     try {
@@ -141,9 +145,9 @@ export class State {
     }
   }
 
-  /** The rows changed since the last freeze, stable until {@link thaw}. Constant time. */
+  /** Returns the rows changed since the last freeze, in constant time. Valid until {@link thaw}. */
   freeze(): FrozenRows {
-    assert(!this.#frozen, "a checkpoint is in progress");
+    assert(!this.#frozen, "a checkpoint is already in progress");
     this.#frozen = true;
     const parts = [...this.#tables.values()]
       .sort((a, b) => a.id - b.id)
@@ -151,9 +155,9 @@ export class State {
     return new FrozenRows(this.slab, parts);
   }
 
-  /** Ends a freeze, in slices. `durable`: whether the checkpoint is on disk. */
+  /** Ends a freeze, in time slices. `durable` says whether the checkpoint reached the disk. */
   async thaw(frozen: FrozenRows, durable: boolean, clock: Clock): Promise<void> {
-    assert(this.#frozen, "nothing is frozen");
+    assert(this.#frozen, "the state is not frozen");
     const slice = new TimeSlice(clock);
     for (const { table, addresses } of frozen.parts) {
       let from = 0;

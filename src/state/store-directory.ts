@@ -1,4 +1,4 @@
-/** A partition's directory at the start: the manifest, its runs, and the leftovers of a crash. */
+/** Inspects a partition's directory at startup: the manifest, its runs, and a crash's leftovers. */
 import type { FileSystem } from "../base/files/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
@@ -6,15 +6,17 @@ import { damaged, incomingName, runFileName, runIdOf } from "./run-format.ts";
 import { checkRun } from "./run-reader.ts";
 
 export interface FoundCheckpoint {
-  /** `undefined` before the first. */
+  /** `undefined` before the first manifest is written. */
   readonly manifest: Manifest | undefined;
-  /** No run that is or was there has this id or a larger one. */
+  /** Greater than the id of every past or present run. */
   readonly nextRun: number;
-  /** Paths of files that nothing names. */
+  /** Paths of files that the manifest does not refer to. */
   readonly leftovers: readonly string[];
 }
 
-/** Read-only. Throws TrubaError DATADAMAGED (naming the file) or DATAVERSION, and system errors. */
+/**
+ * Changes nothing. Throws TrubaError DATADAMAGED (naming the file), DATAVERSION, or system errors.
+ */
 export function lookAround(
   files: FileSystem,
   directory: string,
@@ -29,8 +31,8 @@ export function lookAround(
     const id = runIdOf(name);
     if (id === undefined || named.has(name)) continue;
     if (manifest === undefined) {
-      // The first manifest is durable before the first run is begun.
-      const text = `the manifest is missing, and there are run files (${name}) that only it can name`;
+      // The manifest was lost, since it is durable before the first run is created.
+      const text = `the manifest is missing, although run files exist (${name})`;
       throw damaged(`${directory}/${manifestName}`, text);
     }
     nextRun = Math.max(nextRun, id + 1);
@@ -46,7 +48,7 @@ export function lookAround(
   return { manifest, nextRun, leftovers };
 }
 
-/** Makes the directory and those above it that are missing, each with its name durable. */
+/** Creates the directory and any missing parents, and syncs each new directory entry. */
 export function makeDirectoryDurably(files: FileSystem, directory: string): void {
   if (files.existsSync(directory)) return;
   const slash = directory.lastIndexOf("/");

@@ -1,4 +1,4 @@
-/** Files of checkpoints that no manifest names any more: removed as soon as nobody reads them. */
+/** Checkpoint files that the manifest does not list. They are removed once no reader needs them. */
 import { assert, must } from "../base/assert.ts";
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
@@ -7,9 +7,9 @@ import type { Logger } from "../base/logger.ts";
 export class StrayFiles {
   readonly #files: FileSystem;
   readonly #logger: Logger;
-  /** To be removed once a manifest that does not name them is durable. */
+  /** Files to remove once a manifest that does not list them is durable. */
   readonly #strays = new Set<string>();
-  /** How many readers a file has that want it to stay. */
+  /** For each pinned file, the number of readers that need it. */
   readonly #pins = new Map<string, number>();
 
   constructor(files: FileSystem, logger: Logger) {
@@ -21,19 +21,19 @@ export class StrayFiles {
     this.#strays.add(path);
   }
 
-  /** The file stays until it was unpinned as often. */
+  /** Protects a file from removal until a matching call of `unpin`. */
   pin(path: string): void {
     this.#pins.set(path, (this.#pins.get(path) ?? 0) + 1);
   }
 
   unpin(path: string): void {
-    const left = must(this.#pins.get(path), "a file is unpinned as often as it was pinned") - 1;
-    assert(left >= 0, "pins are counted");
+    const left = must(this.#pins.get(path), "cannot unpin a file that is not pinned") - 1;
+    assert(left >= 0, "a pin count must not be negative");
     if (left > 0) this.#pins.set(path, left);
     else this.#pins.delete(path);
   }
 
-  /** Removes all that are not pinned. Never throws. */
+  /** Removes all stray files that are not pinned. Never throws. */
   async removeAll(): Promise<void> {
     const paths = Array.from(this.#strays).filter((path) => !this.#pins.has(path));
     for (const path of paths) this.#strays.delete(path);
@@ -41,7 +41,8 @@ export class StrayFiles {
   }
 
   /**
-   * Removes an unnamed file. A failure is retried after the next manifest and at the next start.
+   * Removes a file that no manifest lists. A failure is retried after the next manifest is written,
+   * and at the next start.
    */
   async remove(path: string): Promise<void> {
     try {

@@ -1,10 +1,10 @@
 /**
  * A table of rows by key. It tracks the rows changed since the last checkpoint, undoes failed
- * groups, tells its hook of every change, and maintains the digest. A body is built in place
- * between `prepare` and `put`. See `row.ts` for a row's bytes and `row-index.ts` for lookup.
+ * groups, reports every change to its hook, and maintains the digest. A body is built in place
+ * between `prepare` and `put`. See `row.ts` for a row's layout and `row-index.ts` for lookup.
  *
- * A deleted row stays in the index as a *deletion* until a checkpoint has written it, so that each
- * key appears at most once among the changes.
+ * A deleted row stays in the index as a *deletion* (a tombstone) until a checkpoint has written it,
+ * so that each key appears at most once among the changes.
  */
 import { assert } from "../base/assert.ts";
 import { ChangedRows } from "./changed-rows.ts";
@@ -25,18 +25,18 @@ import {
 import type { Slab } from "./slab.ts";
 import type { UndoList } from "./undo-list.ts";
 
-/** Told after each change or undo, not on load. 0 = no row; `before` is readable in the call. */
+/** Called after a change or undo, not on load. 0 means no row; `before` is still readable. */
 export type ChangeHook = (before: number, after: number) => void;
 
 export class Table {
   readonly id: number;
-  /** Keys and bodies of the live rows. */
+  /** The total size of the keys and bodies of the live rows. */
   liveBytes = 0;
-  /** About the bytes of the changed rows that replace rows of a checkpoint. */
+  /** The approximate size of the changed rows that replace rows of a checkpoint. */
   rewrittenBytes = 0;
   readonly slab: Slab;
   onChange: ChangeHook | undefined;
-  /** Told a moved row's new address. Unset, rows stay in place: the owner may keep addresses. */
+  /** Receives a moved row's new address. If unset, rows never move and addresses stay valid. */
   onMove: ((address: number) => void) | undefined;
   readonly #hashWords: Uint32Array;
   readonly #undo: UndoList;
@@ -44,7 +44,7 @@ export class Table {
   readonly #index = new RowIndex();
   #live = 0;
   readonly #changed = new ChangedRows();
-  /** The rows of the checkpoint in progress: these blocks must outlive their replacement. */
+  /** The rows of the checkpoint in progress. If one is replaced, freeing it is deferred. */
   #frozen: readonly number[] | undefined;
   #freeLater: number[] = [];
 
@@ -62,12 +62,12 @@ export class Table {
     this.#sum = options.sum;
   }
 
-  /** Live rows. */
+  /** The number of live rows. */
   get count(): number {
     return this.#live;
   }
 
-  /** Rows that a checkpoint would write now. */
+  /** The number of rows that a checkpoint would write now. */
   get changedCount(): number {
     return this.#changed.count;
   }
@@ -76,14 +76,14 @@ export class Table {
     return this.#index.memoryBytes;
   }
 
-  /** The row's address, or 0. */
+  /** Returns the address of the row with this key, or 0. */
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
     return this.rowAt(this.slotOf(source, keyStart, keyBytes));
   }
 
   /**
-   * The key's slot in the index, valid until the table changes. For a key without one it is -1
-   * minus the key's hash. With it, a read and a {@link put} share one lookup.
+   * Returns the key's slot in the index, valid until the table changes. For a missing key it
+   * returns -1 minus the key's hash. The slot lets a read and a {@link put} share one lookup.
    */
   slotOf(source: Uint8Array, keyStart: number, keyBytes: number): number {
     const { slab } = this;
@@ -108,14 +108,14 @@ export class Table {
     return isDeleted(this.slab, address) ? 0 : address;
   }
 
-  /** The number at byte `at` of the row's body. */
+  /** Reads the float64 at byte `at` of the row's body. */
   f64(address: number, at: number): number {
     const view = this.slab.view(address);
     const offset = this.slab.offset(address);
     return view.getFloat64(offset + rowHeaderBytes + view.getUint8(offset + 13) + at, true);
   }
 
-  /** Where the row's key begins in `slab.buffer(address)`, in bytes. */
+  /** The offset of the row's key in `slab.buffer(address)`. */
   keyStart(address: number): number {
     return this.slab.offset(address) + rowHeaderBytes;
   }
@@ -129,13 +129,13 @@ export class Table {
     return offset + rowHeaderBytes + (this.slab.buffer(address)[offset + 13] as number);
   }
 
-  /** Where the row's body ends. */
+  /** The offset just after the row's body. */
   bodyEnd(address: number): number {
     const offset = this.slab.offset(address);
     return offset + (this.slab.words(address)[offset >> 2] as number);
   }
 
-  /** Allocates a row. Fill its body at {@link bodyStart}, then call {@link put} at once. */
+  /** Allocates a row. Fill its body at {@link bodyStart}, then call {@link put} immediately. */
   prepare(source: Uint8Array, keyStart: number, keyBytes: number, bodyBytes: number): number {
     const address = allocateRow(this.slab, keyBytes, bodyBytes);
     const buffer = this.slab.buffer(address);
@@ -144,13 +144,13 @@ export class Table {
     return address;
   }
 
-  /** Publishes a prepared row in place of the one with its key, if any. */
+  /** Inserts a prepared row, replacing any row with the same key. */
   put(address: number, slot = this.#slotOfKey(address)): void {
     hashRow(this.slab, address, this.id);
     this.#replace(address, slot);
   }
 
-  /** Deletes the row. Returns whether there was one. */
+  /** Deletes the row with this key. Returns whether it existed. */
   remove(source: Uint8Array, keyStart: number, keyBytes: number): boolean {
     const slot = this.slotOf(source, keyStart, keyBytes);
     const before = this.rowAt(slot);
@@ -158,11 +158,11 @@ export class Table {
     const place = placeOf(this.slab, before);
     const isFresh =
       this.#changed.at(place) === before && (flagsOf(this.slab, before) & rowFresh) !== 0;
-    // No checkpoint has the key and nothing will be undone, so no deletion is needed.
+    // No checkpoint has the key and no undo is possible, so no deletion marker is needed.
     if (isFresh && !this.#undo.active) {
       this.#index.removeAt(slot);
       this.#changed.removeAt(place);
-      this.#tell(before, 0);
+      this.#recordChange(before, 0);
       this.#free(before);
       return true;
     }
@@ -173,16 +173,16 @@ export class Table {
     return true;
   }
 
-  /** Deletes the row at an address that {@link find} or a hook gave. */
+  /** Deletes the row at an address obtained from {@link find} or a hook. */
   removeAt(address: number): void {
     const buffer = this.slab.buffer(address);
     const removed = this.remove(buffer, this.keyStart(address), this.keyBytes(address));
-    assert(removed, "a row to remove is not in its table");
+    assert(removed, "the row to remove is not in the table");
   }
 
   /**
-   * Visits about `count` live rows from `fromHash` on; deletions awaiting a checkpoint count too.
-   * Returns the hash to go on from, 0 at the end. The table must not change meanwhile.
+   * Visits the live rows among about `count` rows, including deletions, starting at `fromHash`.
+   * Returns the hash to continue from, or 0 at the end. The table must not change meanwhile.
    */
   scan(fromHash: number, count: number, visit: (address: number) => void): number {
     return this.#index.scan(fromHash, count, (address) => {
@@ -190,14 +190,14 @@ export class Table {
     });
   }
 
-  /** Calls `visit` for every live row, in no order. The table must not change meanwhile. */
+  /** Calls `visit` for every live row, in any order. The table must not change meanwhile. */
   each(visit: (address: number) => void): void {
     this.#index.each((address) => {
       if (!isDeleted(this.slab, address)) visit(address);
     });
   }
 
-  /** Loads a checkpoint row, not marked as changed. Newer rows come later and win. */
+  /** Loads a checkpoint row without marking it as changed. A later row replaces an earlier one. */
   load(
     source: Buffer,
     keyStart: number,
@@ -224,9 +224,9 @@ export class Table {
     if (before !== 0) this.slab.free(before);
   }
 
-  /** Marks live rows as changed for the next checkpoint. Count and cursor as in {@link scan}. */
+  /** Marks live rows as changed for the next checkpoint. Iterates like {@link scan}. */
   touch(fromHash: number, count: number): number {
-    assert(this.#frozen === undefined, "a frozen table is not touched");
+    assert(this.#frozen === undefined, "cannot touch the rows of a frozen table");
     return this.scan(fromHash, count, (address) => {
       if (this.#changed.at(placeOf(this.slab, address)) === address) return;
       const offset = this.slab.offset(address);
@@ -236,9 +236,9 @@ export class Table {
     });
   }
 
-  /** Moves live rows out of the slab's draining chunks. Count and cursor as in {@link scan}. */
+  /** Moves live rows out of the slab's draining chunks. Iterates like {@link scan}. */
   evacuate(fromHash: number, count: number): number {
-    assert(this.#frozen === undefined, "the rows of a frozen table stay in place");
+    assert(this.#frozen === undefined, "cannot move the rows of a frozen table");
     const { slab, onMove } = this;
     if (onMove === undefined) return 0;
     return this.scan(fromHash, count, (address) => {
@@ -254,7 +254,7 @@ export class Table {
 
   /** Hands the changed rows to a checkpoint and starts a new list. {@link thaw} must follow. */
   freeze(): readonly number[] {
-    assert(this.#frozen === undefined, "a table is frozen twice");
+    assert(this.#frozen === undefined, "the table is already frozen");
     this.rewrittenBytes = 0;
     this.#frozen = this.#changed.take();
     return this.#frozen;
@@ -262,11 +262,11 @@ export class Table {
 
   /**
    * Thaws the slice [`from`, `to`) of the frozen list; the last slice ends the freeze. If
-   * `durable`, deletions leave the index. Otherwise rows not replaced since count as changed again.
+   * `durable`, deletions leave the index. Otherwise rows not replaced since are marked as changed.
    */
   thaw(options: { durable: boolean; from: number; to: number }): void {
     const frozen = this.#frozen;
-    assert(frozen !== undefined, "a table is thawed that was not frozen");
+    assert(frozen !== undefined, "cannot thaw a table that is not frozen");
     for (let i = options.from; i < options.to; i++) {
       const address = frozen[i] as number;
       if (address <= 0 || (options.durable && !isDeleted(this.slab, address))) continue;
@@ -305,11 +305,11 @@ export class Table {
       if ((flagsOf(this.slab, after) & rowHeir) !== 0) this.#changed.replaceAt(place, before);
       else this.#changed.removeAt(place);
     }
-    this.#tell(after, before);
+    this.#recordChange(after, before);
     this.slab.free(after);
   }
 
-  /** Makes a change final: frees the replaced row, and a deletion whose key is not on disk. */
+  /** Makes a change final: frees the replaced row, and a deletion that no checkpoint needs. */
   settle(before: number, after: number): void {
     if (before !== 0) this.#free(before);
     const flags = flagsOf(this.slab, after) & (rowDeleted | rowFresh);
@@ -342,19 +342,19 @@ export class Table {
       }
     }
     this.slab.words(address)[(offset >> 2) + 1] = place;
-    this.#tell(before, address);
+    this.#recordChange(before, address);
     if (this.#undo.active) this.#undo.note(this, before, address);
     else this.settle(before, address);
   }
 
-  /** Updates count, digest and hook for a change; a deletion counts as no row. */
-  #tell(before: number, after: number): void {
+  /** Updates the count and digest for a change, and calls the hook. A deletion counts as no row. */
+  #recordChange(before: number, after: number): void {
     const from = this.#tally(before, -1);
     const to = this.#tally(after, 1);
     if (from !== to) this.onChange?.(from, to);
   }
 
-  /** Counts a row in or out, and returns it; 0 for a deletion. */
+  /** Adds a row to the totals or subtracts it. Returns its address, or 0 for a deletion. */
   #tally(address: number, sign: 1 | -1): number {
     if (address === 0 || isDeleted(this.slab, address)) return 0;
     const words = this.slab.words(address);
@@ -368,7 +368,7 @@ export class Table {
 
   #changedPlace(address: number): number {
     const place = placeOf(this.slab, address);
-    assert(this.#changed.at(place) === address, "a changed row is not among the changes");
+    assert(this.#changed.at(place) === address, "a changed row is missing from the list");
     return place;
   }
 
@@ -377,7 +377,7 @@ export class Table {
     else this.slab.free(address);
   }
 
-  /** Whether the index still points at this very block. */
+  /** Whether the index still points to this exact block. */
   #isCurrent(address: number): boolean {
     return this.#findSlot(address) >= 0;
   }

@@ -3,8 +3,8 @@ import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /**
- * Splits long work into slices, between which the event loop runs and answers requests. So a
- * checkpoint of any size adds at most one slice to their latency.
+ * Splits long work into time slices, between which the event loop serves requests. A checkpoint of
+ * any size therefore adds at most one slice to a request's latency.
  */
 export class TimeSlice {
   readonly #clock: Clock;
@@ -25,7 +25,7 @@ export class TimeSlice {
     this.restart();
   }
 
-  /** To be called after a wait that gave the event loop back by itself. */
+  /** Starts a new slice. Call it after an await that already yielded to the event loop. */
   restart(): void {
     this.#endMs = this.#clock.monotonicMs() + limits.backgroundSliceMs;
   }

@@ -3,7 +3,7 @@
  */
 import { assert } from "../base/assert.ts";
 
-/** A table, as the undo list sees it. */
+/** The methods of a table that the undo list calls. */
 export interface Undoable {
   undo(before: number, after: number): void;
   settle(before: number, after: number): void;
@@ -19,13 +19,13 @@ export class UndoList {
   #changes: Change[] = [];
   #active = false;
 
-  /** Whether a group is open: replaced rows are then kept until it ends. */
+  /** Whether a group is open. If so, replaced rows are kept until it ends. */
   get active(): boolean {
     return this.#active;
   }
 
   begin(): void {
-    assert(!this.#active, "groups do not nest");
+    assert(!this.#active, "groups cannot be nested");
     this.#active = true;
   }
 
@@ -33,7 +33,7 @@ export class UndoList {
     this.#changes.push({ table, before, after });
   }
 
-  /** The group stands. */
+  /** Makes the group's changes final. */
   commit(): void {
     assert(this.#active, "no group is open");
     this.#active = false;
@@ -41,7 +41,7 @@ export class UndoList {
     this.#changes = [];
   }
 
-  /** The group never happened. */
+  /** Reverts the group's changes, newest first. */
   rollback(): void {
     assert(this.#active, "no group is open");
     this.#active = false;

@@ -1,9 +1,10 @@
 /**
- * One batch being built. Staged records are encoded at once into the write buffer. The batch's
- * place is known only when it is written, so `finish` fills in segment, offset, header checksums
- * and the commit record.
+ * A WAL batch under construction. Staged records are encoded directly into the write buffer. The
+ * batch's location is known only when it is written, so `finish` fills in the segment, offsets,
+ * header checksums and commit record.
  *
- * Hot: about ten records per batch, thousands of batches per second. No objects per record.
+ * This is a hot path, with thousands of batches per second of about ten records each. It allocates
+ * no objects per record.
  */
 import { assert } from "../base/assert.ts";
 import { roundUp, viewOf } from "../base/bytes.ts";
@@ -22,7 +23,7 @@ import {
 } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 
-/** Where a batch goes. */
+/** The location of a batch in the log. */
 export interface BatchPlace {
   readonly segment: number;
   readonly offset: number;
@@ -30,11 +31,11 @@ export interface BatchPlace {
   readonly salt: number;
 }
 
-/** A record's group: told when the record is durable. */
+/** The group that a record belongs to. It is notified when the record is durable. */
 export interface RecordOwner {
   readonly id: number;
   applyEntry(index: number, term: number, segment: number, offset: number): void;
-  /** Any other kind. `body` is the batch's memory: copy it to keep it. */
+  /** Applies a record that is not an entry. `body` is a view into the batch: copy it to keep it. */
   apply(kind: number, index: number, term: number, body: Buffer): void;
 }
 
@@ -44,9 +45,9 @@ const high32 = 0x1_0000_0000;
 export class BatchBuffer {
   #bytes: Buffer;
   #view: DataView;
-  /** Where each record starts. */
+  /** The start offset of each record. */
   #starts = new Uint32Array(64);
-  /** Whose record it is, to be told when it is durable. */
+  /** The owner of each record, which is notified when the record is durable. */
   readonly #groups: (RecordOwner | undefined)[] = [];
   #length = 0;
   #count = 0;
@@ -58,17 +59,17 @@ export class BatchBuffer {
     this.#view = viewOf(this.#bytes);
   }
 
-  /** Records staged. */
+  /** The number of staged records. */
   get count(): number {
     return this.#count;
   }
 
-  /** Bytes that the batch takes in the log as it stands, its commit record included. */
+  /** The batch's current size in the log, including its commit record. */
   get encodedBytes(): number {
     return this.#length + commitBytes(this.#count, this.#wholeBodies);
   }
 
-  /** Whether a record makes earlier entries unneeded, so that segments may become free. */
+  /** Whether a record makes earlier entries obsolete, so that segments may be released. */
   get frees(): boolean {
     return this.#frees;
   }
@@ -84,7 +85,7 @@ export class BatchBuffer {
     this.#frees = false;
   }
 
-  /** Copies one record in. `group` is undefined for records of the log itself. */
+  /** Copies a record into the batch. `group` is undefined for the WAL's internal records. */
   stage(
     kind: WalRecordKind,
     group: RecordOwner | undefined,
@@ -105,7 +106,7 @@ export class BatchBuffer {
     setU64(view, start + 24, term);
     view.setUint32(start + 48, 0, true);
     const bodyStart = start + recordHeaderBytes;
-    // The padding; the body overwrites its share of it.
+    // Zero the last 8 bytes as padding. The body then overwrites the part that it occupies.
     if (end > bodyStart) view.setFloat64(end - 8, 0);
     this.#bytes.set(body, bodyStart);
     view.setUint32(start + 44, checksumIn(view, bodyStart, bodyStart + body.length), true);
@@ -118,7 +119,10 @@ export class BatchBuffer {
     this.#length = end;
   }
 
-  /** The bytes to write at `place.offset`, owned by this buffer. {@link clear} before staging. */
+  /**
+   * Returns the bytes to write at `place.offset`, as a view into this buffer. Call {@link clear}
+   * before staging again.
+   */
   finish(place: BatchPlace): Buffer {
     const commit = this.#length;
     const total = this.encodedBytes;
@@ -128,7 +132,7 @@ export class BatchBuffer {
     for (let i = 0; i < this.#count; i++) {
       const start = this.#starts[i] ?? 0;
       this.#locate(start, place);
-      // A body that is repeated too follows its header.
+      // The commit record repeats each header, followed by the body of a hard state or removal.
       const repeated = identityBytes + (hasWholeBody(view.getUint8(start + 5)) ? voteBytes : 0);
       for (let at = 0; at < repeated; at += 4, to += 4)
         view.setInt32(to, view.getInt32(start + identityStart + at, true), true);
@@ -147,7 +151,7 @@ export class BatchBuffer {
     return this.#bytes.subarray(0, total);
   }
 
-  /** Tells each record's group that the batch is durable at `place`. */
+  /** Notifies each record's group that the batch is durable at `place`. */
   applyTo(place: BatchPlace): void {
     for (let i = 0; i < this.#count; i++) {
       const group = this.#groups[i];

@@ -1,6 +1,6 @@
 /**
- * Answers the recovery table's two questions: is the expected batch whole, and if not, which
- * remains and later evidence exist?
+ * Gathers the facts that the recovery table needs. Is the expected batch intact? If not, what
+ * remains of it, and is there evidence that it was synced?
  */
 import { checksum } from "../base/checksum.ts";
 import {
@@ -20,13 +20,13 @@ import {
 import type { Place, RecordHeader } from "./format.ts";
 import type { FileWindow } from "./segment.ts";
 
-/** A record as a scan found it. */
+/** A record found by a scan. */
 export interface ScannedRecord extends RecordHeader {
-  /** Where its header starts in the segment. */
+  /** The offset of the record's header in the segment. */
   readonly offset: number;
-  /** A copy; absent for entries unless the scan was asked for them. */
+  /** A copy of the body. Absent for entries, unless the scan was asked for entry bodies. */
   readonly body: Buffer | undefined;
-  /** Known only in part, from its commit record. */
+  /** Whether the record is only partly known, from its batch's commit record. */
   readonly damaged?: boolean;
 }
 
@@ -40,17 +40,17 @@ export type Walked =
   | {
       readonly state: "whole";
       readonly sequence: number;
-      /** The byte after the commit record. */
+      /** The offset just after the commit record. */
       readonly end: number;
       readonly records: readonly ScannedRecord[];
     }
   | { readonly state: "newer"; readonly offset: number; readonly detail: string }
   | {
       readonly state: "broken";
-      /** Where it breaks off, and why. */
+      /** The offset at which the batch becomes unreadable. `detail` gives the reason. */
       readonly offset: number;
       readonly detail: string;
-      /** Whole records before that. */
+      /** The intact records before that offset. */
       readonly records: readonly ScannedRecord[];
     };
 
@@ -62,20 +62,22 @@ export function walkBatch(source: SegmentSource, start: number, entryBodies: boo
   for (;;) {
     const bytes = source.window.view(at, recordHeaderBytes);
     const header = decodeRecordHeader(bytes, 0, source, at);
-    if (header === undefined) return broken("no valid record header");
+    if (header === undefined) return broken("there is no valid record header");
     if (header.version > formatVersion || !isKind(header.kind)) {
       const detail = `format version ${header.version}, record kind ${header.kind}`;
       return { state: "newer", offset: at, detail };
     }
     if (header.kind !== kinds.commit) identities.addHeader(bytes);
-    if (at + recordBytes(header.bodyBytes) > source.length) return broken("the body is cut off");
+    if (at + recordBytes(header.bodyBytes) > source.length)
+      return broken("the record body is truncated");
     const body = source.window.view(at + recordHeaderBytes, header.bodyBytes);
-    if (body.length < header.bodyBytes) return broken("the body is cut off");
-    if (checksum(body) !== header.bodyChecksum) return broken("the body's checksum is wrong");
+    if (body.length < header.bodyBytes) return broken("the record body is truncated");
+    if (checksum(body) !== header.bodyChecksum)
+      return broken("the record body's checksum is wrong");
     const end = at + recordBytes(header.bodyBytes);
     if (header.kind === kinds.commit) {
       if (header.term !== at - start || header.group !== records.length)
-        return broken("the commit record does not fit the batch before it");
+        return broken("the commit record does not match the preceding records");
       if (!identities.equals(body))
         return broken("a record header differs from its copy in the commit record");
       return { state: "whole", sequence: header.index, end, records };
@@ -97,33 +99,35 @@ export function walkBatch(source: SegmentSource, start: number, entryBodies: boo
 /** A record as its batch's commit record describes it. */
 export interface CommittedRecord extends RecordHeader {
   readonly offset: number;
-  /** Bytes 4..55 of its header. */
+  /** Bytes 4..55 of the record's header. */
   readonly identity: Buffer;
-  /** Of a hard state or removal. */
+  /** The body, for a hard state or removal. */
   readonly wholeBody: Buffer | undefined;
 }
 
 export interface Survey {
-  /** The expected batch's valid commit record: its place, its end, and the records it lists. */
+  /**
+   * The expected batch's commit record, if valid: its offset, its end, and the records it lists.
+   */
   readonly own:
     | { readonly offset: number; readonly end: number; readonly records: CommittedRecord[] }
     | undefined;
-  /** Something valid, of this segment, stands behind the end of the expected batch. */
+  /** Whether a valid header of this segment follows the end of the expected batch. */
   readonly beyond: boolean;
-  /** A valid header before the first of the later batches. */
+  /** Whether a valid header precedes the first later batch. */
   readonly anything: boolean;
-  /** Commit records with a higher sequence. */
+  /** The number of commit records with a higher sequence than expected. */
   readonly laterBatches: number;
   readonly laterRecords: number;
-  /** The highest sequence of them; 0 if there are none. */
+  /** The highest sequence of these later batches; 0 if there are none. */
   readonly laterSequence: number;
-  /** The first of them that begins at or behind the place that was asked about. */
+  /** The first later batch that begins at or after the start of the search. */
   readonly next: { readonly start: number; readonly sequence: number } | undefined;
-  /** The byte after everything valid that was found; the start if nothing was. */
+  /** The offset just after the last valid record; the start of the search if there is none. */
   readonly end: number;
 }
 
-/** Searches the segment from `start` on for evidence that a batch was written. */
+/** Searches the segment from `start` onwards for evidence that a batch was written. */
 export function survey(source: SegmentSource, start: number, expectedSequence: number): Survey {
   let own: Survey["own"];
   let beyond = false;
@@ -158,18 +162,18 @@ export function survey(source: SegmentSource, start: number, expectedSequence: n
   return { own, beyond, anything, laterBatches, laterRecords, laterSequence, next, end };
 }
 
-/** The first record of a committed batch that is not there as its commit record says. */
+/** Finds the first record of a committed batch that does not match the commit record. */
 export function firstDamaged(
   source: SegmentSource,
   records: readonly CommittedRecord[],
 ): CommittedRecord | undefined {
-  return records.find((record) => !headerStands(source, record) || !bodyOf(source, record));
+  return records.find((record) => !isHeaderIntact(source, record) || !bodyOf(source, record));
 }
 
 /**
- * The records of a committed but damaged batch. The commit record fully restores hard states,
- * removals and records without a body. Any other record is damaged if its body is. An entry also
- * needs its header, because entries are read from their place.
+ * Recovers the records of a committed but damaged batch. The commit record fully restores hard
+ * states, removals and records without a body. Any other record is damaged if its body is. An entry
+ * also needs an intact header, because entries are later read from their original location.
  */
 export function recoverBatch(
   source: SegmentSource,
@@ -179,29 +183,29 @@ export function recoverBatch(
   return records.map((record): ScannedRecord => {
     const isEntry = record.kind === kinds.entry;
     const body = record.wholeBody ?? bodyOf(source, record);
-    const damaged = body === undefined || (isEntry && !headerStands(source, record));
+    const damaged = body === undefined || (isEntry && !isHeaderIntact(source, record));
     const kept = body !== undefined && (!isEntry || entryBodies);
     return { ...record, body: kept ? Buffer.from(body) : undefined, damaged };
   });
 }
 
-/** Whether the record's header stands at its place as its commit record repeats it. */
-function headerStands(source: SegmentSource, record: CommittedRecord): boolean {
+/** Whether the record's header is intact and matches its copy in the commit record. */
+function isHeaderIntact(source: SegmentSource, record: CommittedRecord): boolean {
   const bytes = source.window.view(record.offset, recordHeaderBytes);
   if (decodeRecordHeader(bytes, 0, source, record.offset) === undefined) return false;
   return bytes.subarray(identityStart, identityStart + identityBytes).equals(record.identity);
 }
 
-/** The record's body, if it is right; valid until the window moves. */
+/** The record's body, if its checksum matches. Valid until the window moves. */
 function bodyOf(source: SegmentSource, record: CommittedRecord): Buffer | undefined {
   const body = source.window.view(record.offset + recordHeaderBytes, record.bodyBytes);
-  const right = body.length === record.bodyBytes && checksum(body) === record.bodyChecksum;
-  return right ? body : undefined;
+  const isIntact = body.length === record.bodyBytes && checksum(body) === record.bodyChecksum;
+  return isIntact ? body : undefined;
 }
 
 const surveyBytes = 1_048_576;
 
-/** Every valid record header of this segment at or after `start`, wherever it stands. */
+/** Yields every valid record header of this segment at or after `start`, at any offset. */
 function* findHeaders(
   source: SegmentSource,
   start: number,
@@ -219,7 +223,7 @@ function* findHeaders(
       if (header !== undefined) found.push({ header, offset });
       at = bytes.indexOf(recordMagic, at + 1);
     }
-    // A header that the end of this view cuts is seen whole in the next.
+    // Views overlap, so that a header cut by the end of this view is complete in the next one.
     position += surveyBytes - recordHeaderBytes + 8;
     yield* found;
     if (bytes.length < surveyBytes) return;

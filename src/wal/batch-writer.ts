@@ -1,12 +1,12 @@
 /**
  * Writes batches in order, each with one write and one sync, and rotates full segments.
  *
- * A batch is written only after the previous one is synced. A new segment's header and name are
- * durable before the link batch that names it. Its first batch restates all metadata.
+ * A batch is written only after the previous one is synced. A new segment's header and file name
+ * are durable before the link batch that refers to it. Its first batch restates all metadata.
  *
- * Where overwriting takes new blocks, a write may find no space. It is retried, with the same bytes
- * and place, until there is room. Nothing is acknowledged or written after it until its sync, so a
- * crash meanwhile leaves an ordinary torn batch at the end of the log.
+ * On a copy-on-write file system, even an overwrite can run out of space. It is retried, with the
+ * same bytes and offset, until it succeeds. Nothing is acknowledged or written until its sync, so a
+ * crash in the meantime leaves an ordinary torn batch at the end of the log.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -37,7 +37,7 @@ export interface BatchWriterOptions {
   /** Stages the metadata of all groups. */
   readonly restate: (batch: BatchBuffer) => void;
   readonly onDurable: (batch: BatchBuffer, place: BatchPlace) => void;
-  /** The log goes on in this segment. */
+  /** Called when the log continues in a new segment. */
   readonly onRotated: (id: number, path: string) => void;
   readonly onFailure: (error: Error) => void;
 }
@@ -49,11 +49,11 @@ export interface WriterStatistics {
   /** Moving average of the time for a write and its sync, in milliseconds. */
   readonly syncAverageMs: number;
   readonly syncMaxMs: number;
-  /** Of each write and its sync, in seconds. */
+  /** The duration of each write and its sync, in seconds. */
   readonly syncDurations: Histogram;
 }
 
-/** Seconds. */
+/** Histogram buckets, in seconds. */
 const syncBounds = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
 ];
@@ -61,12 +61,12 @@ const syncBounds = [
 export class BatchWriter {
   readonly #options: BatchWriterOptions;
   readonly #salt: number;
-  /** Link batches and restatements. */
-  readonly #own = new BatchBuffer(4_096);
+  /** The buffer for link batches and restated metadata. */
+  readonly #internalBatch = new BatchBuffer(4_096);
   #segment = 0;
   #length = 0;
   #handle: FileHandle | undefined;
-  /** The segment before, while its last batch is written. */
+  /** The previous segment's handle, kept open until its link batch is written. */
   #retiring: FileHandle | undefined;
   /** The rotation in progress, and its pending step. */
   #rotation: Generator<DiskStep, undefined> | undefined;
@@ -88,22 +88,22 @@ export class BatchWriter {
     this.#salt = saltOf(options.nodeId);
   }
 
-  /** A write has begun and its callback has not been called. */
+  /** Whether a write has started and its callback has not been called yet. */
   get busy(): boolean {
     return this.#busy;
   }
 
-  /** Segment that is written. */
+  /** The id of the active segment. */
   get segment(): number {
     return this.#segment;
   }
 
-  /** Where the next batch goes, if it fits. */
+  /** The offset of the next batch, if it fits into the active segment. */
   get position(): number {
     return this.#position;
   }
 
-  /** Bytes that are left in the segment that is written. */
+  /** The free bytes in the active segment. */
   get roomBytes(): number {
     return this.#length - this.#position;
   }
@@ -119,7 +119,7 @@ export class BatchWriter {
     };
   }
 
-  /** Goes on in a recovered segment. A segment without a batch gets its first one now. */
+  /** Resumes writing in a recovered segment. An empty segment gets its first batch now. */
   resume(at: { segment: number; length: number; position: number; sequence: number }): void {
     this.#segment = at.segment;
     this.#length = at.length;
@@ -134,7 +134,10 @@ export class BatchWriter {
     this.#advance(write.bytes.length);
   }
 
-  /** Opens a spare with no link to it: in an empty log, or after a lost end at batch `sequence`. */
+  /**
+   * Turns a spare into a segment that no link refers to: in an empty log, or after the log's end
+   * was lost at batch `sequence`.
+   */
   begin(spare: string, segment: number, sequence: number): void {
     this.#sequence = sequence;
     for (const step of this.#open(spare, segment)) {
@@ -145,7 +148,7 @@ export class BatchWriter {
       step.handle.writeSync(step.bytes, step.position);
       step.handle.syncDataSync();
     }
-    // As if there had been a link.
+    // Skip the sequence number that a link batch would have used.
     if (segment > 1) this.#sequence += 1;
     const write = this.#restatement();
     write.handle.writeSync(write.bytes, write.position);
@@ -153,9 +156,11 @@ export class BatchWriter {
     this.#advance(write.bytes.length);
   }
 
-  /** Writes in order. `done` runs when all are durable; in sync mode before this returns. */
+  /**
+   * Writes batches in order, then calls `done` once all are durable (synchronously in sync mode).
+   */
   write(batches: readonly BatchBuffer[], done: () => void): void {
-    assert(!this.#busy, "a write is under way");
+    assert(!this.#busy, "a write is already in progress");
     this.#busy = true;
     let written = 0;
     try {
@@ -164,9 +169,9 @@ export class BatchWriter {
         if (!this.#fits(batch)) {
           if (this.#options.pool.spares === 0) break;
           this.#rotation = this.#rotate();
-          if (!this.#goOnSync()) break;
+          if (!this.#continueRotationSync()) break;
         }
-        // A refused write is retried from the thread pool.
+        // A write that lacked space or file descriptors is retried in the thread pool.
         if (!this.#persistSync(this.#placed(batch))) break;
         this.#durable(batch);
         written += 1;
@@ -183,7 +188,7 @@ export class BatchWriter {
     done();
   }
 
-  /** No write may be under way, except a failed one. */
+  /** Closes the files. No write may be in progress, unless it has failed. */
   close(): void {
     this.#stopped = true;
     this.#retiring?.closeSync();
@@ -203,12 +208,12 @@ export class BatchWriter {
           await this.#options.pool.ready();
           this.#rotation = this.#rotate();
         }
-        if (this.#rotation !== undefined) await this.#goOn();
+        if (this.#rotation !== undefined) await this.#continueRotation();
         await this.#persist(this.#placed(batch));
         this.#durable(batch);
       }
       this.#busy = false;
-      // Inside the try: no caller would see its error.
+      // Called inside the try block, because no caller would see an error that it throws.
       done();
     } catch (error) {
       this.#fail(error);
@@ -219,7 +224,9 @@ export class BatchWriter {
     return this.#position + batch.encodedBytes + linkBatchBytes <= this.#length;
   }
 
-  /** The steps to the next segment. Each write is synced before the next step. */
+  /**
+   * Yields the steps that switch to the next segment. Each write is synced before the next step.
+   */
   *#rotate(): Generator<DiskStep, undefined> {
     const spare = must(this.#options.pool.take());
     const old = must(this.#handle);
@@ -227,11 +234,15 @@ export class BatchWriter {
     const oldPosition = this.#position;
     const oldSegment = this.#segment;
     yield* this.#open(spare, oldSegment + 1);
-    this.#own.clear();
-    this.#own.stage(kinds.link, undefined, this.#segment, 0);
+    this.#internalBatch.clear();
+    this.#internalBatch.stage(kinds.link, undefined, this.#segment, 0);
     this.#sequence += 1;
     const link = { segment: oldSegment, offset: oldPosition };
-    const bytes = this.#own.finish({ ...link, sequence: this.#sequence, salt: this.#salt });
+    const bytes = this.#internalBatch.finish({
+      ...link,
+      sequence: this.#sequence,
+      salt: this.#salt,
+    });
     yield { handle: old, bytes, position: oldPosition };
     old.closeSync();
     this.#retiring = undefined;
@@ -243,8 +254,8 @@ export class BatchWriter {
     return undefined;
   }
 
-  /** Continues the rotation; `false`: the pending step must be retried. */
-  #goOnSync(): boolean {
+  /** Continues the rotation synchronously. Returns `false` if the pending step must be retried. */
+  #continueRotationSync(): boolean {
     const steps = must(this.#rotation);
     this.#step ??= steps.next().value;
     while (this.#step !== undefined) {
@@ -255,7 +266,7 @@ export class BatchWriter {
     return true;
   }
 
-  async #goOn(): Promise<void> {
+  async #continueRotation(): Promise<void> {
     const steps = must(this.#rotation);
     this.#step ??= steps.next().value;
     while (this.#step !== undefined) {
@@ -265,7 +276,7 @@ export class BatchWriter {
     this.#rotation = undefined;
   }
 
-  /** Makes a spare the segment of this id: header, name, both synced. */
+  /** Turns a spare into segment `id`: writes its header and renames it, syncing both. */
   *#open(spare: string, id: number): Generator<DiskStep, undefined> {
     const { files, directory, segmentBytes, nodeId } = this.#options;
     const path = pathOf(directory, segmentFile(id));
@@ -289,13 +300,13 @@ export class BatchWriter {
     return undefined;
   }
 
-  /** The first batch of a segment. */
+  /** Builds the first batch of a segment, which restates the metadata of all groups. */
   #restatement(): DiskWrite {
-    this.#own.clear();
-    this.#options.restate(this.#own);
-    const fits = this.#fits(this.#own);
+    this.#internalBatch.clear();
+    this.#options.restate(this.#internalBatch);
+    const fits = this.#fits(this.#internalBatch);
     assert(fits, `the metadata of all groups does not fit a segment of ${this.#length} bytes`);
-    return this.#placed(this.#own);
+    return this.#placed(this.#internalBatch);
   }
 
   #placed(batch: BatchBuffer): DiskWrite {
@@ -304,7 +315,7 @@ export class BatchWriter {
     return { handle: must(this.#handle), bytes, position: this.#position };
   }
 
-  /** Where the next batch goes. */
+  /** The location of the next batch. */
   #place(): BatchPlace {
     return {
       segment: this.#segment,
@@ -328,7 +339,9 @@ export class BatchWriter {
     this.#sequence += 1;
   }
 
-  /** `false`: the system refuses it now, and it has to be done again. */
+  /**
+   * Performs a step. Returns `false` if it lacked space or file descriptors and must be retried.
+   */
   #persistSync(step: DiskStep): boolean {
     const start = this.#options.clock.monotonicMs();
     try {
@@ -346,7 +359,7 @@ export class BatchWriter {
     return true;
   }
 
-  /** Does it again for as long as the system refuses it. */
+  /** Performs a step, retrying for as long as it lacks space or file descriptors. */
   async #persist(step: DiskStep): Promise<void> {
     const { pool, clock } = this.#options;
     let start = clock.monotonicMs();
@@ -373,7 +386,7 @@ export class BatchWriter {
     this.#mode.measured(ms);
   }
 
-  /** Stops for good: the last write may or may not be durable, and no retry could tell. */
+  /** Stops permanently: the last write may or may not be durable, and a retry could not tell. */
   #fail(error: unknown): void {
     this.#busy = false;
     if (this.#stopped) return;

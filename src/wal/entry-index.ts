@@ -1,12 +1,12 @@
 import { assert } from "../base/assert.ts";
 
 /**
- * The locations of one group's entries: a ring of 32-bit segment ids and offsets. Indexes are
- * contiguous, so an entry's index gives its slot. Entries leave at the front (trim) and at the back
- * (a later record hides them).
+ * The locations of one group's entries, in a ring buffer of 32-bit segment ids and offsets. Indexes
+ * are contiguous, so an entry's index determines its slot. Entries are dropped from the front by a
+ * trim, and from the back when a later record overwrites them.
  */
 export class EntryIndex {
-  /** Lowest index held; `last + 1` when none is. */
+  /** The lowest index held, or `last + 1` if there are no entries. */
   #first = 1;
   #last = 0;
   #segments = new Uint32Array(16);
@@ -24,13 +24,15 @@ export class EntryIndex {
     return this.#last - this.#first + 1;
   }
 
-  /** Holds nothing; the next index is `last + 1`. */
+  /** Drops all entries. The next index is `last + 1`. */
   restart(last: number): void {
     this.#first = last + 1;
     this.#last = last;
   }
 
-  /** Adds an entry, and drops all at or above its index. The index is at most `last + 1`. */
+  /**
+   * Adds an entry, replacing all entries at or above its index. The index is at most `last + 1`.
+   */
   put(index: number, segment: number, offset: number): void {
     assert(index <= this.#last + 1, "an entry must not leave a gap");
     if (index < this.#first) this.restart(index - 1);
@@ -41,7 +43,7 @@ export class EntryIndex {
     this.#offsets[slot] = offset;
   }
 
-  /** Drops all up to `index`. */
+  /** Drops all entries up to `index`. */
   dropTo(index: number): void {
     if (index < this.#first) return;
     this.#first = Math.min(index, this.#last) + 1;
@@ -51,12 +53,12 @@ export class EntryIndex {
 
   /** Id of the segment that holds the entry. */
   segmentOf(index: number): number {
-    assert(index >= this.#first, "no entry below the first");
-    assert(index <= this.#last, "no entry above the last");
+    assert(index >= this.#first, "the index is below the first entry");
+    assert(index <= this.#last, "the index is above the last entry");
     return this.#segments[index % this.#segments.length] ?? 0;
   }
 
-  /** Where the entry's header starts in its segment. */
+  /** The offset of the entry's header in its segment. */
   offsetOf(index: number): number {
     return this.#offsets[index % this.#offsets.length] ?? 0;
   }

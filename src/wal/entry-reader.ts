@@ -9,11 +9,11 @@ import type { Segment } from "./segment.ts";
 export interface WalEntry {
   readonly index: number;
   readonly term: number;
-  /** The caller's. Entries that were read together may share one piece of memory. */
+  /** Owned by the caller. Entries that were read together may share one buffer. */
   readonly body: Buffer;
 }
 
-/** How much is read at once, while several entries are wanted. */
+/** The read-ahead size when several entries are requested. */
 const readAheadBytes = 65_536;
 
 export class EntryReader {
@@ -26,13 +26,13 @@ export class EntryReader {
   }
 
   /**
-   * Contiguous entries from `fromIndex`: up to `maxBytes` of bodies, but at least one, if any.
-   * Throws TrubaError DATADAMAGED when the bytes on disk are not the entry.
+   * Reads contiguous entries from `fromIndex`: up to `maxBytes` of bodies, but at least one if any
+   * exists. Throws TrubaError DATADAMAGED if the bytes on disk are not the expected entry.
    */
   read(group: GroupLog, fromIndex: number, maxBytes: number): WalEntry[] {
     assert(fromIndex >= group.firstIndex, `index ${fromIndex} of group ${group.id} is trimmed`);
     const entries: WalEntry[] = [];
-    const piece = new Piece();
+    const piece = new ReadBuffer();
     let bytes = 0;
     for (let index = fromIndex; index <= group.lastIndex; index++) {
       const segment = this.#segmentOf(group.entries.segmentOf(index));
@@ -48,7 +48,7 @@ export class EntryReader {
   }
 
   #entry(
-    piece: Piece,
+    piece: ReadBuffer,
     segment: Segment,
     offset: number,
     ahead: number,
@@ -64,7 +64,7 @@ export class EntryReader {
       header.group !== group ||
       header.index !== index
     ) {
-      throw damaged("its header is not there", segment, offset, group, index);
+      throw damaged("its header is missing or invalid", segment, offset, group, index);
     }
     const whole = piece.view(segment, offset, recordBytes(header.bodyBytes), ahead);
     const body = whole.subarray(recordHeaderBytes, recordHeaderBytes + header.bodyBytes);
@@ -87,8 +87,10 @@ function damaged(
   );
 }
 
-/** The last piece that was read. A new one is new memory, because entries keep the old. */
-class Piece {
+/**
+ * Caches the last range read. Each read allocates, because entries still refer to the old buffer.
+ */
+class ReadBuffer {
   #segment = 0;
   #start = 0;
   #bytes = Buffer.alloc(0);

@@ -1,4 +1,4 @@
-/** Evidence about a missing batch from the rest of the log, and the texts of a refusal. */
+/** Searches later segments for evidence about a missing batch, and describes damage for errors. */
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { firstDamaged, survey } from "./batch-reader.ts";
 import type { SegmentSource, Survey, Walked } from "./batch-reader.ts";
@@ -10,7 +10,7 @@ import { FileWindow, pathOf, segmentFile } from "./segment.ts";
 /** Evidence from later segments. */
 export interface Following {
   readonly ids: readonly number[];
-  /** Why the batch must have been synced. */
+  /** The reason why the batch must have been synced, if there is one. */
   readonly proof: string | undefined;
   readonly batches: number;
   readonly records: number;
@@ -32,7 +32,7 @@ export function lookBehind(
     try {
       const header = decodeSegmentHeader(readHeader(handle));
       if (header !== undefined && header.id === id && header.sequence >= expected)
-        proof ??= `the header of ${segmentFile(id)} names batch ${header.sequence} as synced`;
+        proof ??= `the header of ${segmentFile(id)} shows that batch ${header.sequence} was synced`;
       const length = handle.sizeSync();
       const window = new FileWindow(handle, length);
       const source = { window, length, segment: id, salt };
@@ -47,7 +47,7 @@ export function lookBehind(
   return { ids, proof, batches, records };
 }
 
-/** The header of a segment by its file, or `undefined` when it is damaged. */
+/** Reads a segment's header; `undefined` if it is damaged. */
 export function headerOf(
   files: FileSystem,
   directory: string,
@@ -66,7 +66,7 @@ export function readHeader(handle: FileHandle): Buffer {
   return bytes.subarray(0, handle.readSync(bytes, 0));
 }
 
-/** Which acknowledged record is damaged, as far as it can be known. */
+/** Describes which acknowledged record is damaged, as far as that can be determined. */
 export function damageText(
   source: SegmentSource,
   walked: Extract<Walked, { state: "broken" }>,
@@ -86,13 +86,14 @@ export function damageText(
   return `at offset ${walked.offset} ${walked.detail}; ${readable}`;
 }
 
-/** Why it must have been acknowledged, and how much is lost if the log is cut here. */
+/** Explains why the batch must have been acknowledged, and what truncating the log would lose. */
 export function followsText(rest: Survey, following: Following, predecessorGone: boolean): string {
   const batches = rest.laterBatches + following.batches;
   const records = rest.laterRecords + following.records;
   if (batches > 0)
-    return `It was acknowledged: ${batches} whole batches with ${records} records are known to follow and would be lost with it`;
-  if (following.proof !== undefined) return `It was acknowledged: ${following.proof}`;
-  if (predecessorGone) return "It was acknowledged: the segment before it is already gone";
-  return "It was acknowledged: records that were written after it stand behind it";
+    return `The batch was acknowledged: ${batches} intact batches with ${records} records are known to follow and would be lost with it`;
+  if (following.proof !== undefined) return `The batch was acknowledged: ${following.proof}`;
+  if (predecessorGone)
+    return "The batch was acknowledged: the previous segment was already recycled";
+  return "The batch was acknowledged: later records follow it";
 }

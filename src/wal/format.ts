@@ -1,5 +1,5 @@
 /**
- * The bytes of the write-ahead log, as `docs/inside/wal-format.md` draws them. All little-endian.
+ * The binary format of the write-ahead log (`docs/inside/wal-format.md`). All little-endian.
  *
  * Segment header (64 bytes)                     Record header (56 bytes)
  *
@@ -11,7 +11,7 @@
  *     32  u64    node id                            12  u32  body length
  *     40  u8[20] zero                               16  u64  index
  *     60  u32    checksum of 0..59                  24  u64  term
- *                                                   32  u64  segment id  } where it stands
+ *                                                   32  u64  segment id  } its location
  *     Record = header, body, zeros up to 8          40  u32  offset      }
  *     Batch  = records, commit record               44  u32  checksum of the body
  *     Commit body = bytes 4..55 of each header;     48  u32  zero
@@ -23,19 +23,19 @@ import { checksum } from "../base/checksum.ts";
 export const formatVersion = 1;
 export const segmentHeaderBytes = 64;
 export const recordHeaderBytes = 56;
-/** The part of each record's header that a commit record repeats: all but the magic. */
+/** The size of the part of a record header that the commit record repeats: all but the magic. */
 export const identityBytes = 52;
-/** The repeated part starts here. */
+/** The offset of the repeated part within a record header. */
 export const identityStart = 4;
-/** Body of a hard state and of a removal: the term's vote. */
+/** The body size of a hard state or removal record, which holds the vote of its term. */
 export const voteBytes = 8;
 
-/** "TWAL" as it stands on disk, to search for. */
+/** The record magic as bytes, for searching a segment. */
 export const recordMagic = Buffer.from("TWAL", "latin1");
 export const recordMagicNumber = 0x4c41_5754;
 const segmentMagic = Buffer.from("TRUBAWAL", "latin1");
 
-/** Record kinds. The numbers are on disk. */
+/** Record kinds. These numbers are stored on disk and must not change. */
 export const kinds = {
   entry: 1,
   hardState: 2,
@@ -62,7 +62,7 @@ const kindNames = new Map<number, string>([
   [kinds.pad, "pad"],
 ]);
 
-/** The kind's name for people, or the number when we do not know it. */
+/** The readable name of a record kind, or its number if the kind is unknown. */
 export function kindName(kind: number): string {
   return kindNames.get(kind) ?? `kind ${kind}`;
 }
@@ -74,12 +74,12 @@ export function isKind(kind: number): kind is WalRecordKind {
 /** Flag of a record that repeats earlier metadata at the start of a segment. */
 export const restatedFlag = 1;
 
-/** Bytes that a record takes in a segment. */
+/** The size of a record in a segment, including header and padding. */
 export function recordBytes(bodyBytes: number): number {
   return recordHeaderBytes + roundUp(bodyBytes, 8);
 }
 
-/** Bytes that a commit record takes for its body of identities. */
+/** The size of a commit record that repeats `records` headers and `wholeBodies` votes. */
 export function commitBytes(records: number, wholeBodies: number): number {
   return recordBytes(records * identityBytes + wholeBodies * voteBytes);
 }
@@ -89,24 +89,24 @@ export const linkBatchBytes = recordBytes(0) + commitBytes(1, 0);
 
 /**
  * The unit of damage: a physical disk sector, and a page of the page cache. A seal's commit record
- * never shares a page with the end of the batch that it proves.
+ * never shares a page with the end of the batch that it proves was synced.
  */
 export const pageBytes = 4_096;
 
-/** Pad bytes before the commit record of a seal at `offset`; undefined if no pad is needed. */
+/** The padding before the commit record of a seal at `offset`; undefined if none is needed. */
 export function sealPadBytes(offset: number): number | undefined {
   if (offset % pageBytes === 0) return undefined;
   return Math.max(0, roundUp(offset, pageBytes) - offset - recordHeaderBytes);
 }
 
-/** Whether the commit record repeats the body of such a record whole. */
+/** Whether the commit record also repeats the body of a record of this kind. */
 export function hasWholeBody(kind: number): boolean {
   return kind === kinds.hardState || kind === kinds.removed;
 }
 
 /**
- * The salt xored into a node's header checksums. With it, a record from another node's log, or a
- * record stored as a value, does not pass as ours.
+ * The salt that is xored into a node's header checksums. It prevents a record from another node's
+ * log, or one embedded in a stored value, from being accepted as a record of this log.
  */
 export function saltOf(nodeId: number): number {
   const bytes = Buffer.alloc(8);
@@ -116,7 +116,7 @@ export function saltOf(nodeId: number): number {
 
 export interface SegmentHeader {
   readonly version: number;
-  /** Bytes of the whole segment, this header included. */
+  /** The size of the segment, including this header. */
   readonly length: number;
   readonly id: number;
   /** The last batch synced before this header was written; 0 if none. The link batch follows it. */
@@ -136,7 +136,7 @@ export function encodeSegmentHeader(header: Omit<SegmentHeader, "version">): Buf
   return bytes;
 }
 
-/** The header, of whatever version, or `undefined` if the bytes are damaged or none. */
+/** Decodes a segment header of any version; `undefined` if it is missing or damaged. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < segmentHeaderBytes) return undefined;
   if (bytes.compare(segmentMagic, 0, segmentMagic.length, 0, segmentMagic.length) !== 0)
@@ -151,10 +151,10 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   };
 }
 
-/** The fields of a record header that do not depend on its place. */
+/** The fields of a record header that do not depend on its location. */
 export interface RecordHeader {
   readonly version: number;
-  /** A {@link WalRecordKind}, or a number that a newer version gave a meaning to. */
+  /** A {@link WalRecordKind}, or an unknown kind written by a newer version. */
   readonly kind: number;
   readonly restated: boolean;
   readonly group: number;
@@ -164,15 +164,15 @@ export interface RecordHeader {
   readonly bodyChecksum: number;
 }
 
-/** A place in the log that a record must name to be believed there. */
+/** The segment and salt that a record's header must match to be valid. */
 export interface Place {
   readonly segment: number;
   readonly salt: number;
 }
 
 /**
- * Decodes the header, of any version, at `at` in `bytes`, which is `offset` in the segment.
- * `undefined` if it is missing, damaged or misplaced.
+ * Decodes a record header of any version at `at` in `bytes`, which corresponds to `offset` in the
+ * segment. Returns `undefined` if the header is missing, damaged or misplaced.
  */
 export function decodeRecordHeader(
   bytes: Buffer,
@@ -189,7 +189,7 @@ export function decodeRecordHeader(
   return decodeIdentity(bytes, at + identityStart);
 }
 
-/** The record that a commit record's copy of bytes 4..55 speaks of. */
+/** Decodes a commit record's copy of bytes 4..55 of a record header. */
 export function decodeIdentity(bytes: Buffer, at: number): RecordHeader {
   const start = at - identityStart;
   return {
@@ -204,7 +204,7 @@ export function decodeIdentity(bytes: Buffer, at: number): RecordHeader {
   };
 }
 
-/** The body of a hard state or removal. 0 = nobody. */
+/** Encodes the body of a hard state or removal. A `votedFor` of 0 means no vote. */
 export function encodeVote(votedFor: number): Buffer {
   const bytes = Buffer.alloc(voteBytes);
   writeU64(bytes, votedFor, 0);

@@ -1,6 +1,6 @@
 /**
- * One group's durable state in the log, without staged records. Recovery and the running log change
- * it through the same two methods, so a restart rebuilds the same state.
+ * One group's durable state in the WAL, excluding staged records. Recovery and the running log
+ * change it through the same two methods, so a restart rebuilds the same state.
  */
 import { assert, must } from "../base/assert.ts";
 import { TermRuns } from "../raft/term-runs.ts";
@@ -10,13 +10,13 @@ import { decodeVote, encodeVote, kinds, restatedFlag } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 
 /**
- * Raft's hard state. A crash may cut a flush between the batch with the hard state and the batch
- * with the entries, leaving `commit` above the last index. Nothing has acted on such a commit
- * index: use the smaller of the two.
+ * Raft's hard state. A crash may interrupt a flush between the batch with the hard state and the
+ * batch with the entries, leaving `commit` above the last index. Nothing has acted on such a commit
+ * index, so use the smaller of the two.
  */
 export interface StoredHardState {
   readonly term: number;
-  /** 0 = nobody. */
+  /** 0 if the replica has not voted in this term. */
   readonly votedFor: number;
   readonly commit: number;
 }
@@ -27,14 +27,14 @@ export interface LogPosition {
 }
 
 export interface ResetPoint extends LogPosition {
-  /** The owner's opaque bytes, given with the reset. */
+  /** Opaque bytes that the caller passed with the reset. */
   readonly token: Buffer;
 }
 
-/** The read side of one group. */
+/** A read-only view of one group. */
 export interface WalGroup {
   readonly id: number;
-  /** Lowest readable index: one above {@link trimmedTo}. `lastIndex + 1` when there is none. */
+  /** The lowest readable index, one above {@link trimmedTo}; `lastIndex + 1` without entries. */
   readonly firstIndex: number;
   /** 0 when there was never an entry, trim or reset. */
   readonly lastIndex: number;
@@ -42,9 +42,9 @@ export interface WalGroup {
   /** The terms of all readable entries, with {@link trimmedTo} as base. Read-only. */
   readonly terms: TermRuns;
   readonly hardState: StoredHardState | undefined;
-  /** The entries up to here are no longer there: trimmed, or replaced by a checkpoint. */
+  /** The last entry that was trimmed or replaced by a checkpoint. */
   readonly trimmedTo: LogPosition;
-  /** The last reset, if there was one since the group came to this node. */
+  /** The last reset since the replica was added to this node, if any. */
   readonly reset: ResetPoint | undefined;
   /** The last hard state of a replica that left this node. It survives a new replica's reset. */
   readonly removed: { readonly term: number; readonly votedFor: number } | undefined;
@@ -56,17 +56,21 @@ export class GroupLog implements WalGroup, RecordOwner {
   readonly id: number;
   readonly entries = new EntryIndex();
   terms = new TermRuns();
-  /** In recovery only: the base term of `terms` is a lower bound until a trim reaches it. */
-  #baseTermIsBound = false;
+  /**
+   * During recovery: whether the base term of `terms` is only a lower bound, until a trim sets it.
+   */
+  #baseTermIsLowerBound = false;
   hardState: StoredHardState | undefined;
   trimmedTo = origin;
   reset: ResetPoint | undefined;
   removed: { readonly term: number; readonly votedFor: number } | undefined;
-  /** Why the group is not to be believed, until its replica is removed. Set by recovery. */
+  /**
+   * Why the group's records cannot be trusted. Set by recovery; cleared by the replica's removal.
+   */
   damage: string | undefined;
-  /** The same, once all staged records are durable. Kept by the log. */
+  /** The value of `damage` once all staged records are durable. Maintained by `Wal`. */
   stagedDamage: string | undefined;
-  /** Where the group will be when all that is staged has become durable. Kept by the log. */
+  /** The group's positions once all staged records are durable. Maintained by `Wal`. */
   stagedLast = 0;
   stagedLastTerm = 0;
   stagedTrim = 0;
@@ -79,7 +83,7 @@ export class GroupLog implements WalGroup, RecordOwner {
   stageFromDurable(): void {
     this.stagedDamage = this.damage;
     if (this.damage !== undefined) return;
-    assert(this.terms.base === this.trimmedTo.index, "the terms begin at the trim point");
+    assert(this.terms.base === this.trimmedTo.index, "the terms must begin at the trim point");
     this.stagedLast = this.lastIndex;
     this.stagedLastTerm = this.lastTerm;
     this.stagedTrim = this.trimmedTo.index;
@@ -108,8 +112,8 @@ export class GroupLog implements WalGroup, RecordOwner {
   }
 
   /**
-   * Segment of the oldest needed entry; Infinity if none. A damaged group keeps all segments, so
-   * that the next start sees the damage again.
+   * The segment of the oldest needed entry, or Infinity if there is none. A damaged group pins all
+   * segments, so that the next start detects the damage again.
    */
   get oldestSegment(): number {
     if (this.damage !== undefined) return 0;
@@ -120,22 +124,23 @@ export class GroupLog implements WalGroup, RecordOwner {
     this.entries.put(index, segment, offset);
     if (index <= this.terms.base) {
       this.terms.restart(index - 1, this.trimmedTo.term);
-      this.#baseTermIsBound = true;
+      this.#baseTermIsLowerBound = true;
     }
     this.terms.put(index, term);
   }
 
   /**
    * The lowest term allowed at `index`: the previous entry's, or the trim point's if that entry's
-   * segment is gone. `index` lies above the trim point and at most one above the last entry.
+   * segment was recycled. `index` must be above the trim point and at most one above the last
+   * entry.
    */
   leastTerm(index: number): number {
     return this.terms.termAt(index - 1) ?? this.trimmedTo.term;
   }
 
-  /** The term of an entry, or of the trim point, where it is known for sure. */
+  /** The term of an entry or of the trim point; `undefined` unless it is known exactly. */
   termAt(index: number): number | undefined {
-    if (this.#baseTermIsBound && index === this.terms.base) return undefined;
+    if (this.#baseTermIsLowerBound && index === this.terms.base) return undefined;
     return this.terms.termAt(index);
   }
 
@@ -163,24 +168,24 @@ export class GroupLog implements WalGroup, RecordOwner {
   #restart(index: number, term: number): void {
     this.entries.restart(index);
     this.terms.restart(index, term);
-    this.#baseTermIsBound = false;
+    this.#baseTermIsLowerBound = false;
   }
 
   #trimTerms(index: number, term: number): void {
-    if (this.#baseTermIsBound && index === this.terms.base) {
-      // Now the base is known. This happens at most once in a recovery, so it need not be fast.
+    if (this.#baseTermIsLowerBound && index === this.terms.base) {
+      // The base term is now known. This happens at most once per recovery, so it need not be fast.
       const known = new TermRuns(index, term);
       for (let at = index + 1; at <= this.terms.last; at++)
         known.put(at, must(this.terms.termAt(at)));
       this.terms = known;
-      this.#baseTermIsBound = false;
+      this.#baseTermIsLowerBound = false;
     } else if (index > this.terms.base) {
       this.terms.compact(index);
-      this.#baseTermIsBound = false;
+      this.#baseTermIsLowerBound = false;
     }
   }
 
-  /** Applies a restated record of the oldest segment: the only trace of earlier records. */
+  /** Applies a restated record of the oldest segment, which stands in for the recycled records. */
   establish(kind: number, index: number, term: number, body: Buffer): void {
     const last = kind === kinds.last || kind === kinds.trim;
     if (last) {

@@ -1,4 +1,4 @@
-/** One step of the log's file work; the next step begins only when it is done. */
+/** One step of the WAL's file operations. The next step starts only when this one has completed. */
 import { isOutOfFiles, isOutOfSpace } from "../base/errors.ts";
 import type { FileHandle } from "../base/files/file-system.ts";
 
@@ -8,16 +8,16 @@ export interface DiskWrite {
   readonly position: number;
 }
 
-/** Something else that must be done before the next write. */
-interface Act {
+/** A file operation other than a write, such as an open or a rename. */
+interface FileAction {
   act(): void;
-  /** The same off the event loop, where it may take long. */
+  /** An asynchronous version of `act`, for operations that may be slow. */
   later?(): Promise<void>;
-  /** It is a sync, which must not be retried. */
+  /** Set if the operation is a sync, which must not be retried after running out of space. */
   readonly syncs?: true;
 }
 
-export type DiskStep = DiskWrite | Act;
+export type DiskStep = DiskWrite | FileAction;
 
 /** Whether a retry is safe and may succeed. After a failed sync the disk's state is unknown. */
 export function mayPass(error: unknown, step: DiskStep): boolean {

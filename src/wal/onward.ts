@@ -1,17 +1,17 @@
-/** Where a scan resumes after a damaged or missing synced batch, and whether records are lost. */
+/** Decides where a scan resumes after a damaged or missing synced batch, and what was lost. */
 import type { Survey, SegmentSource, Walked } from "./batch-reader.ts";
 import type { Following } from "./evidence.ts";
 import { commitBytes, formatVersion, hasWholeBody, isKind, segmentHeaderBytes } from "./format.ts";
 import type { SegmentHeader } from "./format.ts";
 import type { Found } from "./recovery-table.ts";
 
-/** The next place to read: in this segment, or at the beginning of another. */
+/** The next location to read: an offset in this segment, or the beginning of another segment. */
 export interface Onward {
   readonly at: number;
   readonly segment: number | undefined;
 }
 
-/** A place of a segment where the next batch is not, although it was synced. */
+/** A location at which the next batch is missing or damaged, although it was synced. */
 export interface Broken {
   readonly source: SegmentSource;
   readonly at: number;
@@ -19,31 +19,31 @@ export interface Broken {
   readonly found: Found;
   readonly rest: Survey;
   readonly following: Following;
-  /** Sequence of the batch that should stand here. */
+  /** The sequence of the batch expected at this location. */
   readonly expected: number;
   readonly detail: string;
 }
 
 /** Facts about the expected batch. */
 export interface Surroundings {
-  /** All earlier batches were found, so a gap in sequences counts the lost ones. */
+  /** Whether all earlier batches were found, so that a sequence gap counts the lost batches. */
   readonly continuous: boolean;
-  /** It is in the oldest segment. */
+  /** Whether the batch is in the oldest segment. */
   readonly oldest: boolean;
-  /** The header of the segment behind this one, where that is there and readable. */
+  /** The header of the next segment, if it exists and is readable. */
   readonly nextHeader: SegmentHeader | undefined;
 }
 
 export interface Way extends Onward {
-  /** Records that nothing else repeats may be gone, of any group. */
+  /** Whether records of any group may be lost that are not restated elsewhere. */
   readonly lost: boolean;
-  /** Only the commit record is damaged: all records of the batch are there. */
+  /** Whether only the commit record is damaged, and all records of the batch are intact. */
   readonly complete: boolean;
-  /** Of the batch at `at`. */
+  /** The sequence of the batch at `at`. */
   readonly sequence: number;
 }
 
-/** `undefined` when nothing can be read behind the place. */
+/** Returns where to resume, or `undefined` if nothing after the damage is readable. */
 export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
   const { at, found, rest, following, expected } = broken;
   if (found === "commit" && rest.own !== undefined) {
@@ -65,7 +65,8 @@ export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
   const segment = following.ids[0];
   if (following.proof === undefined || segment === undefined) return undefined;
   const { nextHeader } = around;
-  // The header names the last batch before the link. Batches up to it are lost; a link is no loss.
+  // The header names the last batch before the link. Batches up to it are lost; the link is
+  // harmless to lose.
   const skipped = nextHeader === undefined ? Infinity : nextHeader.sequence - expected + 1;
   const lost = !around.continuous || skipped > restated;
   return { at: segmentHeaderBytes, segment, lost, complete: false, sequence: 0 };

@@ -4,7 +4,7 @@
  */
 import { must } from "../base/assert.ts";
 
-/** A finding at one place of the log. */
+/** What a scan can find at one location of the log. */
 export type Found =
   | "whole"
   | "nothing"
@@ -24,21 +24,23 @@ export type Found =
 
 export type Decision = "accept" | "end" | "torn" | "damaged" | "refuse" | "unused";
 
-/** The decision when damaged replicas are to be retired: see `onDamage` of the log's options. */
+/** The decision when damaged replicas are retired instead: see `WalOptions.onDamage`. */
 export type RetireDecision = "same" | "goOn" | "refuse";
 
 export interface RecoveryRow {
   readonly row: number;
   readonly found: Found;
-  /** `found` in the words of the page. */
+  /** The documentation's text for `found`. */
   readonly foundWords: string;
-  /** Whether something proves that the batch had been synced; `any` and `-`: it does not matter. */
+  /**
+   * Whether there is proof that the batch was synced. `any` and `-` mean that it does not matter.
+   */
   readonly evidence: "yes" | "no" | "any" | "-";
   readonly decision: Decision;
-  /** The decision in the words of the page. */
+  /** The documentation's text for `decision`. */
   readonly words: string;
   readonly retire: RetireDecision;
-  /** The same decision in the words of the page. */
+  /** The documentation's text for `retire`. */
   readonly retireWords: string;
 }
 
@@ -47,7 +49,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     row: 1,
     found: "whole",
     foundWords:
-      "a whole batch: commit valid, sequence = last + 1, every header as the commit repeats it, every body right",
+      "an intact batch: valid commit, sequence = last + 1, every header matches the commit, every body matches its checksum",
     evidence: "any",
     decision: "accept",
     words: "accept",
@@ -73,7 +75,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     words: "damaged: a batch is lost",
     retire: "goOn",
     retireWords:
-      "all groups, or none if nothing but a link or metadata stated again is lost; go on at the next batch",
+      "all groups, or none if only a link or restated metadata is lost; continue at the next batch",
   },
   {
     row: 4,
@@ -81,7 +83,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     foundWords: "records without a valid commit",
     evidence: "no",
     decision: "torn",
-    words: "torn: drop, an unfinished write was never acknowledged",
+    words: "torn: dropped, because an unfinished write was never acknowledged",
     retire: "same",
     retireWords: "the same",
   },
@@ -91,7 +93,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     foundWords: "a valid commit, but a header or body before it is damaged",
     evidence: "no",
     decision: "torn",
-    words: "torn: drop. The write was cut and its end reached the disk first",
+    words: "torn: dropped, because the write was interrupted after only its end reached the disk",
     retire: "same",
     retireWords: "the same",
   },
@@ -101,10 +103,10 @@ export const recoveryTable: readonly RecoveryRow[] = [
     foundWords: "records without a valid commit, or a damaged commit",
     evidence: "yes",
     decision: "damaged",
-    words: "damaged: acknowledged records, identities from what is readable",
+    words: "damaged: acknowledged records, identified as far as they are readable",
     retire: "goOn",
     retireWords:
-      "none if every record is readable and the next batch begins where the commit record must end, or if the batch is a link or metadata stated again; else all groups. Go on at the next batch",
+      "none if every record is readable and the next batch begins where the commit record must end, or if the batch is a link or restated metadata; otherwise all groups. Continue at the next batch",
   },
   {
     row: 7,
@@ -112,10 +114,10 @@ export const recoveryTable: readonly RecoveryRow[] = [
     foundWords: "a valid commit, but a header or body before it is damaged",
     evidence: "yes",
     decision: "damaged",
-    words: "damaged: identities from the commit record",
+    words: "damaged: acknowledged records, identified by the commit record",
     retire: "goOn",
     retireWords:
-      "the groups of damaged entries and tokens; all else stands in the commit record. Go on behind it",
+      "the groups of damaged entries and tokens; the commit record restores the rest. Continue after it",
   },
   {
     row: 8,
@@ -125,12 +127,12 @@ export const recoveryTable: readonly RecoveryRow[] = [
     decision: "damaged",
     words: "damaged: a batch is lost or misplaced",
     retire: "goOn",
-    retireWords: "all groups; go on at the next batch with a higher sequence",
+    retireWords: "all groups; continue at the next batch with a higher sequence",
   },
   {
     row: 9,
     found: "newer",
-    foundWords: "format version above ours, or a record kind that we do not know",
+    foundWords: "a newer format version, or an unknown record kind",
     evidence: "any",
     decision: "refuse",
     words: "refuse: written by a newer Truba",
@@ -147,7 +149,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     words: "damaged: a lost segment",
     retire: "goOn",
     retireWords:
-      "missing: all groups; go on in a new segment. Damaged header: none, the length of the file is the segment's; refuse if no header of the log is readable",
+      "missing: all groups; continue in a new segment. Damaged header: none, the file size is used as the segment length; refuse if no header of the log is readable",
   },
   {
     row: 11,
@@ -167,7 +169,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     decision: "damaged",
     words: "damaged: a lost segment",
     retire: "goOn",
-    retireWords: "all groups; go on behind the gap",
+    retireWords: "all groups; continue after the gap",
   },
   {
     row: 13,
@@ -204,7 +206,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     row: 16,
     found: "contradiction",
     foundWords:
-      "a record that cannot be after those before it: one restated otherwise, a trim above the last entry or of another term, an entry of a lower term than the one before",
+      "a record that contradicts earlier ones: restated metadata that differs, a trim above the last entry or with another term, an entry with a lower term than its predecessor",
     evidence: "-",
     decision: "damaged",
     words: "damaged: records are lost",
@@ -220,7 +222,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     words: "damaged: the end of the file is lost",
     retire: "goOn",
     retireWords:
-      "none if the log goes on in another segment and nothing but a link is lost, else all groups; of the last segment all groups, go on in a new one",
+      "none if the log continues in another segment and only a link is lost, otherwise all groups; for the last segment, all groups, and continue in a new one",
   },
   {
     row: 18,
@@ -231,11 +233,11 @@ export const recoveryTable: readonly RecoveryRow[] = [
     words: "damaged: a misplaced segment",
     retire: "goOn",
     retireWords:
-      "another node's: refuse. Another segment's: all groups; go on in the segment after it, or in a new one",
+      "another node's: refuse. Another segment's: all groups; continue in the next segment, or in a new one",
   },
 ];
 
-/** The row for a finding. `evidence` counts only where the table asks for it. */
+/** Returns the row for a finding. `evidence` is ignored by rows that do not depend on it. */
 export function decide(found: Found, evidence = false): RecoveryRow {
   const given = evidence ? "yes" : "no";
   return must(

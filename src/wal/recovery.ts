@@ -1,6 +1,6 @@
 /**
- * Opens a log: first verifies it read-only, then repairs the effects of a crash. A refused log is
- * not touched.
+ * Recovers a log: first verifies it read-only, then repairs the effects of a crash. A log that
+ * fails verification is not modified.
  */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -14,36 +14,39 @@ import { listLog, pathOf, segmentFile, spareNumber } from "./segment.ts";
 export interface RecoveredSegment {
   readonly id: number;
   readonly length: number;
-  /** Its first batch, which restates the earlier segments' metadata, is whole. */
+  /** Whether the segment's first batch, which restates earlier segments' metadata, is intact. */
   readonly canBegin: boolean;
 }
 
-/** A log as it was read. */
+/** The result of reading a log. */
 export interface RecoveredLog {
   readonly replay: Replay;
   /** The segments in use, oldest first. Empty when the directory holds none. */
   readonly segments: readonly RecoveredSegment[];
-  /** The last whole batch; 0 if there is none. */
+  /** The sequence of the last intact batch; 0 if there is none. */
   readonly sequence: number;
-  /** Where the next batch goes in the last segment. */
+  /** The offset of the next batch in the last segment. */
   readonly position: number;
   readonly lastBatch: ScannedBatch | undefined;
-  /** The end of a torn write's remains in the last segment; at most `position` if it left none. */
+  /** The end offset of a torn write in the last segment; at most `position` if there is none. */
   readonly remainsEnd: number;
-  /** Segments that were made and never used. */
+  /** Segments that were created but never used. */
   readonly unused: readonly number[];
-  /** The log goes on in a new segment of this id, and the last one stays as it is. */
+  /**
+   * If set, the log continues in a new segment with this id, and the last one is left unchanged.
+   */
   readonly newSegment: number | undefined;
-  /** Damage that did not end the log, in words. */
+  /** Descriptions of the damage that the scan skipped. */
   readonly damages: readonly string[];
-  /** The finding that ended the log, in words. */
+  /** A description of the finding that ended the log. */
   readonly ending: string;
 }
 
 /**
  * Reads a log without changing it. With `retire`, damaged groups are marked in `replay`, and only
- * an unreadable log is refused. Throws TrubaError DATADAMAGED, or DATAVERSION for a newer Truba's
- * log. The text names file, offset, group and index where known, and the data at stake.
+ * an unreadable log is rejected. Throws TrubaError DATADAMAGED, or DATAVERSION for a log written by
+ * a newer version. The message names the file, offset, group and index if known, and the affected
+ * data.
  */
 export function readLog(
   files: FileSystem,
@@ -100,9 +103,9 @@ function refuseDamaged(finding: Finding): void {
  *
  * 1. Rewrites the last batch: if its sync failed, only the page cache has it.
  * 2. Zeroes the remains of a torn batch, so that they are never mistaken for its successor.
- * 3. Renames unused segments to spares, newest first, so that no gap ever shows.
+ * 3. Renames unused segments to spares, newest first, so that the ids never have a gap.
  *
- * May be cut off anywhere and done again.
+ * It is safe to interrupt this at any point and run it again.
  */
 export function mendLog(files: FileSystem, directory: string, log: RecoveredLog): void {
   const current = log.segments.at(-1);
@@ -124,7 +127,7 @@ export function mendLog(files: FileSystem, directory: string, log: RecoveredLog)
   if (current !== undefined) files.syncDirectorySync(directory);
 }
 
-/** A number that no spare's name has. */
+/** Returns a number that no existing spare uses. */
 export function nextSpareNumber(names: readonly string[]): number {
   return names.reduce((highest, name) => Math.max(highest, spareNumber(name)), 0) + 1;
 }

@@ -1,6 +1,6 @@
 /**
- * Rebuilds the groups' state from accepted batches, and detects losses that leave all batches
- * whole.
+ * Rebuilds the groups' state from accepted batches, and detects lost records even when every
+ * remaining batch is intact.
  *
  * With `retire`, a damaged group is marked and only its votes are tracked, until a record removes
  * the damaged replica. Later records belong to a new replica.
@@ -11,7 +11,7 @@ import { kindName, kinds } from "./format.ts";
 import { GroupLog } from "./group.ts";
 import type { Found } from "./recovery-table.ts";
 
-/** Something that the groups' records show to be wrong. */
+/** An inconsistency found in a group's records. */
 export interface ReplayProblem {
   readonly found: Found;
   readonly group: number;
@@ -19,22 +19,24 @@ export interface ReplayProblem {
   readonly detail: string;
 }
 
-/** Where a batch stands. */
+/** The location of a batch. */
 export interface ReplayPlace {
   readonly segment: number;
-  /** It is the oldest segment's first batch, so its restated records are news. */
+  /**
+   * Whether this is the oldest segment's first batch, whose restated records initialize the state.
+   */
   readonly establish: boolean;
 }
 
 export class Replay {
   readonly groups = new Map<number, GroupLog>();
-  /** Records of groups that were replayed. */
+  /** The number of group records replayed so far. */
   records = 0;
-  /** Why a group of which nothing is known may nevertheless have lost records. */
+  /** If set, the reason why even a group without any known record may have lost records. */
   lost: string | undefined;
   readonly #retires: boolean;
 
-  /** `onDamage`: whether the first problem ends the replay, or marks its group. */
+  /** `onDamage` says whether a problem ends the replay or only marks its group as damaged. */
   constructor(onDamage: "refuse" | "retire" = "refuse") {
     this.#retires = onDamage === "retire";
   }
@@ -49,7 +51,7 @@ export class Replay {
     return group;
   }
 
-  /** Applies one batch. Returns a problem per group at most; only one if that ends the replay. */
+  /** Applies one batch. Returns at most one problem per group, or the one that ends the replay. */
   apply(place: ReplayPlace, records: readonly ScannedRecord[]): readonly ReplayProblem[] {
     const problems: ReplayProblem[] = [];
     for (const record of records) {
@@ -70,7 +72,7 @@ export class Replay {
     return problems;
   }
 
-  /** Records that may have been of any group are gone. */
+  /** Marks all groups as damaged, because records of unknown groups were lost. */
   loseAll(reason: string): void {
     this.lost ??= reason;
     for (const group of this.groups.values()) group.damage ??= reason;
@@ -89,13 +91,13 @@ export class Replay {
       detail,
     });
     if (record.damaged) {
-      // A restated record is known already.
+      // Damage to a restated record is harmless if the original was already replayed.
       if (record.restated && !establish) return undefined;
       return problem("commit", `${describe(record)}, at offset ${offset}, is damaged`);
     }
     if (kind === kinds.entry) {
       if (index > group.lastIndex + 1 || index <= group.trimmedTo.index) {
-        const detail = `group ${group.id} has entries up to index ${group.lastIndex}, is trimmed up to ${group.trimmedTo.index}, and the next is index ${index}, term ${term}`;
+        const detail = `group ${group.id} has entries up to index ${group.lastIndex} and is trimmed up to ${group.trimmedTo.index}, but the next entry has index ${index}, term ${term}`;
         return problem("entryGap", detail);
       }
       const least = group.leastTerm(index);
@@ -108,25 +110,25 @@ export class Replay {
     if (record.restated) {
       if (establish) group.establish(kind, index, term, body);
       else if (!group.agrees(kind, index, term, body))
-        return problem("contradiction", `${describe(record)}, is not so`);
+        return problem("contradiction", `${describe(record)}, contradicts earlier records`);
       return undefined;
     }
     if (kind === kinds.trim && index > group.lastIndex)
-      return problem("contradiction", `${describe(record)}, is above the last`);
+      return problem("contradiction", `${describe(record)}, is beyond the last entry`);
     const known = kind === kinds.trim ? group.termAt(index) : undefined;
     if (known !== undefined && known !== term)
-      return problem("contradiction", `${describe(record)}, is of an entry of term ${known}`);
+      return problem("contradiction", `${describe(record)}, refers to an entry of term ${known}`);
     group.apply(kind, index, term, body);
     return undefined;
   }
 
-  /** At the log's end: finds groups that lack needed entries, and marks them if damage retires. */
+  /** Called at the log's end. Finds groups that lack needed entries; with `retire`, marks them. */
   finish(offset: number): readonly ReplayProblem[] {
     const problems: ReplayProblem[] = [];
     for (const group of this.groups.values()) {
       const { first } = group.entries;
       if (group.damage !== undefined || first === group.firstIndex) continue;
-      const detail = `group ${group.id} needs the entries from index ${group.firstIndex} on, up to ${group.lastIndex}, and those up to ${first - 1} are not there`;
+      const detail = `group ${group.id} needs entries ${group.firstIndex} to ${group.lastIndex}, but those up to ${first - 1} are missing`;
       problems.push({ found: "entriesMissing", group: group.id, offset, detail });
       if (this.#retires) group.damage = detail;
     }
@@ -134,7 +136,7 @@ export class Replay {
   }
 }
 
-/** A record in words, for messages. */
+/** Describes a record for use in messages. */
 export function describe(record: {
   readonly kind: number;
   readonly group: number;

@@ -14,26 +14,31 @@ export interface ScannedBatch {
   readonly file: string;
   readonly segment: number;
   readonly offset: number;
-  /** With the commit record. */
+  /** The size of the batch, including its commit record. */
   readonly bytes: number;
   readonly sequence: number;
   readonly records: readonly ScannedRecord[];
 }
 
-/** Anything but a whole batch. A scan ends with one: row 2, 4 or 5, damage, or a refusal. */
+/**
+ * Anything other than an intact batch. Every scan ends with a finding: row 2, 4 or 5 of the
+ * recovery table, damage, or an unsupported format.
+ */
 export interface Finding {
   readonly type: "finding";
   readonly row: RecoveryRow;
   readonly file: string;
   readonly segment: number;
   readonly offset: number;
-  /** The finding, its place and the data known to follow, in words. */
+  /** Describes the finding, its location and the data known to follow it. */
   readonly text: string;
-  /** The end of a torn write's remains. */
+  /** The end offset of a torn write's remains. */
   readonly remainsEnd: number;
-  /** The scan continues after this damage, because the affected groups are retired. */
+  /** Whether the scan continues after this damage, because the affected groups are retired. */
   readonly goesOn: boolean;
-  /** On the last event: the id of a new segment to go on in, as the last cannot be written. */
+  /**
+   * In the final event: the id of a new segment to continue in, if the last one is not writable.
+   */
   readonly newSegment: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Reads a log from oldest to newest batch and classifies it by the recovery table. It changes
- * nothing. Recovery uses it, as do the commands that show and check a log at rest.
+ * Reads a log from the oldest to the newest batch and classifies it by the recovery table, without
+ * changing it. Recovery uses it, as do the commands that show and check a stopped node's log.
  */
 import { must } from "../base/assert.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
@@ -20,19 +20,19 @@ import { FileWindow, listLog, pathOf, segmentFile } from "./segment.ts";
 export type { Finding, ScanEvent, ScannedBatch } from "./scan-events.ts";
 
 export interface ScanOptions {
-  /** Copy the bodies of entries, too. */
+  /** Whether to copy the bodies of entries too. */
   readonly entryBodies?: boolean;
-  /** Rebuilt as the scan goes on. */
+  /** The state to rebuild during the scan. */
   readonly replay?: Replay;
   /** Whether damage ends the scan or only retires groups. `replay` must have the same setting. */
   readonly onDamage?: "refuse" | "retire";
-  /** The node that the log must belong to. Without it, the first segment says. */
+  /** The node that the log must belong to. By default, the node named in the first segment. */
   readonly nodeId?: number;
 }
 
 /**
  * Yields every segment and batch in order, any unused segments (row 11), then one finding that ends
- * or refuses the log. An empty directory yields nothing. Throws only file system errors.
+ * or rejects the log. An empty directory yields nothing. Throws only file system errors.
  */
 export function* scanWal(
   files: FileSystem,
@@ -51,7 +51,7 @@ export function* scanWal(
 interface Obstacle {
   readonly found: Found;
   readonly detail: string;
-  /** The action when damage retires: read the segment anyway, skip it, or give up. */
+  /** What to do in `retire` mode: read the segment anyway, skip it, or reject the log. */
   readonly retire: "read" | "skip" | "refuse";
 }
 
@@ -65,12 +65,12 @@ class Scan {
   #open: FileHandle | undefined;
   #salt = 0;
   #nodeId: number | undefined;
-  /** The last accepted batch. */
+  /** The sequence of the last accepted batch. */
   #sequence = 0;
-  /** The next batch's sequence is known; false after a loss. */
+  /** Whether the next batch's sequence is known. False after a loss. */
   #continuous = true;
   #accepted = 0;
-  /** No damage follows the last whole batch, so that batch proves all earlier damage. */
+  /** Whether an intact batch follows all damage, and so proves that it is not just a torn write. */
   #proved = true;
   /** The open segment: its readable length, and whether its end is lost. */
   #segment = { id: 0, length: 0, oldest: false, short: false };
@@ -102,7 +102,7 @@ class Scan {
     for (let id: number | undefined = first; id !== undefined;) {
       const obstacle = this.#openSegment(id, id === first);
       if (obstacle === undefined || (this.#retires && obstacle.retire === "read")) {
-        if (obstacle !== undefined) yield this.#passing(obstacle.found, id, 0, obstacle.detail);
+        if (obstacle !== undefined) yield this.#nonFatal(obstacle.found, id, 0, obstacle.detail);
         id = yield* this.#batches();
       } else if (this.#retires && obstacle.retire === "skip") {
         id = yield* this.#skip(id, obstacle);
@@ -113,13 +113,13 @@ class Scan {
     }
   }
 
-  /** Opens a segment, and believes its header, unless something stands in the way. */
+  /** Opens a segment and validates its header. Returns the obstacle to reading it, if any. */
   #openSegment(id: number, oldest: boolean): Obstacle | undefined {
     this.close();
     const path = pathOf(this.#directory, segmentFile(id));
     if (!this.#files.existsSync(path)) {
       const later = this.#retires && this.#after(id) !== undefined;
-      const detail = "the log goes on in a segment that is missing";
+      const detail = "the log continues in a segment that is missing";
       return { found: later ? "idGap" : "lostSegment", detail, retire: "skip" };
     }
     const handle = this.#files.openSync(path, "read");
@@ -133,7 +133,7 @@ class Scan {
     this.#nodeId ??= header.nodeId;
     this.#salt = saltOf(this.#nodeId);
     if (header.id !== id || header.nodeId !== this.#nodeId) {
-      const detail = `its header is of segment ${header.id} of node ${header.nodeId}`;
+      const detail = `its header belongs to segment ${header.id} of node ${header.nodeId}`;
       const retire = header.nodeId === this.#nodeId ? "skip" : "refuse";
       return { found: "foreign", detail, retire };
     }
@@ -143,7 +143,7 @@ class Scan {
     const short = size < header.length;
     this.#segment = { id, length: Math.min(size, header.length), oldest, short };
     if (!short) return undefined;
-    const detail = `it is ${size} bytes long and was ${header.length}`;
+    const detail = `it has ${size} bytes instead of ${header.length}`;
     return { found: "short", detail, retire: "read" };
   }
 
@@ -163,7 +163,7 @@ class Scan {
     return { found, detail, retire: "read" };
   }
 
-  /** Leaves out a segment that cannot be read; returns the one to go on with. */
+  /** Skips an unreadable segment. Returns the id of the segment to continue with. */
   *#skip(id: number, { found, detail }: Obstacle): Generator<ScanEvent, number | undefined> {
     const next = this.#after(id);
     if (next === undefined && this.#accepted === 0) {
@@ -201,7 +201,7 @@ class Scan {
     }
   }
 
-  /** Applies the next batch. Returns where to go on, or undefined if a problem ends the scan. */
+  /** Applies the next batch. Returns where to continue, or undefined if a problem ends the scan. */
   *#accept(
     at: number,
     end: number,
@@ -220,7 +220,7 @@ class Scan {
     return { at: end, segment: link?.index };
   }
 
-  /** Yields problems and notes them in the retired groups. Returns whether the scan goes on. */
+  /** Yields problems and records them in the retired groups. Returns whether the scan continues. */
   *#problems(problems: readonly ReplayProblem[]): Generator<ScanEvent, boolean> {
     for (const { found, group, offset, detail } of problems) {
       const { id } = this.#segment;
@@ -228,7 +228,7 @@ class Scan {
         yield this.#finding(found, id, offset, { evidence: true, detail });
         return false;
       }
-      const finding = this.#passing(found, id, offset, detail);
+      const finding = this.#nonFatal(found, id, offset, detail);
       const log = this.#replay.group(group);
       if (log.damage !== undefined) log.damage = finding.text;
       yield finding;
@@ -236,7 +236,9 @@ class Scan {
     return true;
   }
 
-  /** Judges a place that lacks the expected batch. Returns where the scan goes on, if it does. */
+  /**
+   * Classifies a location that lacks the expected batch. Returns where to continue, if anywhere.
+   */
   *#ending(
     source: SegmentSource,
     at: number,
@@ -252,7 +254,7 @@ class Scan {
     const ids = this.#ids.filter((other) => other > id);
     const following = lookBehind(this.#files, this.#directory, ids, this.#salt, expected);
     const whole = walked.state === "whole";
-    // A segment is released only once the next one's first batch is durable: its absence is proof.
+    // A segment is recycled only after the next one's first batch is durable, so that is evidence.
     const predecessorGone = oldest && id > 1 && at === segmentHeaderBytes;
     const evidence =
       rest.beyond || rest.laterBatches > 0 || following.proof !== undefined || predecessorGone;
@@ -262,28 +264,28 @@ class Scan {
     const row = decide(found, evidence);
     if (row.decision === "damaged") {
       const detail = whole
-        ? `batch ${walked.sequence} stands where batch ${expected} should`
+        ? `found batch ${walked.sequence} where batch ${expected} was expected`
         : `${damageText(source, walked, rest)}. ${followsText(rest, following, predecessorGone)}`;
       return yield* this.#damage({ source, at, walked, found, rest, following, expected, detail });
     }
     if (this.#retires && ids.some((other, i) => other !== id + 1 + i)) {
-      yield this.#loss("idGap", id, "segments behind it are missing");
+      yield this.#loss("idGap", id, "later segments are missing");
       return { at: segmentHeaderBytes, segment: ids[0] };
     }
     yield* this.#end(found, at, rest.end, following.ids);
     return undefined;
   }
 
-  /** An acknowledged batch is not there as it was. */
+  /** Handles an acknowledged batch that is damaged or missing. */
   *#damage(broken: Broken): Generator<ScanEvent, Onward | undefined> {
     const { id, oldest } = this.#segment;
     const { source, at, walked, found, rest, detail } = broken;
-    const way = this.#retires ? this.#wayOn(broken) : undefined;
+    const way = this.#retires ? this.#resumeAt(broken) : undefined;
     if (way === undefined) {
       yield this.#finding(found, id, at, { evidence: true, detail });
       return undefined;
     }
-    const finding = this.#passing(found, id, at, detail);
+    const finding = this.#nonFatal(found, id, at, detail);
     yield finding;
     const establish = oldest && at === segmentHeaderBytes;
     if (found === "commit") {
@@ -309,14 +311,14 @@ class Scan {
     return way;
   }
 
-  #wayOn(broken: Broken): Way | undefined {
+  #resumeAt(broken: Broken): Way | undefined {
     const { id, oldest } = this.#segment;
     const next = this.#ids.includes(id + 1);
     const nextHeader = next ? headerOf(this.#files, this.#directory, id + 1) : undefined;
     return wayOn(broken, { oldest, continuous: this.#continuous, nextHeader });
   }
 
-  /** Nothing was acknowledged from `at` on. */
+  /** Ends the scan at offset `at`, after which nothing was acknowledged. */
   *#end(
     found: Found,
     at: number,
@@ -325,7 +327,7 @@ class Scan {
   ): Generator<ScanEvent, void> {
     const { id, short } = this.#segment;
     if (!(yield* this.#problems(this.#replay.finish(at)))) return;
-    if (this.#retires && short) yield this.#loss("short", id, "what it held last may be lost");
+    if (this.#retires && short) yield this.#loss("short", id, "its last records may be lost");
     if (this.#retires && (short || !this.#proved)) {
       yield* this.#endInNewSegment(unused, short);
       return;
@@ -336,8 +338,8 @@ class Scan {
   }
 
   /**
-   * The last segment cannot be written, or its tail proves earlier damage and must stay. If records
-   * may be `lost` at the end, the new id leaves a gap, so that later starts know too.
+   * Continues the log in a new segment: the last one is unwritable, or its tail is evidence of
+   * damage. If records may be `lost`, the new id leaves a gap that later starts detect too.
    */
   *#endInNewSegment(unused: readonly number[], lost: boolean): Generator<ScanEvent, void> {
     for (const id of unused) {
@@ -347,19 +349,19 @@ class Scan {
       yield this.#segmentEvent(id, size);
     }
     const newSegment = must(this.#ids.at(-1)) + (lost ? 2 : 1);
-    const detail = `after batch ${this.#sequence}, to go on in ${segmentFile(newSegment)}`;
+    const detail = `after batch ${this.#sequence}; continuing in ${segmentFile(newSegment)}`;
     yield { ...this.#finding("nothing", this.#segment.id, 0, { detail }), newSegment };
   }
 
-  /** Records of any group may be gone; the next batch is in a segment with no link to it. */
+  /** Marks all groups as damaged. The next batch is in a segment that no link refers to. */
   #loss(found: Found, segment: number, detail: string): Finding {
-    const finding = this.#passing(found, segment, 0, detail);
+    const finding = this.#nonFatal(found, segment, 0, detail);
     this.#replay.loseAll(finding.text);
     this.#continuous = false;
     return finding;
   }
 
-  /** The next segment that is there. */
+  /** The id of the next existing segment. */
   #after(id: number): number | undefined {
     return this.#ids.find((other) => other > id);
   }
@@ -375,8 +377,8 @@ class Scan {
     return { type: "segment", file: segmentFile(id), header };
   }
 
-  /** Damage that the scan goes on behind. */
-  #passing(found: Found, segment: number, offset: number, detail: string): Finding {
+  /** Creates a finding for damage after which the scan continues. */
+  #nonFatal(found: Found, segment: number, offset: number, detail: string): Finding {
     return { ...this.#finding(found, segment, offset, { evidence: true, detail }), goesOn: true };
   }
 

@@ -1,4 +1,4 @@
-/** The segments in use, oldest first; the last one is written. */
+/** The segments in use, oldest first. The last one is the active segment. */
 import { must } from "../base/assert.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import type { Segment } from "./segment.ts";
@@ -30,7 +30,9 @@ export class SegmentList {
     return must(this.#byId.get(id));
   }
 
-  /** Closes and returns segments below `needed`, as far as the log can begin with the next one. */
+  /**
+   * Closes and returns the segments below `needed`. The oldest remaining one must have `canBegin`.
+   */
   release(needed: number): readonly Segment[] {
     const first = this.#segments.findLastIndex(({ id, canBegin }) => id <= needed && canBegin);
     if (first <= 0) return [];

@@ -3,7 +3,7 @@
  *
  * A new segment is filled with zeros as `spare-N.tmp`, synced, and renamed `spare-N`, so log writes
  * never need to allocate space. A recycled segment is renamed, and the directory synced, before it
- * is changed or the next one is handled. So names disappear oldest first, even across a power cut.
+ * is changed or the next one is handled. So segments disappear oldest first, even on power loss.
  */
 import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
@@ -24,49 +24,51 @@ export interface SegmentPoolOptions {
   /** See {@link WalOptions}. */
   readonly reserveBytes?: number | undefined;
   readonly onSpace: (space: DiskSpace) => void;
-  /** Bytes that still fit into the segment that is written. */
+  /** Returns the free bytes in the active segment. */
   readonly roomBytes: () => number;
   readonly onFailure: (error: Error) => void;
 }
 
-/** A segment that comes back. */
+/** A segment that the log has released for recycling. */
 interface Returned {
   readonly path: string;
   readonly length: number;
-  /** Its new name, or empty if it was removed. Once set, only the directory sync remains. */
+  /** Its name as a spare, or empty if it was deleted. Once set, only the directory sync remains. */
   spare?: string;
 }
 
-/** An idle log keeps so many. A busy one keeps more, since a new segment is written twice. */
+/** The spares that an idle log keeps. A busy log keeps more: a new segment is written twice. */
 const sparesMax = 2;
-/** While the disk is full the space of the others is given back to it. */
+/** The spares kept while disk space is short. The others are deleted to free space. */
 const sparesMaxWhenFull = 1;
-/** The share of a segment reserved for staged records when there can be no next segment. */
-const lastRoomShare = 1 / 8;
-/** Each write waits for a turn of the event loop, so small ones fall behind a busy log. */
+/** The fraction of the active segment reserved for staged records if no next segment fits. */
+const reservedShare = 1 / 8;
+/**
+ * The write size for zero-filling. Each write waits for the event loop, so small ones are too slow.
+ */
 const zeroBytes = 1_048_576;
 
 export class SegmentPool {
   readonly #options: SegmentPoolOptions;
   /** Names of finished spares. */
   readonly #spares: string[] = [];
-  /** Segments to take back, oldest first. */
+  /** Segments waiting to be recycled, oldest first. */
   readonly #returned: Returned[] = [];
   #nextNumber = 1;
-  /** Until then (monotonic) the log is busy. */
+  /** The monotonic time until which the log counts as busy. */
   #busyUntilMs = -Infinity;
   #level: DiskSpace["level"] = "enough";
   #spareBytes = 0;
-  /** The disk refused to hold a new segment, and no check has been made since. */
-  #refused = false;
-  /** A write into the log found no space, and has not been done since. */
+  /** Whether the last attempt to create or recycle a segment ran out of space. */
+  #outOfSpace = false;
+  /** Whether a log write ran out of space and has not succeeded since. */
   #blocked = false;
   #mayTry = true;
   #working: Promise<void> | undefined;
   #waiter: { resolve(): void; reject(error: Error): void } | undefined;
-  /** A step of the log that is to be tried again; told at the next check. */
-  #repeater: { resolve(): void; reject(error: Error): void } | undefined;
-  #patient = true;
+  /** A failed step of the log that waits for the next space check to be retried. */
+  #retry: { resolve(): void; reject(error: Error): void } | undefined;
+  #waitsForSpace = true;
   #stopped = false;
   #timer: Timer | undefined;
 
@@ -79,7 +81,7 @@ export class SegmentPool {
     return this.#spareBytes;
   }
 
-  /** Bytes of spares. */
+  /** The total size of the spares. */
   get diskBytes(): number {
     return this.#spares.length * this.#options.segmentBytes;
   }
@@ -88,7 +90,7 @@ export class SegmentPool {
     return this.#spares.length;
   }
 
-  /** Takes over an earlier run's spares; removes unfinished, wrongly sized and surplus ones. */
+  /** Adopts the spares found at startup, and removes unfinished, wrongly sized and surplus ones. */
   adopt(keep: boolean): void {
     const { files, directory, segmentBytes } = this.#options;
     const names = listLog(files, directory).spares;
@@ -101,12 +103,12 @@ export class SegmentPool {
     }
   }
 
-  /** Begins to work by itself. */
+  /** Starts the periodic space checks and the background work. */
   start(): void {
     this.#check();
   }
 
-  /** The path of a spare, which is the caller's from now on. */
+  /** Removes a spare from the pool and returns its path. The caller then owns the file. */
   take(): string | undefined {
     const name = this.#spares.shift();
     if (name === undefined) return undefined;
@@ -115,52 +117,57 @@ export class SegmentPool {
     return pathOf(this.#options.directory, name);
   }
 
-  /** Waits for a spare, using the reserve, for as long as the disk is full. Rejects at `stop`. */
+  /**
+   * Waits for a spare, which may use the reserve, however long the disk is full. `stop` rejects.
+   */
   ready(): Promise<void> {
     if (this.#spares.length > 0) return Promise.resolve();
     return new Promise((resolve, reject) => {
       this.#waiter = { resolve, reject };
-      if (this.#stopped || (this.#refused && !this.#patient)) this.#rejectWaiter();
+      if (this.#stopped || (this.#outOfSpace && !this.#waitsForSpace)) this.#rejectWaiter();
       else this.#wake();
     });
   }
 
-  /** A write waits for a spare, disk space or a file descriptor. */
+  /** Whether a write is waiting for a spare, disk space or a file descriptor. */
   get waits(): boolean {
-    return this.#waiter !== undefined || this.#repeater !== undefined;
+    return this.#waiter !== undefined || this.#retry !== undefined;
   }
 
-  /** A step lacked space or descriptors: resolves when it is time to retry. Rejects at `stop`. */
+  /** Resolves when a step that lacked space or descriptors should be retried. `stop` rejects it. */
   tryAgain(error: unknown): Promise<void> {
     const { logger, directory } = this.#options;
-    logger.warn({ directory, error: errorText(error) }, "the log waits, and tries again");
+    logger.warn(
+      { directory, error: errorText(error) },
+      "a log write lacks disk space or a file descriptor; retrying",
+    );
     if (isOutOfSpace(error)) {
       this.#blocked = true;
-      this.#look();
+      this.#updateLevel();
     }
     return new Promise((resolve, reject) => {
-      this.#repeater = { resolve, reject };
-      if (this.#stopped || !this.#patient) this.#rejectWaiter();
+      this.#retry = { resolve, reject };
+      if (this.#stopped || !this.#waitsForSpace) this.#rejectWaiter();
     });
   }
 
-  /** The refused step has succeeded. */
+  /** Reports that the retried step has succeeded. */
   wentOn(): void {
     if (!this.#blocked) return;
     this.#blocked = false;
-    this.#look();
+    this.#updateLevel();
   }
 
-  /** Takes a segment back. It must be older than all that are in use. */
+  /** Queues a segment for recycling. It must be older than all segments in use. */
   recycle(path: string, length: number): void {
     this.#returned.push({ path, length });
     this.#wake();
   }
 
-  /** From now on nobody waits for a disk that is full. */
+  /** Makes current and future waits fail if the disk is full. */
   giveUp(): void {
-    this.#patient = false;
-    if (this.#refused || this.#repeater !== undefined) this.#rejectWaiter();
+    this.#waitsForSpace = false;
+    if (this.#outOfSpace || this.#retry !== undefined) this.#rejectWaiter();
   }
 
   /** Stops; the next start finishes any remaining work. */
@@ -174,11 +181,11 @@ export class SegmentPool {
   #check(): void {
     if (this.#stopped) return;
     this.#mayTry = true;
-    const repeater = this.#repeater;
-    this.#repeater = undefined;
-    repeater?.resolve();
+    const retry = this.#retry;
+    this.#retry = undefined;
+    retry?.resolve();
     try {
-      this.#look();
+      this.#updateLevel();
     } catch (error) {
       this.#failed(error);
       return;
@@ -188,7 +195,7 @@ export class SegmentPool {
   }
 
   /** Compares free and needed space, and reports the level. */
-  #look(): void {
+  #updateLevel(): void {
     const space = this.#space();
     const { level } = space;
     this.#spareBytes = space.freeBytes - space.neededBytes;
@@ -198,11 +205,10 @@ export class SegmentPool {
     const { logger, directory, onSpace } = this.#options;
     onSpace(space);
     if (!changed) return;
-    const told = { directory, ...space };
-    if (level === "enough") logger.info(told, "there is disk space again");
-    else if (level === "short")
-      logger.warn(told, "disk space is short: only what makes room is done");
-    else logger.warn(told, "the disk is full: no write is done");
+    const facts = { directory, ...space };
+    if (level === "enough") logger.info(facts, "disk space is available again");
+    else if (level === "short") logger.warn(facts, "disk space is low; rejecting new data");
+    else logger.warn(facts, "the disk is full; rejecting all writes");
   }
 
   #space(): DiskSpace {
@@ -210,23 +216,23 @@ export class SegmentPool {
     const freeBytes = this.#freeBytes();
     const neededBytes = this.#neededBytes();
     if (this.#blocked) return { level: "none", freeBytes, neededBytes };
-    if (!this.#refused && freeBytes >= neededBytes)
+    if (!this.#outOfSpace && freeBytes >= neededBytes)
       return { level: "enough", freeBytes, neededBytes };
-    const hasNext = this.#spares.length > 0 || (!this.#refused && freeBytes >= segmentBytes);
-    const goesOn = hasNext || roomBytes() >= segmentBytes * lastRoomShare;
-    return { level: goesOn ? "short" : "none", freeBytes, neededBytes };
+    const hasNext = this.#spares.length > 0 || (!this.#outOfSpace && freeBytes >= segmentBytes);
+    const canWrite = hasNext || roomBytes() >= segmentBytes * reservedShare;
+    return { level: canWrite ? "short" : "none", freeBytes, neededBytes };
   }
 
   #freeBytes(): number {
     return this.#options.files.freeBytesSync(this.#options.directory);
   }
 
-  /** So much must be free for new data: the reserve, and the next segment if there is none yet. */
+  /** The free space needed for new data: the reserve, plus one segment if there is no spare. */
   #neededBytes(): number {
     return this.#reserveBytes() + (this.#spares.length > 0 ? 0 : this.#options.segmentBytes);
   }
 
-  /** Asked for each time: a volume may have been made larger. */
+  /** Computed on every call, because the volume may have been resized. */
   #reserveBytes(): number {
     const { files, directory, reserveBytes } = this.#options;
     if (reserveBytes !== undefined) return reserveBytes;
@@ -234,7 +240,7 @@ export class SegmentPool {
     return Math.min(limits.diskReserveBytes, Math.floor(share));
   }
 
-  /** Spares that are kept at most. */
+  /** The maximum number of spares to keep at the moment. */
   get #sparesMax(): number {
     if (this.#level !== "enough") return sparesMaxWhenFull;
     const isBusy = this.#options.clock.monotonicMs() < this.#busyUntilMs;
@@ -250,7 +256,7 @@ export class SegmentPool {
 
   async #work(): Promise<void> {
     try {
-      // Let the caller finish first.
+      // Start in a later turn, so that the caller finishes first.
       await nextTurn(this.#options.clock);
       while (!this.#stopped && this.#mayTry && (await this.#workOnce())) {
         await nextTurn(this.#options.clock);
@@ -260,15 +266,15 @@ export class SegmentPool {
     } finally {
       this.#working = undefined;
     }
-    // Something may have come between the last look and the end.
+    // New work may have arrived between the loop's last check and its end.
     if (this.#mayTry && (this.#returned.length > 0 || this.#waiter !== undefined)) this.#wake();
   }
 
-  /** One segment taken back or made; false when there is nothing to do. */
+  /** Recycles, deletes or creates one segment. Returns false if there is nothing to do. */
   async #workOnce(): Promise<boolean> {
     const returned = this.#returned[0];
     if (returned !== undefined) {
-      await this.#takeBack(returned);
+      await this.#recycleOne(returned);
       this.#returned.shift();
     } else if (this.#spares.length > this.#sparesMax) {
       await this.#remove(pathOf(this.#options.directory, must(this.#spares.pop())));
@@ -278,16 +284,16 @@ export class SegmentPool {
     ) {
       await this.prepare();
     } else {
-      this.#look();
+      this.#updateLevel();
       return false;
     }
-    this.#refused = false;
-    this.#look();
+    this.#outOfSpace = false;
+    this.#updateLevel();
     return true;
   }
 
-  /** May be called again when it could not be done to its end. */
-  async #takeBack(returned: Returned): Promise<void> {
+  /** Recycles one segment. Safe to call again after a partial failure. */
+  async #recycleOne(returned: Returned): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
     const { path, length } = returned;
     if (returned.spare === undefined) {
@@ -307,7 +313,7 @@ export class SegmentPool {
     await files.syncDirectory(directory);
   }
 
-  /** Makes one spare now. Throws the file system's errors. */
+  /** Creates one spare now. Throws file system errors. */
   async prepare(): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
     const name = this.#newName();
@@ -342,10 +348,10 @@ export class SegmentPool {
 
   #failed(error: unknown): void {
     if (isOutOfSpace(error) || isOutOfFiles(error)) {
-      this.#refused ||= isOutOfSpace(error);
+      this.#outOfSpace ||= isOutOfSpace(error);
       this.#mayTry = false;
-      if (!this.#patient) this.#rejectWaiter();
-      this.#look();
+      if (!this.#waitsForSpace) this.#rejectWaiter();
+      this.#updateLevel();
       return;
     }
     this.#stopped = true;
@@ -358,9 +364,9 @@ export class SegmentPool {
   #rejectWaiter(): void {
     const error = new TrubaError("STOPPED", "the log was closed while it waited for disk space");
     this.#waiter?.reject(error);
-    this.#repeater?.reject(error);
+    this.#retry?.reject(error);
     this.#waiter = undefined;
-    this.#repeater = undefined;
+    this.#retry = undefined;
   }
 
   #newName(): string {

@@ -1,4 +1,4 @@
-/** Segments as files: their names, and reading one from front to back. */
+/** Segment files: their names, and a window for reading one sequentially. */
 import { assert } from "../base/assert.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 
@@ -6,11 +6,11 @@ import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 export interface Segment {
   readonly id: number;
   readonly path: string;
-  /** Bytes, as its header says. */
+  /** The size in bytes, according to the segment's header. */
   readonly length: number;
-  /** Its first batch is whole, so that the log can begin with it. */
+  /** Whether the segment's first batch is intact, so that it can become the oldest segment. */
   readonly canBegin: boolean;
-  /** For reading entries. Writes use another handle, so that both may overlap. */
+  /** The handle for reading entries. Writes use another handle, so that both may overlap. */
   readonly reader: FileHandle;
 }
 
@@ -27,13 +27,13 @@ export function pathOf(directory: string, file: string): string {
 
 /** The files in a log's directory. */
 export interface DirectoryListing {
-  /** Ids of the segments, rising. */
+  /** The ids of the segments, in ascending order. */
   readonly segments: readonly number[];
   /** Names of spare segments, finished and unfinished. */
   readonly spares: readonly string[];
 }
 
-/** Looks at names only. A directory that does not exist is an empty one. */
+/** Lists the log's files without opening them. A missing directory counts as empty. */
 export function listLog(files: FileSystem, directory: string): DirectoryListing {
   const segments: number[] = [];
   const spares: string[] = [];
@@ -47,17 +47,17 @@ export function listLog(files: FileSystem, directory: string): DirectoryListing 
   return { segments, spares };
 }
 
-/** The number of a spare's name; they are handed out rising, so that no two are alike. */
+/** Parses the number in a spare's name. Numbers are assigned in ascending order, so are unique. */
 export function spareNumber(name: string): number {
   return Number(spareName.exec(name)?.[1] ?? 0);
 }
 
 const windowBytes = 1_048_576;
 
-/** A file read mostly forward, through a window that grows to the largest piece asked for. */
+/** Reads a file mostly sequentially, through a buffer that grows to the largest requested range. */
 export class FileWindow {
   readonly #handle: FileHandle;
-  /** The window ends here at the latest. */
+  /** The offset beyond which nothing is read. */
   readonly #limit: number;
   #memory = Buffer.alloc(0);
   #start = 0;

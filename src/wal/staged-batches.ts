@@ -7,12 +7,12 @@ import type { WalRecordKind } from "./format.ts";
 import type { GroupLog } from "./group.ts";
 
 const firstBufferBytes = 262_144;
-/** Buffers that grew above this are not kept. */
+/** Buffers that grew beyond this size are not reused. */
 const keptBufferBytes = 2 * limits.walBatchMaxBytes;
 const keptBuffers = 2;
 
 export class StagedBatches {
-  /** Largest record, with its commit record: half a segment, so that any fits a fresh one. */
+  /** The limit for a record plus its commit record: half a segment, so it always fits a new one. */
   readonly #recordMaxBytes: number;
   readonly #batchMaxBytes: number;
   #filling = new BatchBuffer(firstBufferBytes);
@@ -34,7 +34,7 @@ export class StagedBatches {
     return this.#filledRecords + this.#filling.count;
   }
 
-  /** Copies one record in. Throws TrubaError TOOLARGE if no segment can hold it. */
+  /** Copies a record into the open batch. Throws TrubaError TOOLARGE if no segment can hold it. */
   stage(
     kind: WalRecordKind,
     group: GroupLog,
@@ -46,16 +46,16 @@ export class StagedBatches {
     if (alone > this.#recordMaxBytes) {
       throw new TrubaError(
         "TOOLARGE",
-        `a log record takes ${alone} bytes; the segments of this log allow ${this.#recordMaxBytes}`,
+        `a log record needs ${alone} bytes; the segments of this log allow ${this.#recordMaxBytes}`,
       );
     }
     const { count, encodedBytes } = this.#filling;
-    // A commit record of its own is the most that another record can add to this batch's.
+    // `alone` is an upper bound: the record adds less to this commit record than a separate one.
     if (count > 0 && encodedBytes + alone > this.#batchMaxBytes) this.#fill();
     this.#filling.stage(kind, group, index, term, body);
   }
 
-  /** All that is staged, oldest first; the caller's until {@link giveBack}. */
+  /** Returns all staged batches, oldest first. The caller owns them until {@link giveBack}. */
   take(): BatchBuffer[] {
     if (this.#filling.count > 0) this.#fill();
     const taken = this.#filled;

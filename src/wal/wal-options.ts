@@ -7,12 +7,12 @@ import type { Logger } from "../base/logger.ts";
 /** Free space on the log's disk. */
 export interface DiskSpace {
   /**
-   * - `short`: too little for new data. Writes that make room go on, in the reserve.
-   * - `none`: no room for the next segment either, and the last one is nearly full.
+   * - `short`: too little for new data. Writes that free space continue, using the reserve.
+   * - `none`: no space for the next segment either, and the active one is nearly full.
    */
   readonly level: "enough" | "short" | "none";
   readonly freeBytes: number;
-  /** So much must be free for new data. */
+  /** The free space required to accept new data. */
   readonly neededBytes: number;
 }
 
@@ -20,11 +20,11 @@ export interface WalOptions {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Made if it is not there; its parent must be. */
+  /** The log's directory. It is created if it does not exist, but its parent must exist. */
   readonly directory: string;
-  /** Size of new segments, 4 KiB to 1 GiB. Half of it bounds one batch, and so one entry. */
+  /** The size of new segments, 4 KiB to 1 GiB. A batch, and so an entry, may fill half of it. */
   readonly segmentBytes: number;
-  /** A safe integer. A log that another node wrote is refused. */
+  /** This node's id, a safe integer. A log written by another node is rejected. */
   readonly nodeId: number;
   /**
    * Disk space that new data must leave free, besides the next segment. Default: the limit
@@ -32,40 +32,44 @@ export interface WalOptions {
    */
   readonly reserveBytes?: number | undefined;
   /**
-   * The response to damaged acknowledged records.
+   * What to do if acknowledged records are damaged:
    * - `refuse` (default): the log is not opened.
-   * - `retire`: the affected groups (all, if unknown) are in `Wal.damaged`; the others go on.
+   * - `retire`: the affected groups (all, if unknown) are listed in `Wal.damaged`; the others
+   *   continue.
    *
-   * A log is always refused if nothing after the damage is readable, or if another node or a newer
-   * Truba wrote it.
+   * A log is always rejected if nothing after the damage is readable, or if another node or a newer
+   * version of Truba wrote it.
    */
   readonly onDamage?: "refuse" | "retire";
-  /** Called once, when the log cannot go on. Nothing that was not confirmed before will be. */
+  /** Called once if the log fails permanently. No further write is confirmed after that. */
   readonly onFailure: (error: Error) => void;
   /**
-   * Told when the level changes, and every second while it is not `enough`; possibly before `open`
-   * resolves. Records staged regardless become durable while segments last, and then wait.
+   * Called when the level changes, and every second while it is not `enough`; possibly before
+   * `open` resolves. Records that are staged anyway become durable while segments are available,
+   * and then wait.
    */
   readonly onSpace: (space: DiskSpace) => void;
 }
 
 export interface WalStatistics {
-  /** How syncs are made now. */
+  /** Whether syncs currently run on the event loop (`sync`) or in the thread pool (`pool`). */
   readonly mode: "sync" | "pool";
   readonly batches: number;
   readonly bytes: number;
   readonly syncAverageMs: number;
   readonly syncMaxMs: number;
-  /** Of each write and its sync, in seconds. */
+  /** The duration of each write and its sync, in seconds. */
   readonly syncDurations: Histogram;
   readonly liveSegments: number;
   readonly spareSegments: number;
   readonly diskBytes: number;
-  /** A write waits for disk space or for a file that cannot be opened now: it has not failed. */
+  /**
+   * Whether a write is waiting for disk space or a file descriptor. Such a write has not failed.
+   */
   readonly waits: boolean;
 }
 
-/** The options that the log's parts share. */
+/** Selects the options that the log's components share. */
 export function seams(options: WalOptions) {
   const { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace } = options;
   return { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace };

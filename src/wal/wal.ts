@@ -1,9 +1,12 @@
 /**
  * A node's write-ahead log, shared by all groups so that one write and sync serves them all.
  * Staging copies a record into a batch, and `flush` makes it durable. {@link WalGroup} and `read`
- * show only durable records. Writes wait for space or descriptors. Any other write error, or a sync
- * error, is final: no retry can tell whether the bytes are on disk. Nothing more is acknowledged
- * then, and the process must end. See docs/inside/wal-format.md for bytes and recovery.
+ * show only durable records.
+ *
+ * A write that lacks disk space or file descriptors waits. Any other write error, and any sync
+ * error, is fatal, because no retry can tell whether the bytes are on disk. Nothing more is
+ * acknowledged then, and the process must exit. See docs/inside/wal-format.md for the format and
+ * for recovery.
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";
@@ -31,18 +34,18 @@ export class Wal {
   readonly #writer: BatchWriter;
   readonly #reader: EntryReader;
   readonly #segments: SegmentList;
-  /** Nothing was ever staged in this log: it is new, or might as well be. */
+  /** Whether the log held no record of any group when it was opened. */
   readonly empty: boolean;
-  /** Why a group of which the log knows nothing is damaged nevertheless. */
+  /** If set, the reason why even a group without any known record counts as damaged. */
   readonly #lost: string | undefined;
   readonly #staged: StagedBatches;
   readonly #sealBatch = new BatchBuffer(256);
-  /** The last batch has records, so nothing proves yet that it was synced. */
+  /** Whether the last batch has records and no later batch proves that it was synced. */
   #unsealed: boolean;
   #flushes = 0;
   #failed: Error | undefined;
   #closing: Promise<void> | undefined;
-  /** Told when a write has ended, either way. */
+  /** Called when a write has completed or failed. */
   #onIdle: (() => void) | undefined;
 
   private constructor(options: WalOptions, log: RecoveredLog) {
@@ -78,10 +81,10 @@ export class Wal {
    */
   static async open(options: WalOptions): Promise<Wal> {
     const { files, directory, segmentBytes, nodeId, logger } = options;
-    assert(Number.isSafeInteger(nodeId), "a node id is a safe integer");
-    assert(segmentBytes % 8 === 0, "the size of a segment is a multiple of 8");
-    assert(segmentBytes >= 4_096, "a segment has at least 4,096 bytes");
-    assert(segmentBytes <= 1_073_741_824, "a segment has at most 1 GiB");
+    assert(Number.isSafeInteger(nodeId), "a node id must be a safe integer");
+    assert(segmentBytes % 8 === 0, "the segment size must be a multiple of 8");
+    assert(segmentBytes >= 4_096, "the segment size must be at least 4,096 bytes");
+    assert(segmentBytes <= 1_073_741_824, "the segment size must be at most 1 GiB");
     const log = readLog(files, directory, nodeId, options.onDamage);
     for (const damage of log.damages) logger.error({ directory, damage }, "the log is damaged");
     const wal = new Wal(options, log);
@@ -91,7 +94,9 @@ export class Wal {
     } catch (error) {
       await wal.abandon();
       if (!isOutOfSpace(error)) throw error;
-      throw new TrubaError("DISKFULL", `no room for the log in ${directory}`, { cause: error });
+      throw new TrubaError("DISKFULL", `not enough disk space for the log in ${directory}`, {
+        cause: error,
+      });
     }
     logger.info(
       { directory, segments: wal.liveSegments, batch: log.sequence, ending: log.ending },
@@ -101,21 +106,22 @@ export class Wal {
     return wal;
   }
 
-  /** The group of this id, 0 to 2^32 - 1; a new one has nothing. */
+  /** Returns the group with this id, 0 to 2^32 - 1. An unknown group is created empty. */
   group(id: number): WalGroup {
     return this.#group(id);
   }
 
-  /** All groups that have records or were asked for. */
+  /** All groups that have records or were requested through {@link group}. */
   groups(): Iterable<WalGroup> {
     return this.#groups.values();
   }
 
   /**
    * The groups whose acknowledged records may be damaged, with the reason. Only their last known
-   * hard state counts. They allow no read, and no staging but `stageRemoved` (then `stageReset` for
-   * a new replica). They stay here, across starts, until the removal is durable. If records of any
-   * group may be lost, unknown groups appear too, once `group(id)` has asked for them.
+   * hard state is valid. They cannot be read, and accept only `stageRemoved` (then `stageReset` for
+   * a new replica). They stay listed, across restarts, until the removal is durable. If the lost
+   * records could belong to any group, unknown groups are listed too once `group(id)` has requested
+   * them.
    */
   get damaged(): ReadonlyMap<number, string> {
     const damaged = new Map<number, string>();
@@ -125,27 +131,29 @@ export class Wal {
   }
 
   /**
-   * Stages a copy of an entry, hiding entries at or above its index. It must leave no gap and not
-   * lower the term. Throws TrubaError TOOLARGE for a body that no segment can hold.
+   * Stages a copy of an entry, replacing the entries at or above its index. It must not leave a gap
+   * or lower the term. Throws TrubaError TOOLARGE for a body that no segment can hold.
    */
   stageEntry(group: number, index: number, term: number, body: Uint8Array): void {
     const owner = this.#group(group);
     assert(index <= owner.stagedLast + 1, "an entry must not leave a gap");
-    assert(index > owner.stagedTrim, "an entry must be above what was trimmed");
+    assert(index > owner.stagedTrim, "an entry must be above the trim point");
     const follows = index === owner.stagedLast + 1;
-    assert(!follows || term >= owner.stagedLastTerm, "terms never decrease along a log");
+    assert(!follows || term >= owner.stagedLastTerm, "terms must not decrease along a log");
     this.#stage(kinds.entry, owner, index, term, body);
     owner.stagedLast = index;
     owner.stagedLastTerm = term;
   }
 
-  /** Stage it before the entries of its term. */
+  /** Stages a hard state. It must be staged before the entries of its term. */
   stageHardState(group: number, state: StoredHardState): void {
     const vote = encodeVote(state.votedFor);
     this.#stage(kinds.hardState, this.#group(group), state.commit, state.term, vote);
   }
 
-  /** Restarts the group after a checkpoint: its entries are gone, its next index is `index + 1`. */
+  /**
+   * Resets the group to a checkpoint: its entries are dropped, and its next index is `index + 1`.
+   */
   stageReset(group: number, index: number, term: number, token: Uint8Array): void {
     const owner = this.#group(group);
     this.#stage(kinds.reset, owner, index, term, token);
@@ -163,7 +171,9 @@ export class Wal {
     owner.stagedTrim = index;
   }
 
-  /** Removes the replica. Its last hard state stays for ever; a new replica begins with a reset. */
+  /**
+   * Removes the replica. Its last hard state is kept forever; a new replica starts with a reset.
+   */
   stageRemoved(group: number, term: number, votedFor: number): void {
     const owner = this.#group(group);
     owner.stagedDamage = undefined;
@@ -182,23 +192,24 @@ export class Wal {
     return this.#staged.records;
   }
 
-  /** Flushes begun so far: records staged now are durable when the next one ends. */
+  /** The number of flushes started. Records staged now are durable when the next one completes. */
   get flushes(): number {
     return this.#flushes;
   }
 
-  /** A flush is under way in the thread pool, or waits for disk space. */
+  /** Whether a flush is running in the thread pool or waiting for disk space. */
   get busy(): boolean {
     return this.#writer.busy;
   }
 
   /**
-   * Makes all staged records durable, in batches of at most `walBatchMaxBytes`, then runs `done`,
-   * perhaps before returning; never after a failure. Until then `busy` forbids another call.
+   * Makes all staged records durable, in batches of at most `walBatchMaxBytes`, then calls `done`.
+   * `done` may be called synchronously, and is never called after a failure. Do not call `flush`
+   * again while the log is `busy`.
    */
   flush(done: () => void): void {
     this.#mustRun();
-    assert(!this.busy, "a flush is under way");
+    assert(!this.busy, "a flush is already in progress");
     if (this.stagedRecords === 0) {
       done();
       return;
@@ -209,20 +220,24 @@ export class Wal {
   }
 
   /**
-   * Entries from the untrimmed `fromIndex` on: up to `maxBytes` of bodies, but at least one, if
-   * any. Throws TrubaError DATADAMAGED for damaged bytes, naming file, offset, group and index.
+   * Reads entries starting at `fromIndex`, which must not be trimmed: up to `maxBytes` of bodies,
+   * but at least one if any exists. Throws TrubaError DATADAMAGED with file, offset, group and
+   * index.
    */
   read(group: number, fromIndex: number, maxBytes: number): WalEntry[] {
     this.#mustRun();
     const owner = this.#group(group);
-    assert(owner.damage === undefined, "nothing of a damaged group can be read");
+    assert(owner.damage === undefined, "cannot read from a damaged group");
     return this.#reader.read(owner, fromIndex, maxBytes);
   }
 
-  /** Proves the last batch synced by an empty one, if needed. Only when idle, nothing staged. */
+  /**
+   * Appends an empty batch, if needed, as proof that the previous batch was synced. The log must be
+   * idle, with nothing staged.
+   */
   seal(done: () => void): void {
     this.#mustRun();
-    assert(!this.busy, "a flush is under way");
+    assert(!this.busy, "a flush is already in progress");
     assert(this.stagedRecords === 0, "a log with staged records cannot be sealed");
     if (!this.#unsealed) {
       done();
@@ -237,7 +252,10 @@ export class Wal {
     });
   }
 
-  /** The group pinning the oldest segment (none if it is the last), and the segment count. */
+  /**
+   * The group that pins the oldest segment, and the segment count. Undefined if no group pins a
+   * segment before the active one.
+   */
   pinning(): { group: number; segments: number } | undefined {
     let pinning: GroupLog | undefined;
     for (const group of this.#groups.values()) {
@@ -246,7 +264,7 @@ export class Wal {
     return pinning && { group: pinning.id, segments: this.#segments.count };
   }
 
-  /** Bytes of all segments, spares included. */
+  /** The total size of all segments, including spares. */
   get diskBytes(): number {
     return this.#segments.bytes + this.#pool.diskBytes;
   }
@@ -275,7 +293,7 @@ export class Wal {
     };
   }
 
-  /** Flushes, seals, awaits background work and closes. Gives up a flush that waits for space. */
+  /** Flushes, seals, waits for background work, and closes. Aborts a flush that waits for space. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -291,7 +309,7 @@ export class Wal {
     await this.abandon();
   }
 
-  /** Closes without writing: a start that is refused changes nothing, and seals nothing. */
+  /** Closes the log without flushing or sealing it, so that a failed start writes nothing more. */
   async abandon(): Promise<void> {
     this.#failed ??= new Error("the log is closed");
     await this.#pool.stop();
@@ -299,7 +317,7 @@ export class Wal {
     this.#segments.close();
   }
 
-  /** Resolves when no write is under way. */
+  /** Resolves when no write is in progress. */
   async #idle(): Promise<void> {
     while (this.busy) {
       await new Promise<void>((resolve) => {
@@ -311,9 +329,10 @@ export class Wal {
   async #begin(): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
     files.makeDirectorySync(directory);
-    // Also when it was there: an earlier start may have been killed between making and syncing it.
+    // Sync even if the directory existed: an earlier start may have been killed before syncing it.
     files.syncDirectorySync(dirname(directory));
-    // Spares without a log may come from a lost log, with ids that are about to be used again.
+    // Delete existing spares. They may come from a lost log whose segment ids are about to be
+    // reused.
     this.#pool.adopt(false);
     await this.#pool.prepare();
     this.#writer.begin(must(this.#pool.take()), 1, 0);
@@ -329,7 +348,7 @@ export class Wal {
     const last = must(log.segments.at(-1));
     for (const { id, length, canBegin } of log.segments) {
       const path = pathOf(directory, segmentFile(id));
-      // One without a batch gets its first one now.
+      // If the last segment is empty, the writer adds its first batch below.
       const begun = id === last.id && newSegment === undefined && position === segmentHeaderBytes;
       this.#segments.add({ id, path, length, canBegin: canBegin || begun });
     }
@@ -347,7 +366,7 @@ export class Wal {
   #group(id: number): GroupLog {
     let group = this.#groups.get(id);
     if (group === undefined) {
-      assert(id >>> 0 === id, "a group id is a whole number below 2^32");
+      assert(id >>> 0 === id, "a group id must be an unsigned 32-bit integer");
       group = new GroupLog(id);
       group.damage = this.#lost;
       group.stagedDamage = this.#lost;
@@ -387,7 +406,7 @@ export class Wal {
     for (const group of this.#groups.values()) group.restate(batch);
   }
 
-  /** Recycles the oldest unneeded segments, as far as the log can begin with the next one. */
+  /** Recycles the oldest segments that no group needs. */
   #release(): void {
     let needed = this.#writer.segment;
     for (const group of this.#groups.values()) needed = Math.min(needed, group.oldestSegment);
@@ -408,7 +427,7 @@ export class Wal {
     if (this.#failed !== undefined) return;
     this.#failed = error;
     const { directory, logger, onFailure } = this.#options;
-    // A close that gives up waiting for disk space is no failure.
+    // Aborting a wait for disk space during `close` is not a failure.
     if (error instanceof TrubaError && error.code === "STOPPED") return;
     logger.error({ directory, error: error.message }, "the write-ahead log has failed");
     onFailure(error);
