@@ -1,9 +1,9 @@
 /**
- * The buffers of one `OperationWriter`. V8 starts a full garbage collection for about every 64 MiB
- * of new buffers, so with large payloads it pays to use them again.
+ * The buffers of one `OperationWriter`. V8 starts a full garbage collection after about every 64
+ * MiB of new buffers, so reusing them pays off with large payloads.
  */
 const minBytes = 262_144;
-/** Enough for one batch that is applied while the next is written and a third gathers. */
+/** Enough for three batches: one being applied, one being written and one being collected. */
 const keptMaxCount = 3;
 
 export class Arenas {
@@ -12,7 +12,7 @@ export class Arenas {
   #full: Buffer[] = [];
   #spare: Buffer[] = [];
 
-  /** An arena of at least `bytes` bytes, which follows the current one. */
+  /** Replaces the current arena with one of at least `bytes` bytes, and returns it. */
   next(bytes: number): Buffer {
     if (this.#current !== undefined) this.#full.push(this.#current);
     if (this.#full.length > keptMaxCount) this.#full.shift();
@@ -22,7 +22,7 @@ export class Arenas {
     return this.#current;
   }
 
-  /** Nobody reads the batches before `oldest` any more; without it, any of the batches taken. */
+  /** Allows reuse of the arenas before that of batch `oldest`, or of all full ones by default. */
   releaseBefore(oldest: Buffer | undefined): void {
     if (this.#full.length === 0) return;
     const isAll = oldest === undefined || oldest.buffer === this.#current?.buffer;
@@ -32,7 +32,7 @@ export class Arenas {
     if (count > 0) this.#spare.push(...this.#full.splice(0, count));
   }
 
-  /** Leaves all but the current arena to the garbage collector. */
+  /** Releases all arenas except the current one to the garbage collector. */
   clear(): void {
     if (this.#full.length > 0) this.#full = [];
     if (this.#spare.length > 0) this.#spare = [];

@@ -4,7 +4,7 @@ import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 
-/** A whole number in a range. Throws TrubaError BADVALUE, or the given code. */
+/** Returns `value` if it is an integer in range. Otherwise throws a TrubaError with `code`. */
 export function checkedCount(
   field: string,
   value: unknown,
@@ -20,8 +20,8 @@ export function checkedCount(
 }
 
 /**
- * Whole milliseconds in a range. Throws TrubaError BADVALUE. The message also shows durations,
- * since the user may have written seconds or units.
+ * Returns `value` if it is a whole number of milliseconds in range. Otherwise throws TrubaError
+ * BADVALUE. The message also shows durations with units, since the user may have written them so.
  */
 export function checkedMilliseconds(
   field: string,

@@ -1,20 +1,23 @@
-/** How much an operation can add. A node that is short of disk or memory refuses by this rank. */
+/**
+ * Ranks operations by how much data they can add. A node that is low on disk space or memory uses
+ * this rank to decide which operations to reject.
+ */
 import { type Operation, operationCodes as codes } from "./operation.ts";
 
 export const growths = {
   /** Removes data or helps to drain it, and does not grow with a client's payload. */
   none: 0,
-  /** Changes settings or members, whose number has a limit. A worker may need it to start. */
+  /** Changes settings or members, which are limited in number. A worker may need this to start. */
   settings: 1,
-  /** Has a payload, but finishes work that has begun. */
+  /** Has a payload, but completes work that is already in progress. */
   finishing: 2,
   data: 3,
 } as const;
 
 export type Growth = (typeof growths)[keyof typeof growths];
 
-/** Reads and checks are listed for the sake of groups. */
-const addingNothing = [
+/** Includes reads and checks, because they can appear inside groups. */
+const nonGrowingCodes = [
   codes.due,
   codes.digest,
   codes.disconnected,
@@ -53,7 +56,7 @@ const addingNothing = [
   codes.scheduleDelete,
 ];
 
-const changingSettings = [
+const settingsCodes = [
   codes.rosterSet,
   codes.recordExpire,
   codes.queueCreate,
@@ -68,7 +71,7 @@ const changingSettings = [
   codes.scheduleResume,
 ];
 
-const finishingWork = [
+const finishingCodes = [
   codes.queueResult,
   codes.queueProgress,
   codes.sessionAppend,
@@ -81,8 +84,8 @@ const finishingWork = [
   codes.workflowReceipt,
 ];
 
-/** With one of these, a group is the outcome of a task or a step of a session or run. */
-const settling: ReadonlySet<number> = new Set([
+/** A group that contains one of these settles a task, or advances a session or run. */
+const settlingCodes: ReadonlySet<number> = new Set([
   codes.queueAck,
   codes.queueNack,
   codes.queueResult,
@@ -96,9 +99,9 @@ const settling: ReadonlySet<number> = new Set([
 ]);
 
 const byCode: ReadonlyMap<number, Growth> = new Map<number, Growth>([
-  ...addingNothing.map((code) => [code, growths.none] as const),
-  ...changingSettings.map((code) => [code, growths.settings] as const),
-  ...finishingWork.map((code) => [code, growths.finishing] as const),
+  ...nonGrowingCodes.map((code) => [code, growths.none] as const),
+  ...settingsCodes.map((code) => [code, growths.settings] as const),
+  ...finishingCodes.map((code) => [code, growths.finishing] as const),
 ]);
 
 export function growthOf(code: number): Growth {
@@ -114,7 +117,7 @@ export function growthOfGroup(operations: Iterable<Pick<Operation, "code" | "gro
   let settles = false;
   for (const operation of operations) {
     if (growthOfOperation(operation) > highest) highest = growthOfOperation(operation);
-    settles ||= settling.has(operation.code);
+    settles ||= settlingCodes.has(operation.code);
   }
   return settles && highest === growths.data ? growths.finishing : highest;
 }

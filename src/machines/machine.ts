@@ -4,26 +4,26 @@ import type { Outcome } from "./outcome.ts";
 import type { TableSlots } from "./row-slots.ts";
 
 /**
- * The state's place in the log. Each partition has one object, updated for every operation. Between
- * batches it describes the last applied operation.
+ * The current log position and time of a partition's state. Each partition has one such object,
+ * which is updated for every operation. Between batches it describes the last applied operation.
  */
 export interface Moment {
   /** Log time of the batch, ms since 1970. */
   timestamp: number;
   /** Position of the batch in the log. */
   position: number;
-  /** Number of the operation: +1 for each of the partition. */
+  /** The operation number, which increases by one for each operation in the partition. */
   number: number;
-  /** Randomness of the batch, 32 bits. */
+  /** The batch's 32-bit random seed. */
   seed: number;
 }
 
 export interface Machine {
-  /** The operation codes it takes. */
+  /** The operation codes that this machine handles. */
   readonly codes: readonly number[];
   /** `operation` is positioned at its body. Must not throw: a failure is an outcome. */
   apply(operation: OperationReader, moment: Moment): Outcome;
-  /** The slots of the rows of all its tables. */
+  /** Maps the rows of each of the machine's tables to their slots. */
   rowSlots(): TableSlots[];
   /** Rebuilds derived state after a checkpoint was loaded. */
   loaded(): void;
@@ -31,8 +31,8 @@ export interface Machine {
 
 /** A machine with deadlines. */
 export interface TimedMachine extends Machine {
-  /** Log time at which its first deadline is due; Infinity if none. */
+  /** Returns the log time of the earliest deadline, or Infinity if there is none. */
   nextDue(): number;
-  /** Handles up to `maxRows` deadlines that are due at the moment; returns how many. */
+  /** Handles up to `maxRows` deadlines that are due at `moment`, and returns their number. */
   handleDue(moment: Moment, maxRows: number): number;
 }

@@ -1,9 +1,12 @@
-/** Notices for holders. They are not part of the state: each replica passes them to its clients. */
+/**
+ * Notices for clients that hold tasks or sessions. Notices are not part of the replicated state:
+ * each replica forwards them to its own clients.
+ */
 import type { Notice } from "../protocol/notice.ts";
 import type { Owner } from "./owner.ts";
 import type { WorkCounters } from "./work-counters.ts";
 
-/** What the machines with holders need of their partition. */
+/** The partition's services for the machines that lease tasks or sessions to clients. */
 export interface MachineContext {
   /** The feature level that the partition has applied. */
   level(): number;
@@ -14,7 +17,7 @@ export interface MachineContext {
 export class Notices {
   /** Whether holders may be connected to this replica, directly or through a gateway. */
   isWanted = false;
-  /** Of the operations applied so far. The partition empties it, and a failed group cuts it. */
+  /** Undelivered notices. The partition drains this list; a failed group removes its notices. */
   readonly pending: { readonly owner: Owner; readonly notice: Notice }[] = [];
 
   add(owner: Owner, notice: Notice): void {

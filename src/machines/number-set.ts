@@ -5,13 +5,13 @@
 import { assert } from "../base/assert.ts";
 import { SortedRows } from "./sorted-rows.ts";
 
-/** Up to so many numbers a plain array is several times smaller than sorted rows. */
-const fewMaxCount = 16;
+/** Up to this size, a plain array uses several times less memory than `SortedRows`. */
+const arrayMaxCount = 16;
 
 export class NumberSet {
-  /** While there is one number only; 0 = there is none, or there are more. */
+  /** The only number in the set, or 0 if the set is empty or `#more` holds the numbers. */
   #only = 0;
-  /** Never empty. */
+  /** Holds the numbers once the set has grown beyond one. Reset when the set becomes empty. */
   #more: number[] | SortedRows | undefined;
 
   get size(): number {
@@ -20,14 +20,14 @@ export class NumberSet {
     return Array.isArray(more) ? more.length : more.size;
   }
 
-  /** The lowest; 0: there is none. */
+  /** The lowest number, or 0 if the set is empty. */
   get first(): number {
     const more = this.#more;
     if (more === undefined) return this.#only;
     return Array.isArray(more) ? (more[0] as number) : more.first();
   }
 
-  /** Adds a number that is not there. */
+  /** Adds a number, which must not be in the set yet. */
   add(number: number): void {
     const more = this.#more;
     if (more === undefined) {
@@ -35,9 +35,9 @@ export class NumberSet {
       this.#only = only === 0 ? number : 0;
       if (only !== 0) this.#more = only < number ? [only, number] : [number, only];
     } else if (!Array.isArray(more)) more.add(number);
-    else if (more.length < fewMaxCount) {
+    else if (more.length < arrayMaxCount) {
       const before = more.findLastIndex((each) => each <= number);
-      assert(before < 0 || more[before] !== number, "a number is there already");
+      assert(before < 0 || more[before] !== number, "the number is already in the set");
       this.#more = more.toSpliced(before + 1, 0, number);
     } else {
       this.#more = new SortedRows(1);
@@ -45,7 +45,7 @@ export class NumberSet {
     }
   }
 
-  /** Takes out a number, which must be there. */
+  /** Removes a number, which must be in the set. */
   delete(number: number): void {
     const more = this.#more;
     if (more === undefined) this.#only = 0;
@@ -53,15 +53,15 @@ export class NumberSet {
     else if (more[0] === number) more.shift();
     else {
       const at = more.indexOf(number);
-      assert(at >= 0, "a number that is taken out is not there");
+      assert(at >= 0, "the number to delete is not in the set");
       more.splice(at, 1);
     }
     if (this.size === 0) this.#more = undefined;
   }
 
   /**
-   * Visits the numbers above `after` in ascending order until `visit` returns false. True if it
-   * reached the end. The set must not change meanwhile.
+   * Visits the numbers above `after` in ascending order until `visit` returns false. Returns true
+   * if it reached the end. The set must not change during the iteration.
    */
   each(after: number, visit: (number: number) => boolean): boolean {
     const more = this.#more;
@@ -70,7 +70,7 @@ export class NumberSet {
     return more.every((number) => number <= after || visit(number));
   }
 
-  /** The lowest above `after`; Infinity: there is none. */
+  /** Returns the lowest number above `after`, or Infinity if there is none. */
   above(after: number): number {
     const more = this.#more;
     if (more === undefined) return this.#only > after ? this.#only : Infinity;
@@ -78,7 +78,7 @@ export class NumberSet {
     return more.find((number) => number > after) ?? Infinity;
   }
 
-  /** The highest below `before`; 0: there is none. */
+  /** Returns the highest number below `before`, or 0 if there is none. */
   below(before: number): number {
     const more = this.#more;
     if (more === undefined) return this.#only < before ? this.#only : 0;
@@ -86,7 +86,7 @@ export class NumberSet {
     return more.findLast((number) => number < before) ?? 0;
   }
 
-  /** The lowest ones, at most `maxCount`. */
+  /** Returns up to `maxCount` of the lowest numbers. */
   lowest(maxCount: number): number[] {
     const numbers: number[] = [];
     if (maxCount > 0) this.each(0, (number) => numbers.push(number) < maxCount);

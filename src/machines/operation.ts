@@ -5,15 +5,15 @@
  *      0  u32  bytes that follow
  *      4  u8   operation code
  *      5  u8   bytes of the request id, 0 = none
- *      6       request id (text), then the body, whose form the machine of the code knows
+ *      6       request id (text), then the body, whose layout depends on the operation code
  *
- * A group's body is a u16 count and so many operations in this same form, without request ids.
+ * A group's body is a u16 count and that many operations in the same format, without request ids.
  */
 import { assert } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
 import { Arenas } from "./arenas.ts";
 
-/** Codes stand in logs and must keep their meaning for ever. New ones: see {@link levelOfCode}. */
+/** Codes are stored in logs, so their meaning must never change. See also {@link levelOfCode}. */
 export const operationCodes = {
   group: 1,
   due: 2,
@@ -88,7 +88,7 @@ export const operationCodes = {
   workflowReceipt: 145,
 } as const;
 
-/** The feature level that an operation needs. The codes from 128 on belong to level 2. */
+/** Returns the feature level that an operation needs. Codes of 128 and above need level 2. */
 export function levelOfCode(code: number): number {
   return code < 128 ? 1 : 2;
 }
@@ -116,30 +116,30 @@ export function writeGroup(
   return { level, onlyReads };
 }
 
-/** The request id in an operation's bytes. */
+/** Returns the request id of an encoded operation, if it has one. */
 export function requestIdIn(operation: Buffer): Buffer | undefined {
   const bytes = operation.readUInt8(5);
   return bytes === 0 ? undefined : operation.subarray(6, 6 + bytes);
 }
 
-/** An operation as a surface has made it of a request: where it goes and how it writes itself. */
+/** An operation built from a request. It knows its slot and how to encode itself. */
 export interface Operation {
   /** One of {@link operationCodes}. */
   readonly code: number;
-  /** Slot of its key, which decides the partition. */
+  /** The slot of the operation's key, which determines the partition. */
   readonly slot: number;
   /** Set if one of its fields needs a higher feature level than its code. */
   readonly level?: number;
-  /** 0 if it adds nothing, although others of its code do: see `growth.ts`. */
+  /** Set to 0 if this operation adds no data although its code usually does. See `growth.ts`. */
   readonly growth?: 0 | undefined;
   /** Writes the body, between the writer's `begin` and `end`. */
   encode(writer: OperationWriter): void;
 }
 
-/** Operations of one partition that are done together, or not at all. */
+/** Operations in one partition that are applied atomically. */
 export interface OperationGroup {
   readonly count: number;
-  /** In their order; each is written before the next is asked for. */
+  /** Yields the operations in order. Each is encoded before the next is requested. */
   operations(): Iterable<Operation>;
 }
 
@@ -164,17 +164,17 @@ export class OperationWriter {
     return this.#at - this.#start;
   }
 
-  /** Leaves room for a header of `bytes` at the start of a sequence. */
+  /** Reserves `bytes` bytes for a header at the start of a sequence. */
   reserve(bytes: number): void {
-    assert(this.#at === this.#start, "a header comes first");
-    // Growing in the middle of a sequence would copy it, so expect one as long as the last.
-    this.#room(bytes + this.#takenBytes);
+    assert(this.#at === this.#start, "a header must be reserved before any operation");
+    // Growing in mid-sequence would copy the sequence, so allocate as much as the last one used.
+    this.#ensureCapacity(bytes + this.#takenBytes);
     this.#at += bytes;
   }
 
   begin(code: number, requestId: Buffer | undefined): void {
     assert(this.#operationAt < 0, "operations do not nest");
-    this.#room(64 + (requestId?.length ?? 0));
+    this.#ensureCapacity(64 + (requestId?.length ?? 0));
     this.#operationAt = this.#at - this.#start;
     this.#header(code, requestId);
   }
@@ -187,15 +187,15 @@ export class OperationWriter {
   /** Opens a group of `count` operations; each is written by {@link begin} and {@link end}. */
   beginGroup(count: number, requestId: Buffer | undefined): void {
     assert(this.#groupAt < 0, "groups do not nest");
-    assert(this.#operationAt < 0, "a group does not stand in an operation");
-    this.#room(64 + (requestId?.length ?? 0));
+    assert(this.#operationAt < 0, "a group cannot begin inside an operation");
+    this.#ensureCapacity(64 + (requestId?.length ?? 0));
     this.#groupAt = this.#at - this.#start;
     this.#header(operationCodes.group, requestId);
     this.u16(count);
   }
 
   endGroup(): void {
-    assert(this.#operationAt < 0, "an operation is open");
+    assert(this.#operationAt < 0, "an operation has not been ended");
     this.#setLength(this.#groupAt);
     this.#groupAt = -1;
   }
@@ -208,54 +208,54 @@ export class OperationWriter {
   }
 
   u8(value: number): void {
-    this.#room(1);
+    this.#ensureCapacity(1);
     this.#buffer[this.#at++] = value;
   }
 
   u16(value: number): void {
-    this.#room(2);
+    this.#ensureCapacity(2);
     this.#at = this.#buffer.writeUInt16LE(value, this.#at);
   }
 
   u32(value: number): void {
-    this.#room(4);
+    this.#ensureCapacity(4);
     this.#at = this.#buffer.writeUInt32LE(value, this.#at);
   }
 
   f64(value: number): void {
-    this.#room(8);
+    this.#ensureCapacity(8);
     this.#view.setFloat64(this.#at, value, true);
     this.#at += 8;
   }
 
-  /** Up to 255 bytes, behind their length. */
+  /** Writes a u8 length followed by up to 255 bytes. */
   short(source: Buffer): void {
     this.u8(source.length);
     this.bytesOf(source, 0, source.length);
   }
 
-  /** As {@link short}, for ASCII text. */
+  /** Like {@link short}, but for ASCII text. */
   shortAscii(text: string): void {
     this.u8(text.length);
-    this.#room(text.length);
+    this.#ensureCapacity(text.length);
     for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
   }
 
   bytesOf(source: Buffer, start = 0, end = source.length): void {
     const bytes = end - start;
-    this.#room(bytes);
+    this.#ensureCapacity(bytes);
     const target = this.#buffer;
     let at = this.#at;
-    // Below this the loop is cheaper than a native call.
+    // For up to 32 bytes, a loop is faster than a native call.
     if (bytes <= 32) for (let i = start; i < end; i++) target[at++] = source[i] as number;
     else source.copy(target, at, start, end);
     this.#at += bytes;
   }
 
-  /** The sequence so far; the writer goes on with an empty one. */
+  /** Returns the sequence written so far, and starts a new one. */
   take(): Buffer {
-    assert(this.#operationAt < 0, "an operation is open");
-    assert(this.#groupAt < 0, "a group is open");
+    assert(this.#operationAt < 0, "an operation has not been ended");
+    assert(this.#groupAt < 0, "a group has not been ended");
     const taken = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;
     this.#takenBytes = taken.length;
@@ -271,12 +271,12 @@ export class OperationWriter {
   }
 
   #setLength(start: number): void {
-    assert(start >= 0, "nothing is open");
+    assert(start >= 0, "there is no operation or group to end");
     const at = this.#start + start;
     this.#view.setUint32(at, this.#at - at - 4, true);
   }
 
-  #room(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     if (this.#at + bytes > this.#buffer.length) this.#grow(bytes);
   }
 
@@ -300,12 +300,12 @@ export class OperationReader {
   code = 0;
   requestIdStart = 0;
   requestIdBytes = 0;
-  /** Where the body begins; {@link at} starts here. */
+  /** The offset of the body, and the initial value of {@link at}. */
   bodyStart = 0;
   end = 0;
   at = 0;
 
-  /** Opens the operation at `start` and returns its end. The batch's lengths must be checked. */
+  /** Opens the operation at `start` and returns its end. Assumes that the batch was validated. */
   open(buffer: Buffer, start: number): number {
     const end = start + 4 + buffer.readUInt32LE(start);
     assert(end <= buffer.length, "an operation is longer than its batch");
@@ -341,7 +341,7 @@ export class OperationReader {
     return value;
   }
 
-  /** Skips `bytes` bytes; returns where they begin. */
+  /** Skips `bytes` bytes and returns their start offset. */
   skip(bytes: number): number {
     const start = this.at;
     this.at += bytes;

@@ -1,4 +1,4 @@
-/** Outcomes as bytes, for `once`. */
+/** The binary encoding of outcomes, which `once.ts` stores under request ids. */
 import { assert, must, unreachable } from "../base/assert.ts";
 import { type ErrorCode, errorCodes } from "../base/errors.ts";
 import { runStates } from "../protocol/workflow-verbs.ts";
@@ -12,7 +12,7 @@ import {
 } from "./outcome.ts";
 
 /**
- * Values read inside a group are not stored: a repeat of the group reads again.
+ * Values read inside a group are not stored: a retry of the group reads them again.
  *
  *     record   u8 1, u8 status, f64 version
  *     value    u8 2
@@ -55,7 +55,7 @@ export function encodeOutcome(outcome: Outcome): Buffer {
     }
     case "error":
       return Buffer.concat([
-        outcome.retryAfterMs === undefined ? Buffer.of(5) : encodeLater(outcome.retryAfterMs),
+        outcome.retryAfterMs === undefined ? Buffer.of(5) : encodeRetryAfter(outcome.retryAfterMs),
         encodeReason(outcome.code, outcome.text),
       ]);
     case "done":
@@ -103,10 +103,10 @@ export function encodeOutcome(outcome: Outcome): Buffer {
     }
     case "run":
     case "inbox":
-      return encodeOfRun(outcome);
+      return encodeRunOutcome(outcome);
     case "tasks":
     case "sessions":
-      throw new Error(`an outcome of kind ${outcome.kind} is not remembered`);
+      throw new Error(`an outcome of kind ${outcome.kind} cannot be stored`);
     default:
       return unreachable(outcome);
   }
@@ -115,7 +115,7 @@ export function encodeOutcome(outcome: Outcome): Buffer {
 export function decodeOutcome(bytes: Buffer): Outcome {
   const cursor = { bytes, at: 0 };
   const outcome = decodeNext(cursor);
-  assert(cursor.at === bytes.length, "a stored outcome has bytes left over");
+  assert(cursor.at === bytes.length, "a stored outcome has trailing bytes");
   return outcome;
 }
 
@@ -125,9 +125,9 @@ export interface OutcomeCursor {
   at: number;
 }
 
-/** Reads one outcome of several. */
+/** Decodes the outcome at the cursor, and advances the cursor. */
 export function decodeNext(cursor: OutcomeCursor): Outcome {
-  const kind = must(cursor.bytes[cursor.at++], "a stored outcome is cut short");
+  const kind = must(cursor.bytes[cursor.at++], "a stored outcome is truncated");
   switch (kind) {
     case 1: {
       const status = must(recordStatuses[must(cursor.bytes[cursor.at])]);
@@ -159,12 +159,12 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
       return { kind: "error", ...decodeReason(cursor), retryAfterMs };
     }
     default:
-      return decodeLater(kind, cursor);
+      return decodeOtherKinds(kind, cursor);
   }
 }
 
-/** The kinds of queues, sessions, counters and runs. */
-function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
+/** Decodes the outcomes of queue, session, counter and workflow operations. */
+function decodeOtherKinds(kind: number, cursor: OutcomeCursor): Outcome {
   const { bytes, at } = cursor;
   switch (kind) {
     case 8:
@@ -216,7 +216,7 @@ function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
   }
 }
 
-function encodeOfRun(outcome: RunOutcome | InboxOutcome): Buffer {
+function encodeRunOutcome(outcome: RunOutcome | InboxOutcome): Buffer {
   if (outcome.kind === "run") {
     const id = Buffer.from(outcome.id);
     const head = Buffer.of(14, runStates.indexOf(outcome.state), +outcome.changed, id.length);
@@ -228,7 +228,7 @@ function encodeOfRun(outcome: RunOutcome | InboxOutcome): Buffer {
   return bytes;
 }
 
-function encodeLater(retryAfterMs: number): Buffer {
+function encodeRetryAfter(retryAfterMs: number): Buffer {
   const bytes = Buffer.alloc(9);
   bytes[0] = 7;
   bytes.writeDoubleLE(retryAfterMs, 1);

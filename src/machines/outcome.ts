@@ -1,13 +1,16 @@
 /**
- * The result of an operation: plain data that surfaces render and `once` keeps. Applying cannot
- * fail; an error is an outcome too.
+ * The result of an operation, as plain data that the API surfaces render and `once.ts` stores.
+ * Applying an operation never fails: an error is an outcome too.
  */
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/requests.ts";
 import type { RunInbox, RunState } from "../protocol/workflow-verbs.ts";
 
-/** The index is the stored byte. `exists`, `notfound`, `conflict`: failed condition, no change. */
+/**
+ * A status is stored as its index in this list. `exists`, `notfound` and `conflict` mean that a
+ * condition failed and nothing changed.
+ */
 export const recordStatuses = [
   "created",
   "updated",
@@ -42,7 +45,7 @@ export interface IntegerOutcome {
   readonly value: bigint;
 }
 
-/** Any error inside the server, even before the log. The library throws it as a TrubaError. */
+/** Any server error, including those raised before logging. The library throws a TrubaError. */
 export interface ErrorOutcome {
   readonly kind: "error";
   readonly code: ErrorCode;
@@ -55,7 +58,7 @@ export interface GroupOutcome {
   readonly outcomes: readonly Outcome[];
 }
 
-/** An atomic group that was not applied: the first operation that failed (from 0) and why. */
+/** An atomic group that was rolled back, with the index and error of the operation that failed. */
 export interface AbortedOutcome {
   readonly kind: "aborted";
   readonly index: number;
@@ -63,12 +66,12 @@ export interface AbortedOutcome {
   readonly text: string;
 }
 
-/** Nobody waits for it: the node's own operations. */
+/** The outcome of the node's internal operations, for which no client waits. */
 export interface DoneOutcome {
   readonly kind: "done";
 }
 
-/** A queue was made, altered, deleted, paused or resumed; or it was so already. */
+/** The outcome of changing a queue or a task. `changed` is false if there was nothing to do. */
 export interface QueueOutcome {
   readonly kind: "queue";
   readonly changed: boolean;
@@ -77,35 +80,35 @@ export interface QueueOutcome {
 export interface PushedOutcome {
   readonly kind: "pushed";
   readonly task: number;
-  /** The dedup id was known: the task is the one pushed then. */
+  /** The dedup id was already known, and `task` is the task that was first pushed with it. */
   readonly duplicate: boolean;
 }
 
-/** The tasks of a pop. Payloads are copies. Never remembered: a pop has no request id. */
+/** The tasks returned by a pop, with copied payloads. Never stored: a pop has no request id. */
 export interface TasksOutcome {
   readonly kind: "tasks";
   readonly tasks: readonly DeliveredTask[];
 }
 
-/** Leases were acknowledged, given back, extended or checked. */
+/** The outcome of acknowledging, rejecting, extending or checking leases. */
 export interface SettledOutcome {
   readonly kind: "settled";
   readonly settled: number;
-  /** Tasks whose lease did not hold. */
+  /** The tasks whose lease was no longer valid. */
   readonly lost: readonly number[];
-  /** Of an extension, log time in ms; else 0. */
+  /** The new end of extended leases, as log time in ms. For other operations, 0. */
   readonly leaseEndsAtMs: number;
 }
 
-/** So many rows were dropped or revived. */
+/** The number of rows affected, for example dropped or revived. */
 export interface CountOutcome {
   readonly kind: "count";
   readonly count: number;
-  /** Of an answer that is given again: number of the operation that did it. */
+  /** Set when a retry gets the stored outcome: the number of the original operation. */
   readonly number?: number;
 }
 
-/** Order is the byte in stored outcomes. */
+/** A status is stored as its index in this list, so the order must not change. */
 export const sessionStatuses = [
   "created",
   "appended",
@@ -120,24 +123,24 @@ export type SessionStatus = (typeof sessionStatuses)[number];
 export interface SessionOutcome {
   readonly kind: "session";
   readonly status: SessionStatus;
-  /** The id as text. */
+  /** The session id as text. */
   readonly session: string;
   readonly epoch: number;
-  /** When it counts as hung, or comes back; log time in ms, 0 = never. */
+  /** The log time in ms at which the session counts as hung or is due again; 0 = never. */
   readonly dueAtMs: number;
   readonly recordsCount: number;
   readonly bytes: number;
-  /** For its owner, if any wait. Never remembered: a repeat reads them again. */
+  /** Pending signals for the session's owner. Never stored: a retry reads them again. */
   readonly signals?: readonly WaitingSignal[];
 }
 
-/** The sessions of a take. Records are copies. Never remembered: a take has no request id. */
+/** The sessions returned by a take, with copied records. Never stored: it has no request id. */
 export interface SessionsOutcome {
   readonly kind: "sessions";
   readonly sessions: readonly DeliveredSession[];
 }
 
-/** A run was started, signalled, cancelled or retried; or it was so already. */
+/** The outcome of starting, signalling, cancelling or retrying a run. */
 export interface RunOutcome {
   readonly kind: "run";
   readonly id: string;
@@ -145,7 +148,7 @@ export interface RunOutcome {
   readonly changed: boolean;
 }
 
-/** The answer to a run's turn. The signals are never remembered: the next turn brings them. */
+/** The outcome of a run's turn. The signals are never stored: the next turn returns them. */
 export interface InboxOutcome extends Omit<RunInbox, "signals"> {
   readonly kind: "inbox";
   readonly signals?: RunInbox["signals"];
@@ -177,24 +180,24 @@ export function errorOutcome(code: ErrorCode, text: string, retryAfterMs?: numbe
     : { kind: "error", code, text, retryAfterMs };
 }
 
-/** How many tasks or sessions an outcome handed out. */
+/** Returns the number of tasks or sessions that an outcome delivers. */
 export function itemsCount(outcome: Outcome): number {
   if (outcome.kind === "tasks") return outcome.tasks.length;
   return outcome.kind === "sessions" ? outcome.sessions.length : 0;
 }
 
-/** Converts a thrown TrubaError, and rethrows anything else. */
+/** Converts a thrown TrubaError to an outcome, and rethrows anything else. */
 export function outcomeOf(thrown: unknown): ErrorOutcome {
   if (!(thrown instanceof TrubaError)) throw thrown;
   return errorOutcome(thrown.code, thrown.message, thrown.retryAfterMs);
 }
 
-/** To be thrown, or to reject with. */
+/** Converts an error outcome to a TrubaError. */
 export function errorOf({ code, text, retryAfterMs }: ErrorOutcome): TrubaError {
   return new TrubaError(code, text, retryAfterMs === undefined ? {} : { retryAfterMs });
 }
 
-/** Why an outcome aborts the group it stands in; `undefined` if it does not. */
+/** Returns the reason why an outcome aborts its group, or `undefined` if it does not. */
 export function abortReason(outcome: Outcome): { code: ErrorCode; text: string } | undefined {
   if (outcome.kind === "error") return outcome;
   if (outcome.kind === "settled" && outcome.lost.length > 0)

@@ -1,8 +1,8 @@
 /**
- * An owner holds leased tasks and active sessions. It is a connection of one run of one node
- * (docs/reference/queues-and-sessions.md#holders). When the connection ends or the node restarts,
- * its work goes back at once. *Detached* work has no owner and goes back only when its time is
- * over.
+ * An owner holds leased tasks and active sessions. It identifies a client connection by node, node
+ * run and connection number (docs/reference/queues-and-sessions.md#holders). When the connection
+ * closes or the node restarts, the owner's work is released immediately. *Detached* work has no
+ * owner, and is released only when it times out.
  */
 import { must } from "../base/assert.ts";
 import type { Moment } from "./machine.ts";
@@ -11,13 +11,13 @@ import type { OperationReader, OperationWriter } from "./operation.ts";
 
 export interface Owner {
   readonly node: number;
-  /** No other run of any node has the same. */
+  /** Identifies one start of the node. Unique across all nodes. */
   readonly run: number;
-  /** From 1 on within the run. */
+  /** Numbered from 1 within the run. */
   readonly connection: number;
 }
 
-/** No run has this number, so beside it every run counts as an earlier one. */
+/** A number that no run has. Passing it as the current run selects all runs of a node. */
 export const noRun = 0;
 
 export const detached: Owner = { node: 0, run: 0, connection: 0 };
@@ -26,10 +26,10 @@ export function isDetached(owner: Owner): boolean {
   return owner.connection === 0;
 }
 
-/** Bytes of {@link writeOwner}. */
+/** The number of bytes that {@link writeOwner} writes. */
 export const ownerBytes = 24;
 
-/** f64 node, f64 run, f64 connection. */
+/** Writes f64 node, f64 run and f64 connection. */
 export function writeOwner(writer: OperationWriter, owner: Owner): void {
   writer.f64(owner.node);
   writer.f64(owner.run);
@@ -40,39 +40,39 @@ export function readOwner(reader: OperationReader): Owner {
   return { node: reader.f64(), run: reader.f64(), connection: reader.f64() };
 }
 
-/** A machine of which owners hold rows. */
+/** A machine whose rows (tasks or sessions) can be held by owners. */
 export interface Holder {
   /** How many rows an owner holds. */
   heldBy(owner: Owner): number;
-  /** How many rows the owners of a node hold. */
+  /** How many rows all owners on a node hold. */
   heldOn(node: number): number;
   /** Nodes whose owners hold rows. */
   holdingNodes(): number[];
-  /** Gives back up to `maxRows` of an owner's rows, lowest numbers first; returns how many. */
+  /** Releases up to `maxRows` of an owner's rows, lowest numbers first. Returns how many. */
   release(owner: Owner, release: Release): number;
-  /** As {@link release}, for all owners of a node but those of `run`. */
+  /** Like {@link release}, but for all owners on a node except those of `run`. */
   releaseEarlier(node: number, run: number, release: Release): number;
 }
 
 export interface Release {
   readonly moment: Moment;
   readonly maxRows: number;
-  /** The owners have stopped in order, so the deliveries do not count. */
+  /** The owners shut down gracefully, so their deliveries do not count as attempts. */
   readonly isOrderly: boolean;
 }
 
-/** The numbers held by each owner: an index that a table's hook maintains. */
+/** An index of the task or session numbers that each owner holds, maintained by a table hook. */
 export class Holdings {
-  /** Node → run. */
+  /** Maps each node and run to the numbers held. */
   readonly #nodes = new Map<number, Map<number, HeldByRun>>();
-  /** The last owner left with nothing keeps its entries: it usually takes more at once. */
+  /** The owner that last became empty. Its entries stay, since it usually takes more work soon. */
   #emptied: { readonly owner: Owner; readonly numbers: NumberSet } | undefined;
 
   add(owner: Owner, number: number): void {
-    const runs = getOrMake(this.#nodes, owner.node, () => new Map<number, HeldByRun>());
-    const run = getOrMake(runs, owner.run, newRun);
+    const runs = getOrCreate(this.#nodes, owner.node, () => new Map<number, HeldByRun>());
+    const run = getOrCreate(runs, owner.run, newRun);
     run.all.add(number);
-    getOrMake(run.connections, owner.connection, newNumbers).add(number);
+    getOrCreate(run.connections, owner.connection, newNumbers).add(number);
   }
 
   remove(owner: Owner, number: number): void {
@@ -95,7 +95,7 @@ export class Holdings {
     if (runs.size === 0) this.#nodes.delete(owner.node);
   }
 
-  /** An owner's numbers, ascending, at most `maxCount`. */
+  /** Returns up to `maxCount` of an owner's numbers, in ascending order. */
   of(owner: Owner, maxCount: number): number[] {
     return this.#of(owner)?.lowest(maxCount) ?? [];
   }
@@ -105,7 +105,7 @@ export class Holdings {
     return this.#of(owner)?.size ?? 0;
   }
 
-  /** How many numbers the owners of a node hold. */
+  /** How many numbers all owners on a node hold. */
   countOn(node: number): number {
     let count = 0;
     for (const { all } of this.#nodes.get(node)?.values() ?? []) count += all.size;
@@ -117,7 +117,7 @@ export class Holdings {
     return [...this.#nodes.keys()].filter((node) => this.countOn(node) > 0);
   }
 
-  /** The numbers held by a node's runs other than `run`; ascending, at most `maxCount`. */
+  /** Returns the lowest `maxCount` numbers held by the node's runs other than `run`, ascending. */
   ofEarlier(node: number, run: number, maxCount: number): number[] {
     const found: number[] = [];
     for (const [each, { all }] of this.#nodes.get(node) ?? [])
@@ -144,7 +144,7 @@ function newNumbers(): NumberSet {
   return new NumberSet();
 }
 
-function getOrMake<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {
+function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {
   const known = map.get(key);
   if (known !== undefined) return known;
   const made = make();

@@ -1,4 +1,4 @@
-/** Checks a request against its row in the table of verbs. Programs in JavaScript pass anything. */
+/** Validates a request against the verb table, since JavaScript callers can pass any value. */
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import { timeMsOf } from "../protocol/moment.ts";
@@ -8,7 +8,9 @@ import { verbs } from "../protocol/verbs.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts";
 import { checkedInt64, checkedQueueName } from "./queues/queue-request-check.ts";
 
-/** Types and limits of single values; lists are left to the machine. Throws TrubaError. */
+/**
+ * Checks the types and limits of scalar fields; each machine checks its lists. Throws TrubaError.
+ */
 export function checkRequest({ verb, request }: AnyRequest): void {
   const values: Readonly<Record<string, unknown>> = request;
   for (const field of verbs[verb].fields) checkField(field, values[field.name]);

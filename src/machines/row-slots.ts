@@ -1,6 +1,6 @@
 /**
- * Which slot a row belongs to, for a restore into more partitions. Rows that one operation may
- * touch together must have the same slot: a queue, its dead-letter queue and its schedules do.
+ * Maps rows to slots, for a restore into more partitions. Rows that one operation may change
+ * together must have the same slot: for example a queue, its dead-letter queue and its schedules.
  */
 import type { Table } from "../state/table.ts";
 

@@ -2,12 +2,12 @@
  * A sorted set of rows of one to three numbers, 8 bytes each, for indexes. Insert and delete take a
  * few steps at any size, so it never needs compaction or a rebuild.
  *
- * Rows lie in blocks. A lookup is one binary search for the block and one within it. A change moves
+ * Rows are in blocks. A lookup is one binary search for the block and one within it. A change moves
  * at most half a block.
  */
 import { assert, must } from "../base/assert.ts";
 
-/** Rows from `from` to `to`, which are indexes into `cells`. */
+/** A block of rows. They occupy `cells` from index `from` up to, but excluding, `to`. */
 interface RowBlock {
   cells: Float64Array;
   from: number;
@@ -17,18 +17,18 @@ interface RowBlock {
 const blockMinCells = 8;
 const blockMaxCells = 512;
 
-/** About the heap that one row takes, in a block that is half full. */
+/** The approximate heap memory per row, assuming half-full blocks. */
 export const sortedEntryBytes = 32;
 
 export class SortedRows {
   readonly #width: 1 | 2 | 3;
-  /** None is empty. */
+  /** The blocks in order. No block is empty. */
   readonly #blocks: RowBlock[] = [];
-  /** The first number of each block, side by side, for a search that touches little memory. */
+  /** The first number of each block, stored contiguously so that a search touches little memory. */
   readonly #firsts: number[] = [];
   #size = 0;
 
-  /** `width`: numbers of a row. */
+  /** `width` is the number of columns in a row. */
   constructor(width: 1 | 2 | 3) {
     this.#width = width;
   }
@@ -37,25 +37,25 @@ export class SortedRows {
     return this.#size;
   }
 
-  /** A number of the first row; Infinity: there is none. */
+  /** Returns a column of the first row, or Infinity if the set is empty. */
   first(column: 0 | 1 | 2 = 0): number {
     const block = this.#blocks[0];
     return block === undefined ? Infinity : (block.cells[block.from + column] as number);
   }
 
-  /** Whether the first row goes before that of another one; both have some. */
+  /** Whether this set's first row sorts before that of `other`. Neither set may be empty. */
   isAheadOf(other: SortedRows): boolean {
     const block = must(this.#blocks[0]);
     return this.#isBefore(block, block.from, other.first(0), other.first(1), other.first(2));
   }
 
-  /** Adds a row that is not there. */
+  /** Adds a row, which must not be in the set yet. */
   add(a: number, b = 0, c = 0): void {
     this.#size++;
     const last = this.#blocks.at(-1);
     if (last === undefined || this.#isBefore(last, last.to - this.#width, a, b, c)) {
-      // Most come behind all others.
-      const { block, at } = this.#roomAtEnd(last);
+      // Fast path: most new rows sort after all existing ones.
+      const { block, at } = this.#openGapAtEnd(last);
       this.#write(block, at, a, b, c);
       if (at === block.from) this.#firsts[this.#blocks.length - 1] = a;
       return;
@@ -67,18 +67,18 @@ export class SortedRows {
       index = this.#blockOf(a, b, c);
       block = must(this.#blocks[index]);
     }
-    const at = this.#placeIn(block, a, b, c);
-    assert(at === block.to || !this.#isAt(block, at, a, b, c), "a row is there already");
-    this.#write(block, this.#roomAt(block, at), a, b, c);
+    const at = this.#indexIn(block, a, b, c);
+    assert(at === block.to || !this.#isAt(block, at, a, b, c), "the row is already in the set");
+    this.#write(block, this.#openGap(block, at), a, b, c);
     this.#firsts[index] = block.cells[block.from] as number;
   }
 
-  /** Takes a row out, which must be there. */
+  /** Removes a row, which must be in the set. */
   delete(a: number, b = 0, c = 0): void {
     const index = this.#blockOf(a, b, c);
-    const block = must(this.#blocks[index], "a row is taken out of none");
-    const at = this.#placeIn(block, a, b, c);
-    assert(at < block.to && this.#isAt(block, at, a, b, c), "a row that is taken out is not there");
+    const block = must(this.#blocks[index], "cannot delete from an empty set");
+    const at = this.#indexIn(block, a, b, c);
+    assert(at < block.to && this.#isAt(block, at, a, b, c), "the row to delete is not in the set");
     const width = this.#width;
     this.#size--;
     if (at - block.from < block.to - at) {
@@ -94,18 +94,18 @@ export class SortedRows {
       return;
     }
     this.#firsts[index] = block.cells[block.from] as number;
-    if (block.to - block.from < blockMaxCells / 4) this.#maybeJoin(index);
+    if (block.to - block.from < blockMaxCells / 4) this.#maybeMerge(index);
   }
 
   /**
    * Visits, in order, the rows whose first number is above `after`, until `visit` returns false.
-   * True if it reached the end. Nothing may change meanwhile.
+   * Returns true if it reached the end. The set must not change during the iteration.
    */
   each(after: number, visit: (a: number, b: number) => boolean): boolean {
     let index = this.#blockOf(after, Infinity, Infinity);
     let block = this.#blocks[index];
     if (block === undefined) return true;
-    let at = this.#placeIn(block, after, Infinity, Infinity);
+    let at = this.#indexIn(block, after, Infinity, Infinity);
     if (this.#width === 1 && at < block.to && block.cells[at] === after) at++;
     while (block !== undefined) {
       for (; at < block.to; at += this.#width)
@@ -116,19 +116,19 @@ export class SortedRows {
     return true;
   }
 
-  /** Rows whose first number is at most `most`. The count may stop once it has reached `enough`. */
-  countUpTo(most: number, enough = Infinity): number {
+  /** Counts the rows whose first number is at most `max`. Counting may stop at `enough`. */
+  countUpTo(max: number, enough = Infinity): number {
     let cellsCount = 0;
     for (const { cells, from, to } of this.#blocks) {
       let end = to;
-      while (end > from && (cells[end - this.#width] as number) > most) end -= this.#width;
+      while (end > from && (cells[end - this.#width] as number) > max) end -= this.#width;
       cellsCount += end - from;
       if (end < to || cellsCount >= enough * this.#width) break;
     }
     return cellsCount / this.#width;
   }
 
-  /** The lowest first number above `after`; Infinity: there is none. */
+  /** Returns the lowest first number above `after`, or Infinity if there is none. */
   above(after: number): number {
     let found = Infinity;
     this.each(after, (number) => {
@@ -138,32 +138,32 @@ export class SortedRows {
     return found;
   }
 
-  /** In rows of one whole number: the highest below `before`; 0: there is none. */
+  /** For a single column of integers: returns the highest below `before`, or 0 if there is none. */
   below(before: number): number {
     const block = this.#blocks[this.#blockOf(before - 1, 0, 0)];
     if (block === undefined) return 0;
-    const at = this.#placeIn(block, before, 0, 0);
+    const at = this.#indexIn(block, before, 0, 0);
     return at === block.from ? 0 : (block.cells[at - 1] as number);
   }
 
-  /** The last block that begins at this row or before, or the first. */
+  /** Returns the index of the last block that starts at or before this row, or 0 if none does. */
   #blockOf(a: number, b: number, c: number): number {
     const firsts = this.#firsts;
     let from = 0;
     let to = firsts.length - 1;
-    // Most leave from the front.
+    // Fast path: most deletions are in the first block.
     if (to > 0 && a < (firsts[1] as number)) return 0;
     while (from < to) {
       const middle = (from + to + 1) >>> 1;
       const first = firsts[middle] as number;
-      if (first < a || (first === a && this.#isUpTo(middle, a, b, c))) from = middle;
+      if (first < a || (first === a && this.#startsAtOrBefore(middle, a, b, c))) from = middle;
       else to = middle - 1;
     }
     return from;
   }
 
-  /** Where the row stands or would stand in a block. */
-  #placeIn(block: RowBlock, a: number, b: number, c: number): number {
+  /** Returns the index in the block at which the row is, or would be inserted. */
+  #indexIn(block: RowBlock, a: number, b: number, c: number): number {
     const width = this.#width;
     if (!this.#isBefore(block, block.from, a, b, c)) return block.from;
     let from = 1;
@@ -176,7 +176,7 @@ export class SortedRows {
     return block.from + from * width;
   }
 
-  #roomAtEnd(last: RowBlock | undefined): { block: RowBlock; at: number } {
+  #openGapAtEnd(last: RowBlock | undefined): { block: RowBlock; at: number } {
     const width = this.#width;
     let block = last;
     if (block === undefined || block.to - block.from + width > blockMaxCells) {
@@ -184,11 +184,11 @@ export class SortedRows {
       block = { cells, from: 0, to: 0 };
       this.#blocks.push(block);
     }
-    return { block, at: this.#roomAt(block, block.to) };
+    return { block, at: this.#openGap(block, block.to) };
   }
 
-  /** Makes room for one row at a place of a block that is not full; returns where. */
-  #roomAt(block: RowBlock, at: number): number {
+  /** Opens a gap for one row at index `at` of a block that is not full. Returns the gap's index. */
+  #openGap(block: RowBlock, at: number): number {
     const width = this.#width;
     const { from, to } = block;
     if (to + width <= block.cells.length && (from < width || to - at <= at - from)) {
@@ -197,7 +197,7 @@ export class SortedRows {
       return at;
     }
     if (from >= width) {
-      // For an append, shift all rows to the front, so that further appends find room.
+      // For an append, shift all rows to the front, so that further appends need no shift.
       const start = at === to ? 0 : from - width;
       block.cells.copyWithin(start, from, at);
       block.from = start;
@@ -231,8 +231,8 @@ export class SortedRows {
     block.to = middle;
   }
 
-  /** Two neighbours that fill half a block become one. */
-  #maybeJoin(index: number): void {
+  /** Merges a block with the next one if together they fill at most half a block. */
+  #maybeMerge(index: number): void {
     const block = must(this.#blocks[index]);
     const next = this.#blocks[index + 1];
     if (next === undefined) return;
@@ -250,7 +250,7 @@ export class SortedRows {
     return this.#width === 1 || (cells[at + 1] === b && (this.#width === 2 || cells[at + 2] === c));
   }
 
-  /** Whether the row at `at` goes before this one. */
+  /** Whether the row at index `at` sorts before the row (a, b, c). */
   #isBefore({ cells }: RowBlock, at: number, a: number, b: number, c: number): boolean {
     const first = cells[at] as number;
     if (first !== a || this.#width === 1) return first < a;
@@ -259,8 +259,8 @@ export class SortedRows {
     return (cells[at + 2] as number) < c;
   }
 
-  /** Whether a block begins at this row or before. */
-  #isUpTo(index: number, a: number, b: number, c: number): boolean {
+  /** Whether the block starts at or before the row (a, b, c). */
+  #startsAtOrBefore(index: number, a: number, b: number, c: number): boolean {
     const block = this.#blocks[index] as RowBlock;
     return this.#isBefore(block, block.from, a, b, c) || this.#isAt(block, block.from, a, b, c);
   }

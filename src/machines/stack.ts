@@ -1,4 +1,7 @@
-/** All machines of a partition. Runs `once`, undoes failed groups, and dispatches by code. */
+/**
+ * All state machines of a partition. The stack deduplicates requests (`once`), dispatches
+ * operations by code, and rolls back failed groups.
+ */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -30,7 +33,7 @@ import { sortedEntryBytes } from "./sorted-rows.ts";
 import { WorkCounters } from "./work-counters.ts";
 import { WorkflowMachine } from "./workflows/workflows.ts";
 
-/** A group holds its answers in memory, so their size is limited. */
+/** A group holds the values that it reads in memory, so their total size is limited. */
 const tooMuchRead = {
   code: "TOOLARGE",
   text: `the group reads more than ${limits.answerMaxBytes} bytes`,
@@ -48,17 +51,17 @@ export class MachineStack {
   readonly schedules: ScheduleMachine;
   readonly inbox: InboxMachine;
   readonly once: Once;
-  /** The remembered outcomes of batches of format 1. */
+  /** The stored outcomes of format 1 batches. */
   readonly releasedOnce: ReleasedOutcomes;
   readonly #state: State;
   readonly #machines: readonly Machine[];
   readonly #holders: readonly Holder[];
-  /** Operation code → machine. */
+  /** The machines, indexed by operation code. */
   readonly #byCode: (Machine | undefined)[] = [];
   readonly #inner = new OperationReader();
   readonly #workBeforeGroup = new WorkCounters();
 
-  /** `releasedMaxBytes`: over so many bytes of outcomes version 0.3.0 forgot early. */
+  /** `releasedMaxBytes` is the size above which version 0.3.0 evicted outcomes early. */
   constructor(state: State, moment: Moment, options: { releasedMaxBytes: number }) {
     this.#state = state;
     this.records = new RecordMachine(state, moment);
@@ -96,9 +99,9 @@ export class MachineStack {
   }
 
   /**
-   * Applies one operation or group, and advances `moment.number` from the previous operation's.
-   * `isReleased`: its batch has format 1. Throws TrubaError DATAVERSION for an operation that only
-   * a later version knows.
+   * Applies one operation or group, and advances `moment.number`. `isReleased` is true if the batch
+   * has format 1. Throws TrubaError DATAVERSION for an operation that only a later version
+   * supports.
    */
   apply(operation: OperationReader, moment: Moment, isReleased = false): Outcome {
     if (operation.requestIdBytes === 0) return this.#applyNew(operation, moment);
@@ -116,7 +119,7 @@ export class MachineStack {
     return outcome;
   }
 
-  /** An estimate of the machines' indexes, which are on the heap. */
+  /** The estimated heap memory of the machines' indexes. */
   get indexBytes(): number {
     const { records, queues, sessions } = this;
     const { active, stored } = sessions.totals;
@@ -127,7 +130,7 @@ export class MachineStack {
 
   /** Log time at which the first deadline of any machine is due. */
   nextDue(): number {
-    // By name: a loop over several classes is slow, and every turn asks.
+    // Call each machine directly: a polymorphic loop is slow, and this runs on every turn.
     const { releasedOnce, records, queues, sessions, workflows } = this;
     return Math.min(
       releasedOnce.nextDue(),
@@ -138,7 +141,7 @@ export class MachineStack {
     );
   }
 
-  /** The same by the wall clock. */
+  /** Like {@link nextDue}, but for wall-clock deadlines. */
   nextByWall(): number {
     return this.queues.nextByWall();
   }
@@ -148,7 +151,7 @@ export class MachineStack {
     return this.#holders.reduce((sum, holder) => sum + holder.heldBy(owner), 0);
   }
 
-  /** How many rows the owners of a node hold. */
+  /** How many rows all owners on a node hold. */
   heldOn(node: number): number {
     return this.#holders.reduce((sum, holder) => sum + holder.heldOn(node), 0);
   }
@@ -159,12 +162,12 @@ export class MachineStack {
     return [...nodes].filter((node) => node !== detached.node).sort((a, b) => a - b);
   }
 
-  /** Gives back the work held by the clients of a dead node, in all its runs. */
+  /** Releases the work held by the clients of a dead node, across all of its runs. */
   releaseNode(node: number, moment: Moment): Outcome {
     return this.#giveBack(moment, false, (holder, how) => holder.releaseEarlier(node, noRun, how));
   }
 
-  /** For a restore: forgets the old cluster's members, and returns the work that is in flight. */
+  /** For a restore: clears the old cluster's members, and releases all work that was in flight. */
   detach(moment: Moment): void {
     // With the old roster, the restored node would count as a newcomer and drop its replicas.
     this.members.clear();
@@ -180,7 +183,7 @@ export class MachineStack {
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {
-    // It uses no number, so the ids and versions of a new database do not depend on its level.
+    // Setting the level uses no number, so a new database's ids and versions do not depend on it.
     if (operation.code !== operationCodes.levelSet) moment.number++;
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
@@ -214,7 +217,10 @@ export class MachineStack {
         `the log holds an operation of code ${operation.code}, which this version does not know`,
       );
     }
-    assert(levelOfCode(operation.code) <= this.level.current, "an operation exceeds the level");
+    assert(
+      levelOfCode(operation.code) <= this.level.current,
+      "the operation needs a higher feature level",
+    );
     return machine.apply(operation, moment);
   }
 
@@ -242,12 +248,12 @@ export class MachineStack {
       }
       outcomes.push(outcome);
     }
-    assert(at === operation.end, "a group has bytes left over");
+    assert(at === operation.end, "a group has trailing bytes");
     this.#state.undo.commit();
     return { kind: "group", outcomes };
   }
 
-  /** A repeated group gets its first answers, but reads run again: values are not remembered. */
+  /** A retried group gets its original outcomes, but its reads run again: values are not stored. */
   #readAgain(operation: OperationReader, moment: Moment, recalled: GroupOutcome): Outcome {
     const outcomes = [...recalled.outcomes];
     const inner = this.#inner;
@@ -265,13 +271,18 @@ export class MachineStack {
     return { kind: "group", outcomes };
   }
 
-  /** Repeats a read. A write that returned the old value is not repeated; that value is gone. */
+  /**
+   * Repeats a read. A write that returned the old value is not repeated, and that value is lost.
+   */
   #read(operation: OperationReader, moment: Moment): Outcome {
     if (operation.code === operationCodes.recordGet) return this.#applyOne(operation, moment);
-    return errorOutcome("REQUESTDONE", "the request was done; the value that it answered is gone");
+    return errorOutcome(
+      "REQUESTDONE",
+      "the request was already applied; the value that it returned was not stored",
+    );
   }
 
-  /** Gives back one slice. A full count tells the caller that more may remain. */
+  /** Releases one batch of rows. If the count reaches the batch limit, more rows may remain. */
   #giveBack(
     moment: Moment,
     isOrderly: boolean,

@@ -1,14 +1,15 @@
 /**
- * The work that one replica has applied since it was loaded, its replay included. The counts are
- * not part of the state: only the difference between two readings of one replica has a meaning.
+ * Counts the work that one replica has applied since it was loaded, including log replay. The
+ * counts are not replicated state, so only the difference between two readings of the same replica
+ * is meaningful.
  */
 export class WorkCounters {
   readonly tasks = noCounts();
-  /** Without the runs of workflows. */
+  /** Excludes workflow runs. */
   readonly sessions = noCounts();
   readonly runs = noCounts();
 
-  /** A group saves the counts with it, and restores them if it fails. */
+  /** Used to save the counts before a group, and to restore them if the group fails. */
   copyFrom(other: WorkCounters): void {
     copy(other.tasks, this.tasks);
     copy(other.sessions, this.sessions);

@@ -1,7 +1,9 @@
-/** Canonical JSON (RFC 8785): names sorted by UTF-16 code units, no blanks, ECMAScript numbers. */
+/**
+ * Canonical JSON (RFC 8785): keys sorted by UTF-16 code unit, no whitespace, ECMAScript numbers.
+ */
 import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 
-/** Equal values have equal texts. `-0` is written `0`; half a surrogate pair is escaped. */
+/** Serializes equal values to equal text. `-0` is written as `0`; lone surrogates are escaped. */
 export function canonicalText(value: Json): string {
   if (typeof value === "string") return stringText(value);
   // String(-0) is "0".
@@ -30,7 +32,7 @@ export function jsonEqual(a: Json, b: Json): boolean {
   return names.length === Object.keys(b).length;
 }
 
-/** `Array.isArray`, for types. */
+/** `Array.isArray` as a type guard for readonly arrays. */
 export function isArray(value: JsonArray | JsonObject): value is JsonArray {
   return Array.isArray(value);
 }
@@ -57,7 +59,7 @@ function objectText(value: JsonObject): string {
   return `${text}}`;
 }
 
-/** Many objects come with their names in order. */
+/** Skips the sort if the names are already in order, which is common. */
 function sortedNames(value: JsonObject): string[] {
   const names = Object.keys(value);
   for (let at = 1; at < names.length; at++) {
@@ -72,5 +74,5 @@ function stringText(text: string): string {
   return needsEscapes.test(text) ? JSON.stringify(text) : `"${text}"`;
 }
 
-/** Control characters, the quote, the backslash, surrogates. */
+/** Matches control characters, quotes, backslashes and surrogates. */
 const needsEscapes = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;

@@ -11,15 +11,17 @@ export function isContainer(value: Json | undefined): value is JsonArray | JsonO
   return typeof value === "object" && value !== null;
 }
 
-/** The member's value; `undefined`: there is none. */
+/** Returns the value of an own member, or `undefined` if there is none. */
 export function member(object: JsonObject, name: string): Json | undefined {
   return Object.hasOwn(object, name) ? object[name] : undefined;
 }
 
-/** The member or element that a token of a pointer names; `undefined`: there is none. */
+/**
+ * Returns the member or element that a pointer token refers to, or `undefined` if there is none.
+ */
 export function childOf(value: Json | undefined, token: string): Json | undefined {
   if (!isContainer(value)) return undefined;
-  // `elements[-1]` is undefined: arrays of documents have no other members.
+  // An invalid token has index -1, and `value[-1]` is always undefined in a document's array.
   return isArray(value) ? value[arrayIndex(token)] : member(value, token);
 }
 
@@ -34,7 +36,7 @@ export function setMember(object: MutableObject, name: string, value: Json): voi
     });
 }
 
-/** A value that shares no container with this one. */
+/** Returns a deep copy. */
 export function copyOf(value: Json): Json {
   if (!isContainer(value)) return value;
   if (isArray(value)) return value.map(copyOf);

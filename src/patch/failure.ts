@@ -1,14 +1,16 @@
-/** Why a patch fails on a document. Plain data, to be sent, compared and shown. */
+/**
+ * Describes why a patch failed on a document, as plain data that can be sent, compared and shown.
+ */
 import type { Json } from "../base/json.ts";
 
 /**
- * - `missing`: the target, or a part of the way to it, does not exist
- * - `not-container`: the way leads through a value that has no members or elements
+ * - `missing`: the target, or one of its ancestors, does not exist
+ * - `not-container`: the path leads through a value that is neither an object nor an array
  * - `bad-index`: a token is not an array index (RFC 6901 §4), or is `-` where an element must exist
- * - `out-of-range`: an index behind the end of its array
- * - `test-failed`: another value is there
+ * - `out-of-range`: an index is past the end of its array
+ * - `test-failed`: a `test` operation found a different value
  * - `into-itself`: a value is moved into its own child (RFC 6902 §4.4)
- * - `too-large`, `too-deep`: the document would go over its limits
+ * - `too-large`, `too-deep`: the document would exceed its limits
  */
 export type FailureReason =
   | "missing"
@@ -21,13 +23,13 @@ export type FailureReason =
   | "too-deep";
 
 export interface PatchFailure {
-  /** Which operation, from 0. */
+  /** The zero-based index of the operation that failed. */
   readonly operation: number;
   readonly op: string;
-  /** The pointer at which it failed: of a move or copy this may be `from`. */
+  /** The pointer at which the operation failed. For a move or copy, this may be its `from`. */
   readonly path: string;
   readonly reason: FailureReason;
-  /** For people. */
+  /** A human-readable description. */
   readonly text: string;
   /** For a failed test: the expected and the actual value. Long values are left out. */
   readonly expected?: Json;

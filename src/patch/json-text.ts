@@ -1,6 +1,6 @@
 /**
- * Untrusted JSON text, bounded before parsing. `JSON.parse` accepts any depth, and code that walks
- * the value later would overflow the stack.
+ * Parses untrusted JSON text, and checks its size and depth first. `JSON.parse` accepts any depth,
+ * so code that later walks the value could overflow the stack.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -69,7 +69,7 @@ export function repeatedName(text: string): string | undefined {
  * JSON.
  */
 export function inexactNumber(text: string): string | undefined {
-  // Strings are skipped whole, so digits in them are not met.
+  // Strings are matched as whole tokens, so digits inside them are not mistaken for numbers.
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs)) {
     if (token.startsWith('"') || (token.length <= exactDigits && /^-?\d+(?:\.\d+)?$/.test(token)))
       continue;
@@ -79,7 +79,7 @@ export function inexactNumber(text: string): string | undefined {
   return undefined;
 }
 
-/** So many characters of plain decimal are always held: a double holds 15 digits. */
+/** A plain decimal of up to this length always round-trips, because a double holds 15 digits. */
 const exactDigits = 15;
 
 function isSameDecimal(a: string, b: string): boolean {
@@ -93,9 +93,9 @@ function isSameDecimal(a: string, b: string): boolean {
 
 interface Decimal {
   readonly negative: boolean;
-  /** Without zeros at either end; empty for zero. */
+  /** The significant digits, without leading or trailing zeros. Empty for zero. */
   readonly digits: string;
-  /** Of the first digit. */
+  /** The decimal exponent of the first digit. */
   readonly exponent: number;
 }
 
@@ -138,10 +138,10 @@ function endOfString(text: string, start: number): number {
   return text.length;
 }
 
-/** Around the values of a patch there are the operation and the list of them. */
+/** A patch nests its values two levels deep: in an operation, inside the array of operations. */
 const patchLevels = 2;
 
-/** Text without a match has no number above 1.8e308. */
+/** Only text that matches this pattern can contain a number above 1.8e308. */
 const mayBeInfinite = /\d[eE]|\d{300}/;
 
 const zero = 0x30;

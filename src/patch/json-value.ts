@@ -1,4 +1,4 @@
-/** JSON values from programs: checked, and copied because the caller may change them later. */
+/** Validates JSON values passed by programs, and copies them in case the caller mutates them. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
@@ -14,7 +14,7 @@ export function copiedJson(value: unknown, what: string): Json {
   return copied(value, what, limits.documentDepthMaxCount);
 }
 
-/** Says whether all numbers are finite: `JSON.parse` makes infinity of `1e999`. */
+/** Whether all numbers in the value are finite. `JSON.parse` turns `1e999` into Infinity. */
 export function isFiniteJson(value: Json): boolean {
   if (typeof value === "number") return Number.isFinite(value);
   if (typeof value !== "object" || value === null) return true;
@@ -27,7 +27,7 @@ function copied(value: unknown, what: string, levels: number): Json {
   if (Array.isArray(value)) {
     const copy: Json[] = [];
     const inside = deeper(what, levels);
-    // Holes are undefined, which JSON has not.
+    // Holes in a sparse array read as undefined, and are rejected because that is not JSON.
     for (const element of value as readonly unknown[]) copy.push(copied(element, what, inside));
     return copy;
   }
@@ -50,7 +50,7 @@ function deeper(what: string, levels: number): number {
   );
 }
 
-/** Works across realms. Dates, maps and class instances would not survive as JSON. */
+/** Whether the value is a plain object, from any realm. Dates, maps and class instances are not. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

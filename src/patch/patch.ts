@@ -1,4 +1,4 @@
-/** JSON Patch (RFC 6902) as a value: checked once, when it comes in. */
+/** The parsed form of a JSON Patch (RFC 6902). A patch is validated once, when it is received. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
@@ -14,9 +14,9 @@ export interface ParsedOperation {
   readonly op: OperationName;
   /** Reference tokens, unescaped. */
   readonly path: readonly string[];
-  /** Of move and copy. */
+  /** Set for `move` and `copy`. */
   readonly from?: readonly string[];
-  /** Of add, replace and test. */
+  /** Set for `add`, `replace` and `test`. */
   readonly value?: Json;
 }
 
@@ -37,7 +37,7 @@ export function decodePatch(value: unknown): Patch {
   return value.map((operation: unknown, at) => decodeOperation(operation, at));
 }
 
-/** The operation as RFC 6902 writes it. */
+/** Converts the operation to its RFC 6902 JSON form. */
 export function operationJson({ op, path, from, value }: ParsedOperation): Json {
   if (from !== undefined) return { op, from: pointerText(from), path: pointerText(path) };
   if (value === undefined) return { op, path: pointerText(path) };
@@ -94,7 +94,7 @@ function pointerOf(
   return tokens;
 }
 
-/** Inherited members are none of the operation's. */
+/** Reads an own member, and ignores inherited ones. */
 function own(members: Readonly<Record<string, unknown>>, name: string): unknown {
   return Object.hasOwn(members, name) ? members[name] : undefined;
 }

@@ -1,6 +1,6 @@
 /** JSON Pointer (RFC 6901). */
 
-/** Throws SyntaxError, in words. */
+/** Splits a pointer into unescaped tokens. Throws SyntaxError with a readable message. */
 export function parsePointer(text: string): readonly string[] {
   if (text === "") return [];
   if (!text.startsWith("/"))

@@ -1,4 +1,4 @@
-/** Messages for failed operations. Built on failure only, and bounded: transactions keep them. */
+/** Messages for failed operations. Their size is bounded, because transactions retain them. */
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { isArray } from "./canonical.ts";
@@ -12,13 +12,13 @@ export interface PatchProblem extends Omit<PatchFailure, "operation" | "op" | "p
   readonly path: readonly string[];
 }
 
-/** Heavier values are left out of the report of a failed test. */
+/** Values above this weight are omitted from the report of a failed test. */
 const shownMaxWeight = 1_024;
 
-/** Characters of a pointer or a name that a text shows. */
+/** The maximum number of characters of a pointer or name that a message quotes. */
 const quotedMaxLength = 128;
 
-/** Nothing can be put at the path, or nothing is there that must be. */
+/** Explains why a path does not exist, or why a value cannot be added at it. */
 export function noPlace(root: Json, path: readonly string[]): PatchProblem {
   if (path.length === 0)
     return { path, reason: "missing", text: "the whole document cannot be removed" };
@@ -27,13 +27,13 @@ export function noPlace(root: Json, path: readonly string[]): PatchProblem {
     const token = path[at] as string;
     const place = at === 0 ? "the document" : quoted(path.slice(0, at));
     const next = childOf(value, token);
-    if (next === undefined) return nothingAt(path, value, token, place);
+    if (next === undefined) return missingChild(path, value, token, place);
     value = next;
   }
   return { path, reason: "missing", text: `${quoted(path)} does not exist` };
 }
 
-function nothingAt(
+function missingChild(
   path: readonly string[],
   value: Json,
   token: string,
@@ -56,7 +56,7 @@ function nothingAt(
   return { path, reason: "out-of-range", text };
 }
 
-/** A test found something else, or nothing. */
+/** Describes a `test` operation that found a different value, or no value. */
 export function mismatch(
   root: Json,
   path: readonly string[],

@@ -36,46 +36,46 @@ import { insertElement, removeElement, Undo } from "./undo.ts";
 import { depthOf, elementWeight, nameWeight, weightOf } from "./weight.ts";
 
 export interface ApplyOptions {
-  /** A `replace` of a missing member of an object makes it. */
+  /** If true, a `replace` of a missing object member creates that member. */
   readonly upsert: boolean;
   /** Limits both the document's weight and the amount that one patch copies and moves. */
   readonly maxWeight: number;
-  /** Gets the numbers of the operations for which `upsert` was needed. */
+  /** Receives the indexes of the operations that needed `upsert`. */
   readonly upserted?: number[];
 }
 
 const rootKey = "root";
 
-/** Shifting so many array elements counts as the work of copying one byte. */
+/** Shifting this many array elements counts as the same work as copying one byte. */
 const shiftedPerByte = 16;
 
 export class Tree {
-  /** The document is a member of this, so that it is changed as all else. */
+  /** Holds the document as a member, so that the root can be replaced like any other value. */
   readonly #holder: MutableObject;
   #weight: number;
-  /** Copying, scanning and shifting by the current patch. A tiny patch could ask for hours. */
+  /** The work done by the current patch. Without a limit, a tiny patch could run for hours. */
   #work = 0;
   /** The undo log and the options of the current patch. */
   #undo: Undo | undefined;
   #options: ApplyOptions = { upsert: false, maxWeight: 0 };
 
-  /** The value belongs to the tree from now on. It nests at most `documentDepthMaxCount` levels. */
+  /** Takes ownership of the value, which must nest at most `documentDepthMaxCount` levels. */
   constructor(value: Json) {
     this.#holder = { [rootKey]: value };
     this.#weight = weightOf(value);
   }
 
-  /** Not to be changed, and not to be kept over a change. */
+  /** The document. Callers must not modify it, or keep a reference across a patch. */
   get value(): Json {
     return this.#holder[rootKey] as Json;
   }
 
-  /** See `weight.ts`. */
+  /** The document's approximate size in bytes. See `weight.ts`. */
   get weight(): number {
     return this.#weight;
   }
 
-  /** For `Undo`. */
+  /** Called by `Undo` to restore the previous weight. */
   setWeight(weight: number): void {
     this.#weight = weight;
   }
@@ -85,7 +85,10 @@ export class Tree {
     return this.#walk(path, path.length);
   }
 
-  /** Applies the whole patch, recorded in a fresh `undo`; or changes nothing and returns why. */
+  /**
+   * Applies the whole patch and records it in `undo`, which must be empty. On failure, changes
+   * nothing and returns the reason.
+   */
   apply(patch: Patch, undo: Undo | undefined, options: ApplyOptions): PatchFailure | undefined {
     const steps = undo ?? new Undo();
     steps.begin(this.#weight);
@@ -95,22 +98,22 @@ export class Tree {
     let failure: PatchFailure | undefined;
     for (let at = 0; at < patch.length && failure === undefined; at++) {
       const operation = must(patch[at]);
-      const problem = this.#do(operation, at);
+      const problem = this.#applyOperation(operation, at);
       if (problem === undefined) continue;
       steps.revert(this);
       const { path, ...rest } = problem;
       failure = { operation: at, op: operation.op, path: pointerText(path), ...rest };
     }
-    // The log holds removed values, which the tree must not keep alive.
+    // The undo log holds removed values, which the tree must not keep alive.
     this.#undo = undefined;
     return failure;
   }
 
-  #do(operation: ParsedOperation, at: number): PatchProblem | undefined {
+  #applyOperation(operation: ParsedOperation, at: number): PatchProblem | undefined {
     const { op, path, value } = operation;
     switch (op) {
       case "add":
-        return this.#bring(path, value as Json);
+        return this.#addCopy(path, value as Json);
       case "replace":
         return this.#replace(path, value as Json, at);
       case "remove":
@@ -126,7 +129,7 @@ export class Tree {
     }
   }
 
-  #bring(path: readonly string[], value: Json): PatchProblem | undefined {
+  #addCopy(path: readonly string[], value: Json): PatchProblem | undefined {
     if (!isContainer(value)) return this.#add(path, value, weightOf(value));
     if (isTooDeep(path, value)) return tooDeep(path);
     return this.#add(path, copyOf(value), weightOf(value));
@@ -143,7 +146,7 @@ export class Tree {
       if (at < 0 || at > length) return noPlace(this.value, path);
       const problem =
         this.#grow(elementWeight + weight, path) ??
-        this.#labour((length - at) / shiftedPerByte, path);
+        this.#chargeWork((length - at) / shiftedPerByte, path);
       if (problem !== undefined) return problem;
       insertElement(container, at, value);
       this.#undo?.did("added", container, at, undefined, path);
@@ -167,7 +170,7 @@ export class Tree {
         if (!this.#options.upsert) return noPlace(this.value, path);
         this.#options.upserted?.push(at);
       }
-      return this.#bring(path, value);
+      return this.#addCopy(path, value);
     }
     const index = arrayIndex(token);
     const old = index < 0 ? undefined : container[index];
@@ -184,7 +187,7 @@ export class Tree {
     const value = this.find(path);
     if (value === undefined || path.length === 0) return noPlace(this.value, path);
     this.#weight -= weightOf(value);
-    return this.#takeOut(path, value);
+    return this.#detach(path, value);
   }
 
   #test(path: readonly string[], value: Json): PatchProblem | undefined {
@@ -197,34 +200,34 @@ export class Tree {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     const weight = weightOf(value);
-    // Before anything is copied: a few copies of a document into itself would fill the memory.
-    const problem = this.#labour(weight, path);
+    // Check the limit before copying: a few copies of a document into itself would exhaust memory.
+    const problem = this.#chargeWork(weight, path);
     if (problem !== undefined) return problem;
     if (isTooDeep(path, value)) return tooDeep(path);
     return this.#add(path, copyOf(value), weight);
   }
 
-  /** The value itself goes; it is not copied, and its weight stays. */
+  /** Moves the value without copying it, so its own weight does not change the document's. */
   #move(from: readonly string[], path: readonly string[]): PatchProblem | undefined {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     if (isPrefix(from, path))
       return from.length === path.length ? undefined : intoItself(from, path);
     if (path.length > from.length && isContainer(value)) {
-      const problem = this.#labour(weightOf(value), path);
+      const problem = this.#chargeWork(weightOf(value), path);
       if (problem !== undefined) return problem;
       if (isTooDeep(path, value)) return tooDeep(path);
     }
-    return this.#takeOut(from, value) ?? this.#add(path, value, 0);
+    return this.#detach(from, value) ?? this.#add(path, value, 0);
   }
 
   /** Removes an existing value other than the root. The caller accounts for the value's weight. */
-  #takeOut(path: readonly string[], value: Json): PatchProblem | undefined {
+  #detach(path: readonly string[], value: Json): PatchProblem | undefined {
     const container = must(this.#containerOf(path));
     const token = must(path[path.length - 1]);
     if (Array.isArray(container)) {
       const at = arrayIndex(token);
-      const problem = this.#labour((container.length - 1 - at) / shiftedPerByte, path);
+      const problem = this.#chargeWork((container.length - 1 - at) / shiftedPerByte, path);
       if (problem !== undefined) return problem;
       this.#weight -= elementWeight;
       removeElement(container, at);
@@ -246,7 +249,7 @@ export class Tree {
     return undefined;
   }
 
-  #labour(more: number, path: readonly string[]): PatchProblem | undefined {
+  #chargeWork(more: number, path: readonly string[]): PatchProblem | undefined {
     const { maxWeight } = this.#options;
     this.#work += more;
     return this.#work > maxWeight ? tooMuchWork(path, maxWeight) : undefined;
@@ -270,7 +273,7 @@ function isTooDeep(path: readonly string[], value: Json): boolean {
   return isContainer(value) && path.length + depthOf(value) > limits.documentDepthMaxCount;
 }
 
-/** Says whether `path` is `from`, or leads into it. */
+/** Whether `path` equals `from` or points inside it. */
 function isPrefix(from: readonly string[], path: readonly string[]): boolean {
   for (let at = 0; at < from.length; at++) if (from[at] !== path[at]) return false;
   return true;

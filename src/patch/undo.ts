@@ -12,11 +12,11 @@ import type { ParsedOperation } from "./patch.ts";
 
 /** The change made to the container at the key. */
 export type StepKind =
-  /** Another value stood there. */
+  /** An existing value was replaced. */
   | "changed"
-  /** Nothing did: a member was made, or an element put in. */
+  /** A new member or element was inserted. */
   | "added"
-  /** A value was taken out: a member, or an element, behind which the others moved up. */
+  /** A member or element was removed. In an array, the later elements shifted down. */
   | "removed";
 
 export interface UndoStep {
@@ -30,25 +30,25 @@ export interface UndoStep {
   readonly before: UndoStep | undefined;
 }
 
-/** The document that steps were done to, as its undo sees it. */
+/** The part of a document that `Undo` needs in order to restore its weight. */
 export interface Weighed {
   setWeight(weight: number): void;
 }
 
 export class Undo {
   #last: UndoStep | undefined;
-  /** Of the document before. */
+  /** The document's weight before the patch. */
   #weight = 0;
-  /** How many steps there are. */
+  /** The number of recorded steps. */
   size = 0;
 
-  /** For `Tree`: before its first step. */
+  /** Called by `Tree` before the first step of a patch. */
   begin(weight: number): void {
-    assert(this.#last === undefined, "one undo is for one patch");
+    assert(this.#last === undefined, "an undo log can record only one patch");
     this.#weight = weight;
   }
 
-  /** For `Tree`: a step was done. */
+  /** Called by `Tree` to record a step. */
   did(
     kind: StepKind,
     container: Container,
@@ -62,7 +62,7 @@ export class Undo {
 
   /** Reverts the patch. All later patches must have been reverted first. */
   revert(tree: Weighed): void {
-    for (let step = this.#last; step !== undefined; step = step.before) takeBack(step);
+    for (let step = this.#last; step !== undefined; step = step.before) revertStep(step);
     if (this.#last !== undefined) tree.setWeight(this.#weight);
     this.#last = undefined;
     this.size = 0;
@@ -72,22 +72,22 @@ export class Undo {
   inverse(): ParsedOperation[] {
     const operations: ParsedOperation[] = [];
     // Each value must be copied as of its step, so undo the steps one by one, then redo them.
-    const again: { step: UndoStep; value: Json | undefined }[] = [];
+    const redo: { step: UndoStep; value: Json | undefined }[] = [];
     for (let step = this.#last; step !== undefined; step = step.before) {
-      again.push({ step, value: step.kind === "removed" ? undefined : valueAt(step) });
+      redo.push({ step, value: step.kind === "removed" ? undefined : valueAt(step) });
       operations.push(inverseOf(step));
-      takeBack(step);
+      revertStep(step);
     }
-    for (const { step, value } of again.toReversed())
-      takeBack({ ...step, kind: opposites[step.kind], old: value });
+    for (const { step, value } of redo.toReversed())
+      revertStep({ ...step, kind: opposites[step.kind], old: value });
     return operations;
   }
 }
 
-/** Taking back the opposite of a step does that step again. */
+/** Reverting the opposite of a step redoes that step. */
 const opposites = { changed: "changed", added: "removed", removed: "added" } as const;
 
-function takeBack({ kind, container, key, old }: UndoStep): void {
+function revertStep({ kind, container, key, old }: UndoStep): void {
   if (Array.isArray(container)) {
     const elements = container;
     const at = key as number;
@@ -110,7 +110,7 @@ function inverseOf({ kind, key, old, path }: UndoStep): ParsedOperation {
   return { op: kind === "changed" ? "replace" : "add", path: target, value: copyOf(old as Json) };
 }
 
-/** The end, which is most common, costs no `splice`. */
+/** Avoids `splice` for the last element, which is the most common case. */
 export function removeElement(elements: MutableArray, at: number): void {
   if (at === elements.length - 1) elements.pop();
   else elements.splice(at, 1);

@@ -1,4 +1,4 @@
-/** Makes a lenient patch strict. Some nodes' libraries let `replace` create a missing member. */
+/** Converts a lenient patch to a strict one. Some peers let `replace` create a missing member. */
 import { limits } from "../base/limits.ts";
 import type { Patch } from "./patch.ts";
 import type { Tree } from "./tree.ts";

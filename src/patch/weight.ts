@@ -61,19 +61,19 @@ function remainder(value: Json, max: number): number {
 }
 
 function numberWeight(value: number): number {
-  // Most are small and whole; the sign of -0 is not written.
+  // Fast path for small integers, the common case. -0 is written without its sign.
   if (value >= 0 && value < 1_000 && Number.isInteger(value))
     return value < 10 ? 1 : value < 100 ? 2 : 3;
   return String(value).length;
 }
 
-/** Characters that take more than one byte in JSON. */
-const unplain = /[^ !#-[\]-~]/;
+/** Matches characters that take more than one byte in JSON. */
+const multiByte = /[^ !#-[\]-~]/;
 
-/** A string between its quotes, as `JSON.stringify` writes it. */
+/** Returns the UTF-8 length of a string as `JSON.stringify` writes it, including the quotes. */
 function textWeight(text: string): number {
   // Most long strings are plain, and this test costs a third of the loop below.
-  if (text.length >= 32 && !unplain.test(text)) return 2 + text.length;
+  if (text.length >= 32 && !multiByte.test(text)) return 2 + text.length;
   let weight = 2 + text.length;
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
@@ -83,7 +83,7 @@ function textWeight(text: string): number {
     } else if (code < 0x800) weight += 1;
     else if (code < 0xd800 || code > 0xdfff) weight += 2;
     else if (code < 0xdc00 && isLowSurrogate(text.charCodeAt(at + 1))) {
-      // A pair is four bytes for two code units.
+      // A surrogate pair takes four bytes for its two code units.
       weight += 2;
       at++;
     } else weight += 5;
@@ -91,7 +91,7 @@ function textWeight(text: string): number {
   return weight;
 }
 
-/** \b \t \n \f \r */
+/** Whether the character has a two-byte escape: \b, \t, \n, \f or \r. */
 function isShortEscape(code: number): boolean {
   return code >= 0x08 && code <= 0x0d && code !== 0x0b;
 }

@@ -1,6 +1,6 @@
 /**
- * Applies the pushes that a node has taken from the inbox of a database (log/inbox.ts), and stores
- * which of them were refused. Any node can so settle a claim, also after loading a checkpoint.
+ * Applies the pushes that a node has read from the database's inbox table (log/inbox.ts), and
+ * stores which were rejected. Any node can then settle a claim, even after loading a checkpoint.
  *
  *     push     u16 count, and for each: f64 number of the row, its operation without a request id
  *     forget   f64 position
@@ -41,7 +41,9 @@ export class InboxMachine implements Machine {
     return done;
   }
 
-  /** The entries with refusals that are not yet written to their rows. */
+  /**
+   * Returns the positions of the entries whose rejections are not yet written to the inbox table.
+   */
   positions(): number[] {
     const table = this.#table;
     const positions: number[] = [];
@@ -61,7 +63,7 @@ export class InboxMachine implements Machine {
     return JSON.parse(text) as Refusals;
   }
 
-  /** For a restore: the positions and rows belong to the old database. */
+  /** Used by a restore, because the stored positions and row numbers refer to the old database. */
   clear(): void {
     for (const position of this.positions()) this.#forget(position);
   }
@@ -82,7 +84,7 @@ export class InboxMachine implements Machine {
       if (outcome.kind === "error") refusals.push([number, inboxError(outcome)]);
       else this.onAccepted?.(number, moment.position);
     }
-    assert(operation.at === operation.end, "the pushes of the inbox have bytes left over");
+    assert(operation.at === operation.end, "an inbox operation has trailing bytes");
     if (refusals.length === 0) return;
     const table = this.#table;
     const key = keyOf(moment.position);
@@ -105,7 +107,7 @@ export interface NumberedPush {
 
 type Encodable = Pick<Operation, "code" | "encode">;
 
-/** An entry holds only one of these, since its refusals are stored by position. */
+/** A log entry may hold only one such operation, because rejections are stored by position. */
 export function inboxPushOperation(pushes: readonly NumberedPush[]): Encodable {
   const encode = (writer: OperationWriter): void => {
     const inner = new OperationWriter();

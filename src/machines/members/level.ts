@@ -1,6 +1,6 @@
 /**
  * A partition's feature level: one row, absent at level 1. The row has a table of its own, so a
- * version without levels refuses the checkpoint, just as it stops at the operation in the log.
+ * version without feature levels rejects the checkpoint, just as it rejects the logged operation.
  *
  *     operation and row   u8 level
  */
@@ -29,7 +29,7 @@ export class LevelMachine implements Machine {
     return this.#current;
   }
 
-  /** The level never falls. Throws TrubaError DATAVERSION for a level of a later version. */
+  /** Never lowers the level. Throws TrubaError DATAVERSION for an unsupported level. */
   apply(operation: OperationReader): Outcome {
     const level = supported(operation.u8());
     if (level <= this.#current) return done;
@@ -45,7 +45,7 @@ export class LevelMachine implements Machine {
     return [inAllPartitions(this.#table)];
   }
 
-  /** Throws as {@link apply} does. */
+  /** Throws TrubaError DATAVERSION if the checkpoint has an unsupported level. */
   loaded(): void {
     const table = this.#table;
     const address = table.find(key, 0, key.length);

@@ -25,7 +25,7 @@ export class RosterMachine implements Machine {
     this.#table = state.addTable(tableId);
   }
 
-  /** 0 until a second node has joined. */
+  /** The roster's version, which is 0 until a second node has joined. */
   get version(): number {
     return this.#row?.readDoubleLE(0) ?? 0;
   }
@@ -34,7 +34,7 @@ export class RosterMachine implements Machine {
     return this.#row?.toString("utf8", versionBytes) ?? "";
   }
 
-  /** Takes the next version and no other. The count says whether it was taken. */
+  /** Accepts only the next version. The outcome's count is 1 if it was accepted, otherwise 0. */
   apply(operation: OperationReader): Outcome {
     if (operation.f64() !== this.version + 1) return { kind: "count", count: 0 };
     const { buffer, bodyStart, end } = operation;

@@ -1,11 +1,11 @@
-/** Addresses of rows, first in, first out, in 4 bytes each. */
+/** A FIFO queue of row addresses that uses 4 bytes per address. */
 import { assert } from "../../base/assert.ts";
 
-const roomMinCount = 16;
+const minCapacity = 16;
 
 export class AddressQueue {
-  /** A ring of a power of two. */
-  #ring = new Uint32Array(roomMinCount);
+  /** A ring buffer whose length is a power of two. */
+  #ring = new Uint32Array(minCapacity);
   #head = 0;
   length = 0;
 
@@ -20,35 +20,36 @@ export class AddressQueue {
   }
 
   shift(): void {
-    assert(this.length > 0, "an empty queue has no first");
+    assert(this.length > 0, "cannot shift an empty queue");
     this.#head = (this.#head + 1) & (this.#ring.length - 1);
     this.length--;
-    if (this.length * 8 < this.#ring.length && this.#ring.length > roomMinCount)
+    if (this.length * 8 < this.#ring.length && this.#ring.length > minCapacity)
       this.#resize(this.#ring.length / 2);
   }
 
-  /** Takes `count` addresses, which `each` gives in any order, by their numbers. */
+  /** Refills the queue with the `count` addresses that `each` supplies, sorted by number. */
   fill(count: number, each: (add: (address: number, number: number) => void) => void): void {
     let least = Infinity;
     each((_, number) => (least = Math.min(least, number)));
-    // Sort 64-bit words (number above address): a comparator takes seconds for millions of rows.
+    // Sort 64-bit words with the number in the high half and the address in the low half. A
+    // comparator function would take seconds for millions of rows.
     const sorted = new BigUint64Array(count);
     const words = new Uint32Array(sorted.buffer);
     let at = 0;
     each((address, number) => {
-      assert(number - least <= 0xffff_ffff, "the rows of ten minutes are of fewer operations");
+      assert(number - least <= 0xffff_ffff, "the operation numbers span more than 32 bits");
       words[at++] = address;
       words[at++] = number - least;
     });
     sorted.sort();
-    this.#ring = new Uint32Array(roomMinCount);
+    this.#ring = new Uint32Array(minCapacity);
     this.#head = 0;
     this.length = 0;
     for (let i = 0; i < words.length; i += 2) this.push(words[i] as number);
   }
 
-  #resize(room: number): void {
-    const ring = new Uint32Array(room);
+  #resize(capacity: number): void {
+    const ring = new Uint32Array(capacity);
     for (let i = 0; i < this.length; i++)
       ring[i] = this.#ring[(this.#head + i) & (this.#ring.length - 1)] as number;
     this.#ring = ring;

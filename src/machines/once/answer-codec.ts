@@ -1,12 +1,12 @@
 /**
- * Compact outcomes, stored with request ids. A version or task number usually equals the
- * operation's number, which the row already gives.
+ * Compact encoding of the outcomes stored with request ids. A version or task number usually equals
+ * the operation number, which the row already holds.
  *
  *     0x20 + status   a record, whose version is the operation's number
  *     0x30            a task was pushed, whose number is the operation's
  *     0x31            a group that was applied: u16 count, then each outcome
- *     0x3f            done, and the answer is too large to keep
- *     else            as outcome-codec.ts has it
+ *     0x3f            applied, but the outcome is too large to store
+ *     else            encoded as in outcome-codec.ts
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -22,13 +22,13 @@ const recordAnswers = recordStatuses.map((_, status) => Buffer.of(recordKind + s
 const pushedAnswer = Buffer.of(pushedKind);
 const tooLarge = Buffer.of(tooLargeKind);
 
-/** `number`: that of the operation. */
+/** Encodes the outcome of the operation with the given number. */
 export function encodeAnswer(outcome: Outcome, number: number): Buffer {
   const answer = encodeAny(outcome, number);
   return answer.length <= limits.requestAnswerMaxBytes ? answer : tooLarge;
 }
 
-/** `undefined`: it was done, and its answer was too large to keep. */
+/** Returns `undefined` if the operation was applied but its outcome was too large to store. */
 export function decodeAnswer(answer: Buffer, number: number): Outcome | undefined {
   return answer[0] === tooLargeKind ? undefined : decodeAny({ bytes: answer, at: 0 }, number);
 }
@@ -46,7 +46,7 @@ function encodeAny(outcome: Outcome, number: number): Buffer {
 }
 
 function decodeAny(cursor: OutcomeCursor, number: number): Outcome {
-  const kind = must(cursor.bytes[cursor.at], "a stored answer is cut short");
+  const kind = must(cursor.bytes[cursor.at], "a stored answer is truncated");
   if (kind < recordKind) return decodeNext(cursor);
   cursor.at++;
   if (kind < pushedKind)

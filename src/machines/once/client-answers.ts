@@ -1,15 +1,16 @@
 /**
- * Answers to the library's requests, whose ids are a client and a number (request-id.ts). Each id
- * says which answers the client has, so these can be dropped without a clock. A client takes one
- * row, plus one per pending or recent request. It ends when its last write is forgotten.
+ * Stored responses to the library's requests, whose ids consist of a client id and a counter
+ * (request-id.ts). Each id also acknowledges the responses that the client has received, so these
+ * can be dropped without a clock. A client uses one row, plus one per pending or recent request.
+ * Its row is removed when its last write expires.
  *
  *     client    key   16 characters
  *               body  f64 number, f64 floor
  *     answer    key   f64 client's number, f64 number of the request
  *               body  u32 checksum of the operation, f64 number of the operation, answer
  *
- * A client's number is that of its first operation here. Requests below the floor are refused: the
- * client has their answers or has given up.
+ * A client's number is the number of its first operation in this partition. Requests below the
+ * floor are rejected, because the client has received their responses or has given up on them.
  */
 import { must } from "../../base/assert.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
@@ -24,23 +25,23 @@ const clientTableId = 11;
 const answerTableId = 12;
 const clientKeyBytes = 16;
 const answerHeaderBytes = 12;
-/** Received answers are dropped in batches, since each drop rewrites the client's row. */
+/** Acknowledged responses are dropped in batches, since each drop rewrites the client's row. */
 const dropCount = 16;
-/** Most that one operation drops. */
+/** The maximum number of responses that one operation drops. */
 const dropMaxRows = 64;
-/** A client's memory besides its rows. */
-const clientBesideBytes = 160;
+/** Estimated memory per client, in addition to its rows. */
+const clientOverheadBytes = 160;
 
 interface Client {
   readonly number: number;
-  /** Of its row. */
+  /** The address of the client's row. */
   address: number;
   floor: number;
-  /** Number of its last operation. */
+  /** The number of the client's last operation. */
   last: number;
-  /** The same, as {@link ClientAnswers} has noted it. */
-  noted: number;
-  /** Numbers of the requests whose answers are kept, rising, from `head` on. */
+  /** The value of `last` under which {@link ClientAnswers} has indexed the client. */
+  indexedLast: number;
+  /** The request counters of the stored responses, ascending. Those before `head` are dropped. */
   counters: number[];
   head: number;
 }
@@ -49,10 +50,12 @@ export class ClientAnswers {
   readonly #clients: Table;
   readonly #answers: Table;
   readonly #byNumber = new Map<number, Client>();
-  /** (Last operation, number) → number. A stale entry is updated when it reaches the front. */
+  /**
+   * Maps (last operation, client number) to the client number. Stale entries are updated lazily.
+   */
   readonly #byLast = new OrderedMap();
   readonly #key = Buffer.alloc(16);
-  /** The client that {@link find} has found: nothing comes between it and {@link keep}. */
+  /** The client last found by {@link find}, cached for the {@link keep} that follows. */
   #found: Client | undefined;
 
   constructor(state: State) {
@@ -60,14 +63,14 @@ export class ClientAnswers {
     this.#answers = state.addTable(answerTableId);
   }
 
-  /** Clients and answers. */
+  /** The total number of client rows and response rows. */
   get count(): number {
     return this.#clients.count + this.#answers.count;
   }
 
   get bytes(): number {
     return (
-      memoryOf(this.#clients) + memoryOf(this.#answers) + this.#clients.count * clientBesideBytes
+      memoryOf(this.#clients) + memoryOf(this.#answers) + this.#clients.count * clientOverheadBytes
     );
   }
 
@@ -92,11 +95,14 @@ export class ClientAnswers {
     });
     for (const client of this.#byNumber.values()) {
       client.counters.sort((a, b) => a - b);
-      this.#note(client);
+      this.#reindex(client);
     }
   }
 
-  /** The stored answer; `below`: the client has it or gave up; `undefined`: a new request. */
+  /**
+   * Returns the stored response, `below` if the request is below the client's floor, or `undefined`
+   * if the request is new.
+   */
   find(id: RequestIdReader): KeptAnswer | "below" | undefined {
     const client = this.#clientOf(id);
     this.#found = client;
@@ -114,9 +120,9 @@ export class ClientAnswers {
     };
   }
 
-  /** Stores the answer to a request that {@link find} has just reported as new. */
+  /** Stores the response to a request that {@link find} has just reported as new. */
   keep(id: RequestIdReader, { checksum, number, answer }: KeptAnswer): void {
-    const client = this.#found ?? this.#begin(id, number);
+    const client = this.#found ?? this.#addClient(id, number);
     client.last = number;
     const table = this.#answers;
     const key = this.#keyOf(client, id.counter);
@@ -140,9 +146,9 @@ export class ClientAnswers {
     let rows = 0;
     while (rows < maxRows && this.#byLast.lowest() <= upTo) {
       const client = must(this.#byNumber.get(must(this.#byLast.lowestValue())));
-      if (client.last > client.noted) {
-        this.#byLast.delete(client.noted, client.number);
-        this.#note(client);
+      if (client.last > client.indexedLast) {
+        this.#byLast.delete(client.indexedLast, client.number);
+        this.#reindex(client);
         continue;
       }
       rows += this.#drop(client, Infinity, maxRows - rows);
@@ -153,7 +159,7 @@ export class ClientAnswers {
       }
       this.#clients.removeAt(client.address);
       this.#byNumber.delete(client.number);
-      this.#byLast.delete(client.noted, client.number);
+      this.#byLast.delete(client.indexedLast, client.number);
       rows++;
     }
     return rows;
@@ -166,20 +172,20 @@ export class ClientAnswers {
     return this.#byNumber.get(this.#clients.slab.buffer(address).readDoubleLE(at));
   }
 
-  #begin(id: RequestIdReader, number: number): Client {
+  #addClient(id: RequestIdReader, number: number): Client {
     const client = newClient(number, id.floor, 0);
     this.#put(client, id.key, 0);
     this.#byNumber.set(number, client);
-    this.#note(client);
+    this.#reindex(client);
     return client;
   }
 
-  #note(client: Client): void {
-    client.noted = client.last;
-    this.#byLast.set(client.noted, client.number, client.number);
+  #reindex(client: Client): void {
+    client.indexedLast = client.last;
+    this.#byLast.set(client.indexedLast, client.number, client.number);
   }
 
-  /** Drops answers below `floor`, up to `maxRows`; returns how many. */
+  /** Drops up to `maxRows` responses below `floor`, and returns their number. */
   #drop(client: Client, floor: number, maxRows: number): number {
     const { counters } = client;
     let rows = 0;
@@ -226,7 +232,7 @@ export class ClientAnswers {
 }
 
 function newClient(number: number, floor: number, address: number): Client {
-  return { number, address, floor, last: number, noted: number, counters: [], head: 0 };
+  return { number, address, floor, last: number, indexedLast: number, counters: [], head: 0 };
 }
 
 /** Usually appends: only resent requests arrive out of order. */

@@ -1,7 +1,7 @@
 /**
- * Answers to requests whose ids do not come from Truba's library. Their number is limited before
- * the log (partition/request-id-room.ts), never here: every logged operation is applied and
- * remembered.
+ * Stored responses to requests whose ids do not come from Truba's library. Their number is limited
+ * before operations enter the log (partition/request-id-room.ts), never here. Every logged
+ * operation is applied and remembered.
  *
  *     key     the compact form of the id (request-id.ts), up to 16 bytes
  *     body    u32 checksum of the operation, u48 number of the operation, answer
@@ -17,10 +17,10 @@ const headerBytes = 10;
 
 /** The stored result of an operation. */
 export interface KeptAnswer {
-  /** Detects a different operation with the same id. */
+  /** The operation's checksum, which detects reuse of the id for a different operation. */
   readonly checksum: number;
   readonly number: number;
-  /** See answer-codec.ts. */
+  /** The outcome, encoded by answer-codec.ts. */
   readonly answer: Buffer;
 }
 
@@ -48,7 +48,7 @@ export class KeptAnswers {
     return this.table.find(key, 0, keyBytes);
   }
 
-  /** The answer at an address from {@link find}. */
+  /** Reads the stored response at an address returned by {@link find}. */
   at(address: number): KeptAnswer {
     const buffer = this.table.slab.buffer(address);
     const start = this.table.bodyStart(address);
@@ -72,7 +72,7 @@ export class KeptAnswers {
     this.#order.push(address);
   }
 
-  /** Forgets those of operations up to a number, `maxRows` at most; returns how many. */
+  /** Removes up to `maxRows` responses of operations up to `upTo`, and returns their number. */
   forget(upTo: number, maxRows: number): number {
     let rows = 0;
     for (; rows < maxRows && this.#order.length > 0; rows++) {

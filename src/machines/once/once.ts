@@ -1,14 +1,15 @@
 /**
- * Exactly once (P3): an operation with a known request id gets its first answer and is not applied
- * again. This layer lies below every other machine.
+ * Exactly-once execution (P3): an operation with a known request id gets its original response and
+ * is not applied again. This check runs before any other machine sees the operation.
  *
- *     an id of Truba's library    known until its client has the answer        client-answers.ts
- *     any other                   known for ten minutes                        kept-answers.ts
- *     an id of before             as version 0.3.0 promised                    released-outcomes.ts
+ *     an id from Truba's library   kept until the client has the response   client-answers.ts
+ *     any other id                 kept for ten minutes                     kept-answers.ts
+ *     an id in a format 1 batch    kept by the rules of version 0.3.0       released-outcomes.ts
  *
- * Nothing is forgotten early. The leader measures the ten minutes and logs an operation to forget
- * ids (partition/forgetting.ts), so jumps of log time do not count. When the room for ids is full,
- * new ids wait before the log (partition/request-id-room.ts). Outcomes depend on the log alone.
+ * No id expires early. The leader measures the ten minutes and logs an operation that removes the
+ * expired ids (partition/forgetting.ts), so jumps in log time have no effect. When the memory for
+ * ids is full, requests with new ids wait before they enter the log (partition/request-id-room.ts).
+ * Outcomes therefore depend only on the log.
  */
 import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";
@@ -27,7 +28,7 @@ export class Once {
   readonly #kept: KeptAnswers;
   readonly #clients: ClientAnswers;
   readonly #released: ReleasedOutcomes;
-  /** The id that was read last. */
+  /** Holds the most recently parsed request id. */
   readonly #id = new RequestIdReader();
 
   constructor(state: State, released: ReleasedOutcomes) {
@@ -42,7 +43,7 @@ export class Once {
     this.#clients.loaded();
   }
 
-  /** An answer does not record the slot of its request. */
+  /** Responses do not record their request's slot, so a split copies them to every partition. */
   rowSlots(): TableSlots[] {
     return [
       inAllPartitions(this.#kept.table),
@@ -51,17 +52,17 @@ export class Once {
     ];
   }
 
-  /** Rows: answers and clients. */
+  /** The number of rows, both responses and clients. */
   get count(): number {
     return this.#kept.table.count + this.#clients.count;
   }
 
-  /** Memory that request ids take, about. */
+  /** The approximate memory used by request ids. */
   get bytes(): number {
     return this.#kept.bytes + this.#clients.bytes;
   }
 
-  /** Whether a request of this id, sent again, needs no new room. */
+  /** Whether the id is already known, so that resending its request needs no extra memory. */
   knows(id: Buffer): boolean {
     const reader = this.#id;
     reader.read(id, 0, id.length);
@@ -69,13 +70,13 @@ export class Once {
     return this.#kept.find(reader) !== 0;
   }
 
-  /** The outcome that replaces applying the operation; `undefined` if it must be applied. */
+  /** Returns the stored outcome or a rejection, or `undefined` if the operation must be applied. */
   recall(operation: OperationReader, moment: Moment): Outcome | undefined {
     const id = this.#id;
     id.read(operation.buffer, operation.requestIdStart, operation.requestIdBytes);
     if (id.counter > 0) {
       const known = this.#clients.find(id);
-      if (known === "below") return settled(id);
+      if (known === "below") return belowFloor(id);
       return known === undefined ? undefined : answerOf(known, operation);
     }
     const address = this.#kept.find(id);
@@ -92,7 +93,7 @@ export class Once {
   /** Stores the outcome of operation `number`, which {@link recall} has just reported as new. */
   remember(operation: OperationReader, outcome: Outcome, number: number): void {
     const isLibrary = this.#id.counter > 0;
-    if (!isLibrary && mayBeTriedAgain(outcome)) return;
+    if (!isLibrary && isRetryable(outcome)) return;
     const kept = {
       checksum: operationChecksum(operation),
       number,
@@ -102,7 +103,7 @@ export class Once {
     else this.#kept.keep(this.#id, kept);
   }
 
-  /** Forgets the ids of operations up to a number, `maxRows` rows at most; returns how many. */
+  /** Removes up to `maxRows` rows of operations up to `upTo`, and returns their number. */
   forget(upTo: number, maxRows: number): number {
     const rows = this.#kept.forget(upTo, maxRows);
     return rows + this.#clients.forget(upTo, maxRows - rows);
@@ -110,10 +111,11 @@ export class Once {
 }
 
 /**
- * A full queue took nothing, so the same request may succeed later. The library's requests are
- * exempt: it retries with a new id, and a duplicate of the refused request must stay refused.
+ * A push to a full queue changes nothing, so the same request may succeed later. This does not
+ * apply to the library, which retries with a new id. A duplicate of its rejected request must also
+ * be rejected.
  */
-function mayBeTriedAgain(outcome: Outcome): boolean {
+function isRetryable(outcome: Outcome): boolean {
   return (outcome.kind === "error" || outcome.kind === "aborted") && outcome.code === "QUEUEFULL";
 }
 
@@ -126,22 +128,22 @@ function answerOf({ checksum, number, answer }: KeptAnswer, operation: Operation
   if (outcome === undefined)
     return errorOutcome(
       "REQUESTDONE",
-      `the request was done before, as operation ${number} of its partition; its answer was too large to keep`,
+      `the request was already applied as operation ${number} of its partition; its response was too large to store`,
     );
   return outcome.kind === "count" ? { ...outcome, number } : outcome;
 }
 
-function settled({ counter }: RequestIdReader): ErrorOutcome {
+function belowFloor({ counter }: RequestIdReader): ErrorOutcome {
   return errorOutcome(
     "REQUESTTOOOLD",
-    `request ${counter} of this client was settled before; it was not done now`,
+    `request ${counter} of this client was already completed or abandoned; this attempt was not applied`,
   );
 }
 
 function ahead(ms: number): ErrorOutcome {
   return errorOutcome(
     "REQUESTAHEAD",
-    `the time in the request id is ${ms} ms ahead of the node's; the limit is ${limits.requestAheadMaxMs} ms. The clocks differ: set them right, or use ids without a time`,
+    `the time in the request id is ${ms} ms ahead of the node's clock; the limit is ${limits.requestAheadMaxMs} ms; synchronize the clocks, or use ids without a timestamp`,
     ms - limits.requestAheadMaxMs,
   );
 }
@@ -149,6 +151,6 @@ function ahead(ms: number): ErrorOutcome {
 function tooOld(ms: number): ErrorOutcome {
   return errorOutcome(
     "REQUESTTOOOLD",
-    `the time in the request id is ${ms} ms behind the node's, and ids are known for ${limits.onceWindowMs} ms: the request is old, or the clocks differ. It was not done now`,
+    `the time in the request id is ${ms} ms behind the node's clock, and ids are kept for only ${limits.onceWindowMs} ms; either the request is old or the clocks differ; this attempt was not applied`,
   );
 }

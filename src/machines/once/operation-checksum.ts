@@ -4,18 +4,21 @@ import { checksum, checksumNext } from "../../base/checksum.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { ownerBytes } from "../owner.ts";
 
-/** A repetition may come by another connection and from another trace, so these do not count. */
+/**
+ * The parts of an operation's body that identify its sender. The checksum excludes them, because a
+ * retry may use a different connection or belong to a different trace.
+ */
 interface Sender {
-  /** The body begins with an owner of so many bytes. */
+  /** The length of the owner field at the start of the body. */
   readonly ownerBytes: number;
-  /** A traceparent follows (u8 bytes, text). Without it, this is an operation of that code. */
+  /** Set if a traceparent (u8 length, text) follows: the code of the operation without it. */
   readonly untracedCode?: number;
 }
 
 const senders: ReadonlyMap<number, Sender> = new Map([
   [operationCodes.sessionNew, { ownerBytes }],
   [operationCodes.sessionOpen, { ownerBytes, untracedCode: operationCodes.sessionNew }],
-  // A repetition after an upgrade names the kind, which stands where a traceparent would.
+  // After an upgrade, a retried signal also names the kind, which is skipped like a traceparent.
   [
     operationCodes.sessionSignalOfKind,
     { ownerBytes: 0, untracedCode: operationCodes.sessionSignal },
@@ -24,10 +27,10 @@ const senders: ReadonlyMap<number, Sender> = new Map([
   [operationCodes.workflowStart, { ownerBytes: 0, untracedCode: operationCodes.workflowStart }],
 ]);
 
-/** Of code and body, without the sender. */
+/** Computes the checksum of an operation's code and body, excluding the sender's fields. */
 export function operationChecksum({ buffer, code, bodyStart, end }: OperationReader): number {
   const sender = senders.get(code);
-  const start = sender === undefined ? bodyStart : behind(sender, buffer, bodyStart);
+  const start = sender === undefined ? bodyStart : skipSender(sender, buffer, bodyStart);
   const body =
     code === operationCodes.group
       ? groupChecksum(buffer, start, end)
@@ -43,7 +46,7 @@ function groupChecksum(buffer: Buffer, start: number, end: number): number {
     if (sender === undefined) continue;
     sum = checksumNext(sum, buffer.subarray(from, at));
     const bodyStart = at + 6 + must(buffer[at + 5]);
-    from = behind(sender, buffer, bodyStart);
+    from = skipSender(sender, buffer, bodyStart);
     // The header as it would be without the traceparent.
     const header = Buffer.from(buffer.subarray(at, bodyStart));
     header.writeUInt32LE(buffer.readUInt32LE(at) - (from - bodyStart - sender.ownerBytes));
@@ -53,7 +56,7 @@ function groupChecksum(buffer: Buffer, start: number, end: number): number {
   return checksumNext(sum, buffer.subarray(from, end));
 }
 
-function behind(sender: Sender, buffer: Buffer, bodyStart: number): number {
+function skipSender(sender: Sender, buffer: Buffer, bodyStart: number): number {
   const at = bodyStart + sender.ownerBytes;
   return sender.untracedCode === undefined ? at : at + 1 + must(buffer[at]);
 }

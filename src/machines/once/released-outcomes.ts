@@ -8,8 +8,8 @@
  *                      u32 checksum of the operation, outcome
  *
  * An id's time is that of its version 7 UUID (RFC 9562 §5.7), or else the batch's log time.
- * Outcomes are forgotten in that order, in steps of {@link bucketMs}, which raises the *horizon*.
- * An unknown version 7 id at or below the horizon is refused, because it may have run. Forgetting
+ * Outcomes expire in that order, in steps of {@link bucketMs}, and each step raises the *horizon*.
+ * An unknown version 7 id at or below the horizon is rejected, because it may have run. Expiry
  * depends on the log alone, so all replicas agree.
  */
 import { assert, must } from "../../base/assert.ts";
@@ -28,20 +28,20 @@ import { spellingsOf } from "./request-id.ts";
 
 const tableId = 2;
 const bodyHeaderBytes = 20;
-/** Ids are forgotten in steps of this much id time. */
+/** Ids expire in buckets, each of which covers this span of id timestamps. */
 const bucketMs = 100;
-/** Old rows that one operation forgets: few enough to be quick, and it adds at most one. */
+/** Expired rows removed per operation. A few suffice, since an operation adds at most one row. */
 const forgetMaxRows = 16;
-/** Rows that one operation forgets to make room: enough for the largest row, a group's outcome. */
-const makeRoomMaxRows = 256;
-/** Forgetting may be this late, so that one `due` operation forgets several buckets. */
+/** Rows evicted per operation when memory is full: enough to fit the largest group outcome. */
+const evictMaxRows = 256;
+/** Expiry may be delayed by this long, so that one `due` operation removes several buckets. */
 const forgetLateMs = 1_000;
-/** A row's index slots and its place in a bucket. */
+/** The memory of a row's index slots and its bucket entry. */
 const rowOverheadBytes = 32;
-/** Above this, version 0.3.0 forgot early: 64 MiB, split evenly over a node's partitions. */
+/** Version 0.3.0 evicted ids early above 64 MiB, split evenly among a node's partitions. */
 export const releasedOutcomesMaxBytes = 67_108_864;
 
-/** Rows of one step of id time, by operation number; those before `head` are forgotten. */
+/** The rows of one time bucket, by operation number. Those before `head` are already removed. */
 interface Bucket {
   readonly addresses: number[];
   head: number;
@@ -53,18 +53,18 @@ export class ReleasedOutcomes {
   #horizon = -1;
   #bytes = 0;
   readonly #buckets = new Map<number, Bucket>();
-  /** Starts of the buckets, rising. */
+  /** The start times of the buckets, in ascending order. */
   #starts: number[] = [];
   readonly #scratch = Buffer.alloc(uuidBytes);
-  /** Time of the id that was asked for last. */
+  /** The timestamp of the id last passed to {@link recall}. */
   #recalledTime: number | undefined;
 
   constructor(state: State, maxBytes: number) {
     this.#maxBytes = maxBytes;
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
-      if (before !== 0) this.#leave(before);
-      if (after !== 0) this.#enter(after);
+      if (before !== 0) this.#removeFromBucket(before);
+      if (after !== 0) this.#addToBucket(after);
     };
   }
 
@@ -73,7 +73,7 @@ export class ReleasedOutcomes {
     const addresses: number[] = [];
     this.#table.each((address) => addresses.push(address));
     addresses.sort((a, b) => this.#number(a) - this.#number(b));
-    for (const address of addresses) this.#enter(address);
+    for (const address of addresses) this.#addToBucket(address);
   }
 
   rowSlots(): TableSlots[] {
@@ -84,7 +84,7 @@ export class ReleasedOutcomes {
     return this.#table.count;
   }
 
-  /** Unknown version 7 ids up to this time (ms) are refused; -1 = none. Part of a checkpoint. */
+  /** Unknown version 7 ids up to this time (ms) are rejected; -1 = none. Saved in checkpoints. */
   get horizon(): number {
     return this.#horizon;
   }
@@ -93,7 +93,7 @@ export class ReleasedOutcomes {
     this.#horizon = horizon;
   }
 
-  /** Whether it is remembered here, in this spelling. */
+  /** Whether the id is stored here with exactly this spelling. */
   has(requestId: string): boolean {
     return this.#find(requestId) !== 0;
   }
@@ -111,7 +111,7 @@ export class ReleasedOutcomes {
     return undefined;
   }
 
-  /** The outcome that replaces applying the operation; `undefined` if it must be applied. */
+  /** Returns the stored outcome or a rejection, or `undefined` if the operation must be applied. */
   recall(operation: OperationReader, moment: Moment): Outcome | undefined {
     const { buffer, requestIdStart, requestIdBytes } = operation;
     const known = this.#table.find(buffer, requestIdStart, requestIdBytes);
@@ -169,21 +169,21 @@ export class ReleasedOutcomes {
     );
   }
 
-  /** Time in a version 7 id, `undefined` for any other id. */
+  /** Returns the timestamp of a version 7 UUID, or `undefined` for any other id. */
   #idTime(operation: OperationReader): number | undefined {
     if (operation.requestIdBytes !== uuidTextBytes) return undefined;
     if (!parseUuid(operation.buffer, operation.requestIdStart, this.#scratch, 0)) return undefined;
     return isUuidV7(this.#scratch) ? uuidV7Ms(this.#scratch) : undefined;
   }
 
-  /** Forgets up to `maxRows` rows of buckets that ended before `before`; more if room is short. */
+  /** Removes up to `maxRows` rows whose buckets end by `before`, and more if memory is full. */
   #forget(before: number, maxRows: number): number {
     let rows = 0;
     for (;;) {
       const start = this.#starts[0];
       if (start === undefined) break;
       const full = this.#bytes > this.#maxBytes;
-      if (rows >= (full ? Math.max(maxRows, makeRoomMaxRows) : maxRows)) break;
+      if (rows >= (full ? Math.max(maxRows, evictMaxRows) : maxRows)) break;
       if (start + bucketMs > before && !full) break;
       this.#horizon = Math.max(this.#horizon, start + bucketMs - 1);
       const bucket = must(this.#buckets.get(start));
@@ -193,7 +193,7 @@ export class ReleasedOutcomes {
     return rows;
   }
 
-  #enter(address: number): void {
+  #addToBucket(address: number): void {
     this.#bytes += this.#cost(address);
     const start = this.#bucketStart(address);
     let bucket = this.#buckets.get(start);
@@ -207,16 +207,16 @@ export class ReleasedOutcomes {
     bucket.addresses.push(address);
   }
 
-  /** Rows leave in order: only forgetting removes them. */
-  #leave(address: number): void {
+  /** Only expiry and eviction remove rows, so rows are always removed in order. */
+  #removeFromBucket(address: number): void {
     this.#bytes -= this.#cost(address);
     const start = this.#bucketStart(address);
     const bucket = must(this.#buckets.get(start));
-    assert(bucket.addresses[bucket.head] === address, "an outcome is forgotten out of order");
+    assert(bucket.addresses[bucket.head] === address, "an outcome was removed out of order");
     bucket.head++;
     if (bucket.head < bucket.addresses.length) return;
     this.#buckets.delete(start);
-    assert(this.#starts.shift() === start, "a bucket is forgotten out of order");
+    assert(this.#starts.shift() === start, "a bucket was removed out of order");
   }
 
   #bucketStart(address: number): number {

@@ -1,11 +1,11 @@
 /**
- * Request ids: 1 to 64 printable ASCII characters without blanks. Their forms:
+ * Request ids: 1 to 64 printable ASCII characters without spaces, in one of these forms:
  *
  *     "ID"            the same as ID: an HTTP string (RFC 9651 §3.3.3), with the escapes \" and \\
  *     a UUID          letter case does not matter; version 7 has a time (RFC 9562 §5.7)
  *     ~CLIENT~N~B     from Truba's library: request N of a client (16 characters) that has the
  *                     answers to all its requests below N - B
- *     any other       itself
+ *     any other       compared as it is
  */
 import { createHash } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../b
 const quote = 0x22;
 const tilde = 0x7e;
 
-/** Why bytes are not a request id; `undefined` if they are one. */
+/** Returns the reason why the bytes are not a valid request id, or `undefined` if they are. */
 export function badRequestId(id: Uint8Array): string | undefined {
   const length = isQuoted(id, 0, id.length) ? id.length - 2 : id.length;
   if (length < 1 || length > limits.requestIdMaxBytes)
@@ -50,19 +50,19 @@ function isQuoted(id: Uint8Array, start: number, bytes: number): boolean {
 }
 
 const clientBytes = 16;
-/** Where N begins. */
+/** The offset of N in a library id. */
 const counterStart = clientBytes + 2;
 
-/** Reads one id after the other, in place. */
+/** Parses request ids in place. One reader is reused for all ids. */
 export class RequestIdReader {
-  /** Of an id of the library: its client; of any other: up to 16 bytes that no other id has. */
+  /** The client part of a library id. For any other id, a unique key of up to 16 bytes. */
   readonly key = Buffer.alloc(uuidBytes);
   keyBytes = 0;
-  /** Of an id of the library, its number from 1 on; else 0. */
+  /** The request counter of a library id, starting at 1. For any other id, 0. */
   counter = 0;
-  /** Of an id of the library: the client has the answers of all its requests below this one. */
+  /** For a library id: the client has received the responses to all requests below this counter. */
   floor = 0;
-  /** The time in a version 7 UUID, ms since 1970; else -1. */
+  /** The timestamp of a version 7 UUID in ms since 1970. For any other id, -1. */
   timeMs = -1;
 
   read(source: Buffer, start: number, bytes: number): void {

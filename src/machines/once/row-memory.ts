@@ -1,12 +1,12 @@
 /**
- * Approximate memory of a table of `once`. Each row also costs its header, rounding, and its places
- * in the index, the change list and the order of forgetting.
+ * Estimates the memory of a request id table. Besides its data, each row needs a header, padding,
+ * and entries in the index, the change list and the expiry queue.
  */
 import { rowHeaderBytes } from "../../state/row.ts";
 import type { Table } from "../../state/table.ts";
 
-const besideBytes = rowHeaderBytes + 32;
+const rowOverheadBytes = rowHeaderBytes + 32;
 
 export function memoryOf(table: Table): number {
-  return table.liveBytes + table.count * besideBytes;
+  return table.liveBytes + table.count * rowOverheadBytes;
 }

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 
 export class BitTree {
-  /** Level 0 has a bit per number, each higher level a bit per nonzero word; the top is a word. */
+  /** Level 0 has a bit per number. Each higher level has a bit per word below, set if nonzero. */
   readonly #levels: Uint32Array[] = [];
 
   constructor(limit: number) {
@@ -44,7 +44,7 @@ export class BitTree {
       if (word >= words.length) return -1;
       const bits = (words[word] as number) & (-1 << (at & 31));
       if (bits !== 0) return this.#descend(level, word * 32 + lowestBit(bits), lowestBit);
-      // The next word, by the level above.
+      // Use the level above to find the next nonzero word.
       at = word + 1;
     }
     return -1;
@@ -63,7 +63,7 @@ export class BitTree {
     return -1;
   }
 
-  /** From a bit of a level down to the number. */
+  /** Descends from a set bit at level `from` to the number at level 0. */
   #descend(from: number, place: number, pick: (bits: number) => number): number {
     let at = place;
     for (let level = from - 1; level >= 0; level--)

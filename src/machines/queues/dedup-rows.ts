@@ -1,10 +1,10 @@
 /**
- * Dedup ids that are remembered.
+ * The table of deduplication ids.
  *
  *     key    f64 number of the queue, then the id
- *     body   f64 number of the task pushed with it, f64 log time up to which it is remembered, ms
+ *     body   f64 number of the task pushed with it, f64 log time at which the id expires, ms
  *
- * Ids are removed in the order of (that time, task). An expired id is ignored even before that.
+ * Ids are removed in order of (expiry, task). An expired id is ignored even before its removal.
  */
 import { limits } from "../../base/limits.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
@@ -17,7 +17,7 @@ const bodyBytes = 16;
 
 export class DedupRows {
   readonly table: Table;
-  /** (time, task) → row address. */
+  /** Maps (expiry, task) to the row address. */
   readonly #ends = new OrderedMap();
   readonly #key = Buffer.alloc(numberBytes + limits.dedupIdMaxBytes);
 
@@ -36,7 +36,7 @@ export class DedupRows {
     );
   }
 
-  /** The task that was pushed with this id and is still remembered, or 0. */
+  /** Returns the task that was pushed with this id, or 0 if the id is unknown or has expired. */
   find(queue: number, source: Buffer, start: number, bytes: number, timestamp: number): number {
     const address = this.table.find(
       this.#keyOf(queue, source, start, bytes),
@@ -66,7 +66,7 @@ export class DedupRows {
     return this.#ends.lowest();
   }
 
-  /** Forgets up to `maxRows` ids whose time is over; returns how many. */
+  /** Removes up to `maxRows` expired ids, and returns their number. */
   forget(timestamp: number, maxRows: number): number {
     let rows = 0;
     while (rows < maxRows && this.#ends.lowest() <= timestamp) {

@@ -1,12 +1,12 @@
 /**
- * A task's delivery state, in a row of its own. A task without it waits and was never delivered.
+ * A task's delivery state, in a separate row. A task without one is waiting and undelivered.
  *
  *     key    f64 number of the task
  *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock
  *             1  u32  deliveries so far
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
- *                     of a waiting task: its turn (`task-groups.ts`); 0 = none
- *            13  f64  number of the operation that handed it out, while it is leased
+ *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
+ *            13  f64  number of the operation that delivered it, while it is leased
  *            21       its owner, if any: f64 node, f64 run, f64 connection
  */
 import { viewOf } from "../../base/bytes.ts";
@@ -27,7 +27,7 @@ export const waiting = 0;
 export const delayed = 1;
 export const leased = 2;
 export const dead = 3;
-/** Order is the byte in rows. */
+/** A state is stored as its index in this list, so the order must not change. */
 export const taskStates = [
   "waiting",
   "delayed",
@@ -51,19 +51,19 @@ export class DeliveryRows {
     return this.table.find(this.#key, 0, keyBytes);
   }
 
-  /** State of the task with this delivery row, or none. */
+  /** Returns the state in a delivery row. Address 0 (no row) means that the task is waiting. */
   stateAt(address: number): number {
     if (address === 0) return waiting;
     return (this.table.slab.buffer(address)[this.table.bodyStart(address)] as number) & stateMask;
   }
 
-  /** Whether the task is delayed until a moment of the wall clock. */
+  /** Whether the task is delayed until a wall-clock time. */
   isByWall(address: number): boolean {
     if (address === 0) return false;
     return this.table.slab.buffer(address)[this.table.bodyStart(address)] === delayedByWall;
   }
 
-  /** Of a waiting task. */
+  /** Returns the turn of a waiting task (see `task-groups.ts`), or 0. */
   turnAt(address: number): number {
     return this.dueAt(address);
   }
@@ -90,7 +90,7 @@ export class DeliveryRows {
     return this.table.bodyEnd(address) - this.table.bodyStart(address) === heldBytes;
   }
 
-  /** The owner of a task that {@link isHeld}. */
+  /** Returns the task's owner. Requires that {@link isHeld} is true. */
   ownerAt(address: number): Owner {
     const view = this.table.slab.view(address);
     const at = this.table.bodyStart(address) + leasedBytes;
@@ -114,7 +114,10 @@ export class DeliveryRows {
     this.#put(number, delayedByWall, deliveries, wallMs);
   }
 
-  /** Only for a waiting task that its group still holds back: the turn is read when that ends. */
+  /**
+   * Sets the turn of a waiting task. Its group must still block it, because the turn is only read
+   * when the task becomes unblocked.
+   */
   putTurn(number: number, deliveries: number, turn: number): void {
     this.#put(number, waiting, deliveries, turn);
   }
@@ -149,7 +152,7 @@ export class DeliveryRows {
     this.table.put(address);
   }
 
-  /** The same delivery, until later. */
+  /** Extends the current lease until `dueAtMs`. */
   putExtended(address: number, dueAtMs: number): void {
     const owner = this.isHeld(address) ? this.ownerAt(address) : detached;
     const number = this.numberOf(address);

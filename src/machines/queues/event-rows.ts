@@ -1,5 +1,6 @@
 /**
- * The kept events of queues. They are rows, so a reader can resume at any node or after a restart.
+ * Retained queue events. They are replicated, so a reader can resume on any node or after a
+ * restart.
  *
  *     key    f64 number of the queue, f64 number of the event: 1, 2, 3 in each queue
  *     body    0  u8   type, its index in `types`
@@ -26,7 +27,7 @@ const keyBytes = 16;
 const fixedBytes = 30;
 const counter = 0;
 
-/** Order is the byte in rows. The types before `failed` end a task in its queue. */
+/** A type is stored as its index in this list. Types before `failed` end a task in its queue. */
 const types = [
   "done",
   "dead",
@@ -56,7 +57,7 @@ interface QueueEvents {
 
 export class EventRows {
   readonly #table: Table;
-  /** Time, queue, event. */
+  /** Rows of (expiry time, queue number, event number). */
   readonly #deadlines = new SortedRows(3);
   readonly #byQueue = new Map<number, QueueEvents>();
   readonly #key = Buffer.alloc(keyBytes);
@@ -77,7 +78,7 @@ export class EventRows {
     return slotsByKey(this.#table, ofQueue);
   }
 
-  /** The number of the queue's last event, kept or not; 0 = it had none. */
+  /** Returns the number of the queue's last event, even if it has expired, or 0 if it had none. */
   lastOf(queue: number): number {
     const table = this.#table;
     const address = table.find(this.#keyOf(queue, counter), 0, keyBytes);
@@ -106,13 +107,15 @@ export class EventRows {
     if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
   }
 
-  /** Visits the kept events after `after` until `visit` returns false. True if it saw them all. */
+  /**
+   * Visits the events after `after` until `visit` returns false. Returns true if it visited all.
+   */
   each(queue: number, after: number, visit: (event: QueueEvent) => boolean): boolean {
     const numbers = this.#byQueue.get(queue)?.numbers;
     return numbers?.each(after, (number) => visit(this.#read(queue, number))) ?? true;
   }
 
-  /** The last kept event that ended the task in this queue. */
+  /** Returns the last retained event that ended the task in this queue. */
   endOf(queue: number, task: number): QueueEvent | undefined {
     let last = 0;
     this.#byQueue.get(queue)?.ends.each(task - 1, (each, number) => {
@@ -122,7 +125,7 @@ export class EventRows {
     return last === 0 ? undefined : this.#read(queue, last);
   }
 
-  /** The queue is deleted. Its events go when their time is over. */
+  /** Called when the queue is deleted. Its events remain until they expire. */
   removeCounter(queue: number): void {
     this.#remove(queue, counter);
   }
@@ -131,7 +134,7 @@ export class EventRows {
     return this.#deadlines.first();
   }
 
-  /** Removes up to `maxRows` events whose time is over; returns how many. */
+  /** Removes up to `maxRows` expired events, and returns their number. */
   forget(timestamp: number, maxRows: number): number {
     const deadlines = this.#deadlines;
     let rows = 0;

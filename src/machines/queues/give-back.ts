@@ -1,4 +1,4 @@
-/** Ends an unacknowledged delivery: the task regains its place, is delayed, expires, or dies. */
+/** Ends an unacknowledged delivery. The task is requeued or delayed, or it expires or dies. */
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
@@ -10,13 +10,13 @@ import { announce, announceEnd, cancelled, endTask, expired } from "./task-end.t
 
 export interface GiveBackOptions {
   readonly delayMs: number;
-  /** The delivery does not count. */
+  /** If true, the delivery does not count as an attempt. */
   readonly uncounted: boolean;
-  /** The task is dead, however many deliveries it has left. */
+  /** If true, the task becomes dead even if it has deliveries left. */
   readonly dead?: boolean;
-  /** The holder's reason, which is always noted. */
+  /** The failure reason reported by the holder, which is always recorded. */
   readonly reason?: string | undefined;
-  /** The node's reason. It is noted if the task has notes, its queue keeps events, or it dies. */
+  /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
   readonly cause?: string;
 }
 
@@ -31,7 +31,7 @@ export const holderGone: GiveBackOptions = {
   cause: "the holder's connection ended",
 };
 
-/** Ends the delivery of a task that is leased. */
+/** Ends the delivery of a leased task. */
 export function giveBack(
   tables: QueueTables,
   moment: Moment,
@@ -51,9 +51,9 @@ export function giveBack(
   const expiry = tables.tasks.expiresAtMs(task);
   const notes = tables.notes.of(number);
   const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
-  const isNoted =
+  const recordsCause =
     notes !== undefined || queue.rules.keepMs !== null || (dies && tables.context.level() >= 2);
-  const reason = options.reason ?? (isNoted ? options.cause : undefined);
+  const reason = options.reason ?? (recordsCause ? options.cause : undefined);
   if (reason !== undefined) {
     const failure = { delivery: counted, atMs: moment.timestamp, reason };
     const failures = [...(notes?.failures ?? []), failure].slice(-limits.failuresKeptCount);
@@ -66,7 +66,7 @@ export function giveBack(
   }
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });
-    bury(tables, moment, { number, task, queue, deliveries });
+    deadLetterTask(tables, moment, { number, task, queue, deliveries });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
@@ -74,11 +74,12 @@ export function giveBack(
 }
 
 /**
- * Moves a dead task to the dead-letter queue, ignoring that queue's size limit. It keeps its
- * number, so it can be recognized, and starts anew. If no such queue is set or can be created, it
- * stays as dead. Either way it no longer expires: a dead task is never lost.
+ * Moves a dead task to the dead-letter queue, ignoring that queue's size limit. The task keeps its
+ * number, so it can be recognized, but its delivery count restarts. If no dead-letter queue is set
+ * or can be created, the task stays in its queue as dead. Either way its expiry is removed, so a
+ * dead task is never lost.
  */
-function bury(
+function deadLetterTask(
   tables: QueueTables,
   moment: Moment,
   dead: {
@@ -90,13 +91,13 @@ function bury(
 ): void {
   const { number, task, queue, deliveries } = dead;
   const name = queue.rules.deadLetter;
-  const grave =
+  const target =
     name === null
       ? undefined
       : (tables.named(name) ?? makeQueue(tables, moment, name, defaultRules));
   const row = tables.tasks.read(task);
   const { priority } = row;
-  if (grave === undefined) {
+  if (target === undefined) {
     if (row.expiresAtMs !== 0) {
       const payload = tables.tasks.payload(task);
       tables.tasks.put({ ...row, expiresAtMs: 0 }, payload, 0, payload.length);
@@ -109,8 +110,8 @@ function bury(
   tables.tasks.put(
     {
       ...row,
-      queue: grave.number,
-      priority: fittedPriority(grave.rules, priority),
+      queue: target.number,
+      priority: fittedPriority(target.rules, priority),
       expiresAtMs: 0,
       origin: queue.rules.marksDead ? { queue: queue.number, priority, deliveries } : undefined,
     },

@@ -1,4 +1,4 @@
-/** Tasks are handed out. */
+/** The pop operation, which leases waiting tasks to a consumer. */
 import { limits } from "../../base/limits.ts";
 import type { DeliveredTask } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
@@ -10,7 +10,7 @@ import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { endTask, expired } from "./task-end.ts";
 
-interface Lending {
+interface LeaseTerms {
   readonly lease: number;
   readonly leaseMs: number;
   readonly leaseEndsAtMs: number;
@@ -18,8 +18,8 @@ interface Lending {
 }
 
 /**
- * Body: name, u16 count, f64 lease ms (0 = that of the queue), owner, [u16 tasks that the consumer
- * can start at once; default all].
+ * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
+ * the consumer can start immediately; default all].
  */
 export function popTasks(
   tables: QueueTables,
@@ -33,11 +33,11 @@ export function popTasks(
   const owner = readOwner(operation);
   const startable = operation.at < operation.end ? operation.u16() : count;
   const tasks: DeliveredTask[] = [];
-  const lentMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
-  const lending = {
+  const effectiveLeaseMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
+  const terms = {
     lease: moment.number,
-    leaseMs: lentMs,
-    leaseEndsAtMs: moment.timestamp + lentMs,
+    leaseMs: effectiveLeaseMs,
+    leaseEndsAtMs: moment.timestamp + effectiveLeaseMs,
     owner,
   };
   let bytes = 0;
@@ -55,18 +55,18 @@ export function popTasks(
     if (tasks.length >= startable && !mayPrefetch(tables, queue, number)) break;
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
-    tasks.push(lend(tables, number, task, lending));
+    tasks.push(leaseTask(tables, number, task, terms));
   }
   if (queue.rules.rate !== null && tasks.length > 0) {
     const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
-    tables.rates.put({ lease: lending.lease, queue: queue.number, count: tasks.length, untilMs });
+    tables.rates.put({ lease: terms.lease, queue: queue.number, count: tasks.length, untilMs });
   }
   return { kind: "tasks", tasks };
 }
 
 /**
- * A prefetched task is counted if its holder dies, although no handler has seen it. So only a first
- * delivery is prefetched, and only if another may follow.
+ * If a holder dies, its prefetched tasks use up an attempt although no handler has seen them. So
+ * only a first delivery is prefetched, and only if the queue allows a second one.
  */
 export function mayPrefetch(
   { deliveries }: QueueTables,
@@ -76,11 +76,11 @@ export function mayPrefetch(
   return queue.rules.maxDeliveries !== 1 && deliveries.deliveriesAt(deliveries.find(number)) === 0;
 }
 
-function lend(
+function leaseTask(
   tables: QueueTables,
   number: number,
   task: number,
-  { lease, leaseMs, leaseEndsAtMs, owner }: Lending,
+  { lease, leaseMs, leaseEndsAtMs, owner }: LeaseTerms,
 ): DeliveredTask {
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;
   tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner);
@@ -92,7 +92,7 @@ function lend(
     pushedAtMs: tables.tasks.pushedAtMs(task),
     leaseEndsAtMs,
     payload: tables.tasks.payload(task),
-    // After the older fields, because RESP2 gives fields as a list.
+    // This field stays after the older ones, because RESP2 returns fields as an ordered list.
     leaseMs,
   };
   if (tables.tasks.isPlain(task)) return delivered;

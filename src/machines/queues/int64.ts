@@ -1,21 +1,21 @@
-/** Priorities as 8 bytes, and their differences. Their one form is that of protocol/int64.ts. */
+/** Encoding and arithmetic of 64-bit priorities, in the canonical form of protocol/int64.ts. */
 import type { Int64 } from "../../protocol/requests.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 
 const wordValues = 0x1_0000_0000;
 
-/** `a - b`, which must be exact as a number. */
+/** Returns `a - b`. The difference must be a safe integer. */
 export function differenceOf(a: Int64, b: Int64): number {
   if (typeof a === "number" && typeof b === "number") return a - b;
   return Number(BigInt(a) - BigInt(b));
 }
 
-/** The upper 32 bits, with their sign. */
+/** Returns the upper 32 bits as a signed integer. */
 export function highWordOf(value: Int64): number {
   return typeof value === "number" ? Math.floor(value / wordValues) : Number(value >> 32n);
 }
 
-/** The lower 32 bits, without one. */
+/** Returns the lower 32 bits as an unsigned integer. */
 export function lowWordOf(value: Int64): number {
   return typeof value === "number"
     ? value - Math.floor(value / wordValues) * wordValues
@@ -23,12 +23,12 @@ export function lowWordOf(value: Int64): number {
 }
 
 export function int64Of(high: number, low: number): Int64 {
-  // Rounded where it is not exact, but never into the range where it is.
+  // A value outside the safe integer range may be rounded, but never into that range.
   const value = high * wordValues + low;
   return Number.isSafeInteger(value) ? value : (BigInt(high) << 32n) | BigInt(low);
 }
 
-/** 8 bytes, two's complement, little-endian. */
+/** Writes 8 bytes in two's complement, little-endian. */
 export function writeInt64(writer: OperationWriter, value: Int64): void {
   if (typeof value === "number") {
     writer.u32(value >>> 0);
@@ -54,7 +54,7 @@ export function setInt64At(buffer: Buffer, at: number, value: Int64): void {
 }
 
 export function int64At(buffer: Buffer, at: number): Int64 {
-  // Rounded where it is not exact, but never into the range where it is.
+  // A value outside the safe integer range may be rounded, but never into that range.
   const value = buffer.readInt32LE(at + 4) * wordValues + buffer.readUInt32LE(at);
   return Number.isSafeInteger(value) ? value : buffer.readBigInt64LE(at);
 }

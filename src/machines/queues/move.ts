@@ -1,4 +1,4 @@
-/** One task is cancelled, or moved to another time, priority or queue. */
+/** Operations that cancel one task, or move it to another time, priority or queue. */
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
@@ -27,8 +27,8 @@ export function cancelTask(
 }
 
 /**
- * Body: name, name of the new queue (the same one to stay), f64 task, u8 flags as of a push,
- * i64 priority, f64 delay or moment in ms. The flags say which of the last two count.
+ * Body: name, name of the target queue (may be the same), f64 task, u8 flags as in a push, i64
+ * priority, f64 delay or absolute time in ms. The flags say which of the last two fields are used.
  */
 export function moveTask(
   tables: QueueTables,

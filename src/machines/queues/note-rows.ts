@@ -1,5 +1,5 @@
 /**
- * Failures and progress of a task, as a row beside its own. Most tasks have none.
+ * A task's failures and progress, stored in a separate row. Most tasks have no such row.
  *
  *     key    f64 number of the task
  *     body   {@link TaskNotes} as JSON

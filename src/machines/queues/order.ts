@@ -4,17 +4,17 @@ import { NumberSet } from "../number-set.ts";
 
 export interface Order {
   add(priority: Int64, number: number): void;
-  /** A task that is there waits no more. */
+  /** Removes a task, which must be present. */
   leave(priority: Int64, number: number): void;
-  /** The task that is next, or 0. It stays. */
+  /** Returns the next task without removing it, or 0 if there is none. */
   first(): number;
-  /** The lowest number of all, or 0. */
+  /** Returns the lowest task number across all priorities, or 0 if there is none. */
   lowest(): number;
-  /** Visits non-empty lists in order until `visit` returns false. Nothing may change meanwhile. */
+  /** Visits the non-empty lists in order until `visit` returns false. It must not modify them. */
   each(visit: (fifo: TaskList) => boolean): void;
 }
 
-/** The tasks of one priority that wait, by number. */
+/** The waiting tasks of one priority, sorted by number. */
 export class TaskList extends NumberSet {
   readonly priority: Int64;
 

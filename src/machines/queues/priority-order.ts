@@ -1,4 +1,4 @@
-/** Order of a priority queue: the sorted priorities in use, each with a {@link TaskList}. */
+/** The delivery order of a priority queue: a {@link TaskList} for each priority in use. */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
@@ -7,12 +7,12 @@ import { highWordOf, int64Of, lowWordOf } from "./int64.ts";
 import { type Order, TaskList } from "./order.ts";
 
 export class PriorityOrder implements Order {
-  /** Multiplies the sort keys: 1, or -1 if the highest priority goes first. */
+  /** The factor for the sort keys: 1 if the lowest priority is delivered first, otherwise -1. */
   readonly #sign: 1 | -1;
   readonly #fifos = new Map<Int64, TaskList>();
   /** High and low word of each priority. */
   readonly #priorities = new SortedRows(2);
-  /** Of all priorities. */
+  /** The task numbers of all priorities. */
   readonly #numbers = new NumberSet();
   /** The most recently used list. */
   #latest: TaskList | undefined;
@@ -27,7 +27,7 @@ export class PriorityOrder implements Order {
   }
 
   leave(priority: Int64, number: number): void {
-    const fifo = must(this.#find(priority), "a task leaves a priority that no task has");
+    const fifo = must(this.#find(priority), "the task's priority has no list");
     fifo.delete(number);
     this.#numbers.delete(number);
     if (fifo.size > 0) return;
@@ -62,7 +62,7 @@ export class PriorityOrder implements Order {
     return fifo;
   }
 
-  /** The list of this priority, made if there is none. */
+  /** Returns the list for this priority, and creates it if needed. */
   #fifoFor(priority: Int64): TaskList {
     const known = this.#find(priority);
     if (known !== undefined) return known;

@@ -1,4 +1,4 @@
-/** A push of one task or of several, as an operation. `push.ts` draws its bytes. */
+/** Encodes a push of one or several tasks. `push.ts` documents the layout. */
 import { limits } from "../../base/limits.ts";
 import type { Int64, RequestOf } from "../../protocol/requests.ts";
 import { checkedTraceparent } from "../../protocol/traceparent.ts";

@@ -1,4 +1,4 @@
-/** Tasks are pushed. */
+/** Applies push operations. */
 import { limits } from "../../base/limits.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
@@ -18,7 +18,7 @@ export const pushAt = 16;
 export const pushGroup = 32;
 export const pushMany = 64;
 
-/** The options of a push. Times are 0 where none is given. */
+/** The options of a push. A time that was not specified is 0. */
 interface Push {
   readonly priority: Int64;
   readonly delayMs: number;
@@ -32,7 +32,7 @@ interface Push {
  * [u8 bytes, group], [u8 bytes, dedup id], payload.
  *
  * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
- * payload behind its u32 bytes. Its tasks take consecutive operation numbers.
+ * payload after its u32 length. Its tasks get consecutive operation numbers.
  * With the code `queuePushTraced` the body begins with u8 bytes and the traceparent.
  */
 export function pushTask(
@@ -89,12 +89,12 @@ export function pushTask(
   return { kind: "pushed", task: number, duplicate: false };
 }
 
-/** A view of the next bytes of the operation. */
+/** Returns the operation's next `bytes` bytes without copying them. */
 export function readBytes(operation: OperationReader, bytes: number): Buffer {
   return operation.buffer.subarray(operation.skip(bytes), operation.at);
 }
 
-/** Why the queue does not take `count` more tasks; `undefined` if it does. */
+/** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */
 export function refusedPush(
   queue: QueueState,
   { priority, group }: Pick<Push, "priority" | "group">,

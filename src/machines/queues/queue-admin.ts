@@ -1,4 +1,4 @@
-/** Queues are made, altered, deleted, paused and resumed. */
+/** Operations that create, alter, delete, pause and resume queues. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
@@ -8,13 +8,13 @@ import type { QueueState } from "./queue.ts";
 import { type QueueRules, alteredRules, decodeRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
-/** The queue that makes itself. */
+/** The name of the queue that is created automatically on first use. */
 export const defaultName = "default";
 
 const changed: QueueOutcome = { kind: "queue", changed: true };
 const unchanged: QueueOutcome = { kind: "queue", changed: false };
 
-/** A name as it stands in an operation: u8 bytes, name. */
+/** The location of a queue name in an operation, where it is encoded as u8 length and text. */
 export interface NamePlace {
   readonly source: Buffer;
   readonly start: number;
@@ -34,7 +34,7 @@ export function noQueue(name: string): ErrorOutcome {
   return errorOutcome("NOQUEUE", `there is no queue "${name}"`);
 }
 
-/** Makes a queue of a name that none has; `undefined` if there are as many as there may be. */
+/** Creates a queue whose name is not in use. Returns `undefined` if the queue limit is reached. */
 export function makeQueue(
   tables: QueueTables,
   moment: Moment,
@@ -52,7 +52,7 @@ export function makeQueue(
   return must(tables.named(name));
 }
 
-/** The queue at a name; `default` is made if it is not there. */
+/** Looks up a queue by name. Creates the queue `default` if it does not exist yet. */
 export function queueFor(
   tables: QueueTables,
   moment: Moment,
@@ -87,8 +87,8 @@ export function createQueue(
 }
 
 /**
- * Body: name, mask of the policies that are given, rules that hold their values. The mask is a u8
- * with its low 7 bits; if the top bit of that is set, a u8 with the higher bits follows.
+ * Body: name, bit mask of the policies to change, rules with their new values. The mask's low 7
+ * bits are in a u8. If the top bit of that byte is set, a second u8 with the higher bits follows.
  */
 export function alterQueue(
   tables: QueueTables,
@@ -105,7 +105,7 @@ export function alterQueue(
   return changed;
 }
 
-/** Body: name. Its tasks go in slices, by themselves. */
+/** Body: name. The queue's tasks are removed in batches by later `due` operations. */
 export function deleteQueue(tables: QueueTables, operation: OperationReader): QueueOutcome {
   const { source, start, bytes } = readName(operation);
   const queue = tables.find(source, start, bytes);
@@ -123,7 +123,7 @@ export function pauseQueue(
 ): QueueOutcome | ErrorOutcome {
   const place = readName(operation);
   const paused = operation.u8() === 1;
-  // A queue that does not exist yet is not paused.
+  // Resuming must not create the default queue: a queue that does not exist is not paused.
   if (!paused && isMissingDefault(tables, place)) return unchanged;
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
@@ -132,7 +132,7 @@ export function pauseQueue(
   return changed;
 }
 
-/** Whether it is `default` and not made yet. */
+/** Whether the name is `default` and that queue has not been created yet. */
 export function isMissingDefault(tables: QueueTables, place: NamePlace): boolean {
   const queue = tables.find(place.source, place.start, place.bytes);
   return queue === undefined && nameText(place) === defaultName;

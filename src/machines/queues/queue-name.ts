@@ -1,9 +1,9 @@
-/** The name of a queue, as operations carry it. */
+/** Queue names, as encoded in operations. */
 import { slotOfAscii } from "../../placement/slots.ts";
 import type { OperationWriter } from "../operation.ts";
 import { checkedQueueName } from "./queue-request-check.ts";
 
-/** A checked name, and the slot that it decides. */
+/** A validated queue name and its slot. */
 export class Name {
   readonly #text: string;
   readonly slot: number;

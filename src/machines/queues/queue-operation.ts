@@ -1,4 +1,4 @@
-/** Queue requests as log operations. Checks that need the state run later, when applying. */
+/** Converts queue requests to log operations. Checks that need the state run at apply time. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -28,14 +28,14 @@ import { nackDead, nackReason, nackUncounted } from "./settle.ts";
 export type QueueVerb = VerbOf<"queue">;
 type WriteVerb = Exclude<QueueVerb, VerbOf<"queue", "read">>;
 
-type Makers = {
+type Builders = {
   readonly [V in WriteVerb]: (request: RequestOf<V>, owner: Owner) => Operation;
 };
 
-const makers: Makers = {
+const builders: Builders = {
   "queue.create": (request) => createOperation(request),
   "queue.alter": (request) => alterOperation(request),
-  "queue.delete": ({ queue }) => named(queue, operationCodes.queueDelete, nothing),
+  "queue.delete": ({ queue }) => named(queue, operationCodes.queueDelete, emptyBody),
   "queue.push": (request) => new PushOperation(request),
   "queue.pushmany": (request) => new PushOperation(request),
   "queue.pop": (request, owner) => new PopOperation(request, owner),
@@ -63,13 +63,14 @@ export function queueOperation<V extends QueueVerb>(
   request: RequestOf<V>,
   owner: Owner,
 ): Operation {
-  if (!isWrite(verb)) throw new TrubaError("NOTSUPPORTED", `${verb} reads; it is no operation`);
-  return make(verb, request as RequestOf<typeof verb>, owner);
+  if (!isWrite(verb))
+    throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
+  return build(verb, request as RequestOf<typeof verb>, owner);
 }
 
 /**
- * A pop for a consumer that can start only `startable` of its tasks at once. If these are fewer
- * than it asks for, the partition must have feature level 2.
+ * Builds a pop for a consumer that can start only `startable` tasks immediately. If it requests
+ * more tasks than that, the partition must be at feature level 2.
  */
 export function popOperation(
   request: RequestOf<"queue.pop">,
@@ -80,8 +81,8 @@ export function popOperation(
 }
 
 /**
- * `upTo` is the highest task number to purge; 0 = the operation's own number. So a purge in several
- * operations ends, however fast others push.
+ * `upTo` is the highest task number to purge; 0 means the operation's own number. This bound lets a
+ * purge of several operations finish, however fast clients push new tasks.
  */
 export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number): Operation {
   const { state = "waiting" } = request;
@@ -93,7 +94,7 @@ export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number):
   });
 }
 
-/** `upTo`: as of {@link purgeOperation}. */
+/** `upTo` has the same meaning as in {@link purgeOperation}. */
 export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number): Operation {
   const { task } = request;
   const one = task === undefined ? 0 : checkedTask(task);
@@ -104,14 +105,14 @@ export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number
 }
 
 function isWrite(verb: QueueVerb): verb is WriteVerb {
-  return Object.hasOwn(makers, verb);
+  return Object.hasOwn(builders, verb);
 }
 
-function make<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner): Operation {
-  return makers[verb](request, owner);
+function build<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner): Operation {
+  return builders[verb](request, owner);
 }
 
-/** An infrequent operation: the queue's name, then the bytes that `body` writes. */
+/** Builds an infrequent operation from the queue's name and the bytes that `body` writes. */
 function named(queue: string, code: number, body: (writer: OperationWriter) => void): Operation {
   const name = new Name(queue);
   return {
@@ -124,7 +125,7 @@ function named(queue: string, code: number, body: (writer: OperationWriter) => v
   };
 }
 
-function nothing(): void {}
+function emptyBody(): void {}
 
 function writeDetail(writer: OperationWriter, detail: Buffer): void {
   writer.u32(detail.length);
@@ -166,7 +167,7 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
   if (target.slot !== slot)
     throw new TrubaError(
       "CROSSSLOT",
-      `queues "${queue}" and "${to}" share no {tag}, so a task cannot move between them`,
+      `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them`,
     );
   const task = checkedTask(request.task);
   const priority = checkedInt64("priority", request.priority ?? 0);
@@ -188,7 +189,7 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
 function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operation {
   if (result === undefined) return new SettleOperation(queue, operationCodes.queueAck, leases);
   if (leases.length > 1)
-    throw new TrubaError("BADVALUE", `leases are ${leases.length}; a result belongs to one task`);
+    throw new TrubaError("BADVALUE", `a result requires exactly one lease; got ${leases.length}`);
   if (result.length > limits.valueMaxBytes) throw tooLarge("result", result.length);
   return new SettleOperation(queue, operationCodes.queueResult, leases, (writer) =>
     writeDetail(writer, asBuffer(result)),
@@ -255,7 +256,7 @@ class PopOperation implements Operation {
   }
 }
 
-/** Ack, nack, extend and check: their options, then the leases. */
+/** An ack, nack, extend or check, encoded as the queue's name, the options and the leases. */
 class SettleOperation implements Operation {
   readonly code: number;
   readonly slot: number;

@@ -1,4 +1,4 @@
-/** Reads of queues. They bypass the log and read the current tables in one step. */
+/** Queue reads. They bypass the log and read the current tables synchronously. */
 import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -47,7 +47,7 @@ export class QueueReader {
     return this.#readers[verb](request);
   }
 
-  /** `undefined` for the default queue before its creation, which reads as empty. */
+  /** Returns `undefined` if the default queue does not exist yet; it then reads as empty. */
   #queue(name: string): QueueState | undefined {
     checkedQueueName("queue", name);
     const queue = this.#tables.named(name);
@@ -65,7 +65,7 @@ export class QueueReader {
     const tasks: PeekedTask[] = [];
     if (queue === undefined) return { tasks };
     let bytes = 0;
-    // Never more than one pop would hand out, so that a look at large tasks costs no more.
+    // Apply the byte limit of a pop, so that peeking at large tasks costs no more than a pop.
     for (const number of this.#numbers(queue, state, { after, count })) {
       const task = this.#tables.tasks.find(number);
       bytes += this.#tables.tasks.payloadBytes(task) + this.#tables.notes.bytesOf(number);
@@ -91,8 +91,9 @@ export class QueueReader {
   }
 
   /**
-   * With several priorities, the order of delivery is not that of the numbers. The walk then begins
-   * at the front, and skips to `after`. If that task waits no more, only its number is known.
+   * With several priorities, delivery order differs from number order, so the walk starts at the
+   * front and skips to `after`. If that task is no longer waiting, its position is unknown and the
+   * walk compares task numbers instead.
    */
   #walkWaiting(queue: QueueState, after: number, visit: (number: number) => boolean): void {
     const { tasks, deliveries } = this.#tables;
@@ -110,7 +111,7 @@ export class QueueReader {
     });
   }
 
-  /** To its own queue a dead letter is dead, as it was when it left. */
+  /** Viewed from its original queue, a dead letter is dead, with its former priority and count. */
   #peeked(queue: QueueState, number: number, task: number): PeekedTask {
     const { tasks, deliveries, notes } = this.#tables;
     const delivery = deliveries.find(number);
@@ -139,10 +140,13 @@ export class QueueReader {
     if (end === undefined)
       throw new TrubaError(
         "NOTASK",
-        `queue "${request.queue}" has no task ${number}; an ended task is known as long as the queue's option keep says`,
+        `queue "${request.queue}" has no task ${number}; finished tasks are retained only for the queue's keep time`,
       );
     const { event: _, task: __, type: state, atMs, ...details } = end;
-    assert(state !== "failed" && state !== "progress" && state !== "empty", "it ends no task");
+    assert(
+      state !== "failed" && state !== "progress" && state !== "empty",
+      "the event does not end a task",
+    );
     return { task: number, state, endedAtMs: atMs, ...details };
   }
 
@@ -152,7 +156,7 @@ export class QueueReader {
     if (queue === undefined || queue.rules.keepMs === null)
       throw new TrubaError(
         "NOEVENTS",
-        `queue "${request.queue}" keeps no events; create or alter it with the option keep, as KEEP 1h`,
+        `queue "${request.queue}" does not keep events; create or alter it with the keep option, such as KEEP 1h`,
       );
     const newest = this.#tables.events.lastOf(queue.number);
     const after = checkedCount("after", request.after ?? newest, 0, newest);

@@ -1,4 +1,4 @@
-/** Checks of queue requests before the log. Each TrubaError names the field, value and limit. */
+/** Validates queue requests before they are logged. Each error names the field, value and limit. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -29,7 +29,7 @@ export function checkedInt64(field: string, value: Int64): Int64 {
   if (fits) return canonicalInt64(value);
   throw new TrubaError(
     "BADVALUE",
-    `${field} is ${shown(value)}; it must be a whole number from ${int64Min} to ${int64Max}, a bigint beyond ±${Number.MAX_SAFE_INTEGER}`,
+    `${field} is ${shown(value)}; it must be a whole number from ${int64Min} to ${int64Max} (use a bigint beyond ±${Number.MAX_SAFE_INTEGER})`,
   );
 }
 
@@ -38,7 +38,7 @@ export function checkedLeases(leases: readonly Lease[]): readonly Lease[] {
   if (!Array.isArray(leases) || leases.length < 1 || leases.length > limits.takeMaxCount)
     throw new TrubaError(
       "BADVALUE",
-      `leases are ${Array.isArray(leases) ? leases.length : "no list"}; there must be 1 to ${limits.takeMaxCount}`,
+      `leases must be a list of 1 to ${limits.takeMaxCount} items; got ${Array.isArray(leases) ? leases.length : typeof leases}`,
     );
   for (const { task, lease } of leases) {
     checkedCount("task", task, 1, Number.MAX_SAFE_INTEGER);
@@ -57,13 +57,14 @@ export function checkedLeaseMs(value: number): number {
   return checkedMilliseconds("leaseMs", value, limits.leaseMinMs, limits.leaseMaxMs);
 }
 
-/** Throws PAYLOADTOOLARGE above the limit of all queues, BADVALUE unless it is bytes. */
+/** Throws BADVALUE if the payload is not bytes, or PAYLOADTOOLARGE above the global size limit. */
 export function checkedPayload(queue: string, payload: Uint8Array): Buffer {
-  if (!(payload instanceof Uint8Array)) throw new TrubaError("BADVALUE", "payload is no bytes");
+  if (!(payload instanceof Uint8Array))
+    throw new TrubaError("BADVALUE", "payload must be a Buffer or Uint8Array");
   if (payload.length > limits.valueMaxBytes)
     throw new TrubaError(
       "PAYLOADTOOLARGE",
-      `payload is ${payload.length} bytes; queue "${queue}" cannot allow more than ${limits.valueMaxBytes}`,
+      `payload is ${payload.length} bytes; the limit for any queue, including "${queue}", is ${limits.valueMaxBytes}`,
     );
   return asBuffer(payload);
 }
@@ -76,11 +77,11 @@ export function checkedPayloads(queue: string, payloads: readonly Uint8Array[]):
   if (bytes <= limits.pushMaxBytes) return checked;
   throw new TrubaError(
     "TOOLARGE",
-    `the payloads are ${bytes} bytes; one push takes ${limits.pushMaxBytes}`,
+    `the payloads total ${bytes} bytes; the limit for one push is ${limits.pushMaxBytes}`,
   );
 }
 
-/** Text as UTF-8. Throws BADVALUE. */
+/** Encodes the text as UTF-8. Throws BADVALUE if it is empty or too long. */
 export function checkedText(field: string, text: string, maxBytes: number): Buffer {
   const bytes = Buffer.from(text, "utf8");
   if (bytes.length >= 1 && bytes.length <= maxBytes) return bytes;
@@ -90,11 +91,11 @@ export function checkedText(field: string, text: string, maxBytes: number): Buff
   );
 }
 
-/** The moment of a push or a move; 0 = none. Throws BADVALUE. */
+/** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
 export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }): number {
   if (atMs === undefined) return 0;
   if (delayMs === undefined) return timeMsOf(String(atMs), "atMs");
-  throw new TrubaError("BADVALUE", "a delay and a moment are given; a task takes one of them");
+  throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
 }
 
 /** Throws BADVALUE. */

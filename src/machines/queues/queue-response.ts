@@ -1,4 +1,4 @@
-/** Outcomes of queues as responses. */
+/** Converts the outcomes of queue operations to responses. */
 import { assert } from "../../base/assert.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { Outcome } from "../outcome.ts";
@@ -10,7 +10,7 @@ export function queueResponse(verb: QueueVerb, outcome: Outcome): ResponseOf<Que
   if (outcome.kind === "pushed") return { task: outcome.task, duplicate: outcome.duplicate };
   if (outcome.kind === "tasks") return { tasks: outcome.tasks };
   if (outcome.kind === "count") return { count: outcome.count };
-  if (outcome.kind !== "settled") throw new Error(`${verb} has no outcome of kind ${outcome.kind}`);
+  if (outcome.kind !== "settled") throw new Error(`unexpected outcome ${outcome.kind} for ${verb}`);
   const { settled, lost, leaseEndsAtMs } = outcome;
   return verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
 }
@@ -21,6 +21,6 @@ function changeResponse(verb: QueueVerb, changed: boolean): ResponseOf<QueueVerb
   if (verb === "queue.delete") return { deleted: changed };
   if (verb === "queue.cancel") return { cancelled: changed };
   if (verb === "queue.move") return { moved: changed };
-  assert(verb === "queue.pause" || verb === "queue.resume", "a verb changes no queue");
+  assert(verb === "queue.pause" || verb === "queue.resume", "unexpected verb for a queue outcome");
   return { changed };
 }

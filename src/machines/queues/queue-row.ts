@@ -1,14 +1,14 @@
 /**
- * Queues as rows.
+ * The table of queues.
  *
  *     key    the name
- *     body   f64 number of the queue, f64 log time at which it was made in ms, u8 paused,
- *            then its rules as `queue-rules.ts` draws them
+ *     body   f64 number of the queue, f64 log time of its creation in ms, u8 paused,
+ *            then its rules as documented in `queue-rules.ts`
  *
  * Tasks refer to their queue by number, so a recreated queue is a different queue. Numbers count
  * up; one operation may create several queues. The last number has its own row:
  *
- *     key    one zero byte, which no name has
+ *     key    one zero byte, which is not a valid name
  *     body   f64 number
  */
 import type { State } from "../../state/state.ts";
@@ -34,12 +34,12 @@ export class QueueRows {
     this.table = state.addTable(tableId);
   }
 
-  /** Whether the row is a queue. */
+  /** Whether the row describes a queue, as opposed to the counter of queue numbers. */
   isQueue(address: number): boolean {
     return this.table.slab.buffer(address)[this.table.keyStart(address)] !== 0;
   }
 
-  /** A number that no queue has had. */
+  /** Allocates a queue number that has never been used. */
   takeNumber(): number {
     const { table } = this;
     const known = table.find(counterKey, 0, 1);
@@ -50,7 +50,7 @@ export class QueueRows {
     return number;
   }
 
-  /** Number of the queue. */
+  /** Returns the queue number stored in the row. */
   numberOf(address: number): number {
     return this.table.slab.buffer(address).readDoubleLE(this.table.bodyStart(address));
   }

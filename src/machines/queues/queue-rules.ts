@@ -1,12 +1,12 @@
 /**
- * A queue's type and policies, with all defaults filled in. Their bytes in operations and rows:
+ * A queue's type and policies, with all defaults filled in. The layout in operations and rows:
  *
  *      0  u8   0 fifo, 1 priority, 2 range
- *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a greatest size,
- *              8 has a greatest payload, 16 marks its dead letters, 32 has the part behind the name
+ *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a maximum size,
+ *              8 has a maximum payload, 16 marks its dead letters, 32 has the optional last part
  *      2  i64  lowest priority         10  i64  highest priority
- *     18  u32  greatest size           22  u32  greatest payload, bytes
- *     26  f64  lease, ms               34  u32  deliveries, 0 = any
+ *     18  u32  maximum size            22  u32  maximum payload, bytes
+ *     26  f64  lease, ms               34  u32  maximum deliveries, 0 = unlimited
  *     38  f64  dedup window, ms        46  u8   bytes of the dead-letter queue's name, 0 = none
  *     47       that name
  *              [u32 concurrency, u32 rate, f64 period of the rate in ms, f64 keep in ms; 0 = none]
@@ -24,7 +24,7 @@ import { int64At, setInt64At } from "./int64.ts";
 export interface QueueRules {
   readonly implementation: QueueImplementation;
   readonly order: QueueOrder;
-  /** Both or none. */
+  /** The two bounds are either both set or both null. */
   readonly priorityMin: Int64 | null;
   readonly priorityMax: Int64 | null;
   readonly maxSize: number | null;
@@ -37,11 +37,11 @@ export interface QueueRules {
   readonly rate: number | null;
   readonly ratePeriodMs: number;
   readonly keepMs: number | null;
-  /** Its dead letters name it as their origin. False if version 0.4 or older set `deadLetter`. */
+  /** Whether dead letters record this queue as origin. False if version ≤ 0.4 set `deadLetter`. */
   readonly marksDead: boolean;
 }
 
-/** Of a queue that makes itself: any priorities, no limits of its own. */
+/** The rules of an automatically created queue: any priority, and no queue-specific limits. */
 export const defaultRules: QueueRules = {
   implementation: "priority",
   order: "lowest",
@@ -52,7 +52,7 @@ export const defaultRules: QueueRules = {
 };
 
 const implementations = ["fifo", "priority", "range"] as const;
-/** Order is the bit in an alteration. */
+/** A policy's index in this list is its bit in the mask of an alter operation. */
 export const policyNames = [
   "maxSize",
   "maxPayloadBytes",
@@ -132,7 +132,7 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
   };
 }
 
-/** The default rules with the policies that are given. */
+/** Returns the default rules, overridden by the specified policies. */
 export function rulesOf(policies: QueuePolicies): QueueRules {
   const given = policyNames.filter((name) => policies[name] !== undefined);
   return {
@@ -152,7 +152,7 @@ export function alteredRules(rules: QueueRules, changes: QueueRules, mask: numbe
   };
 }
 
-/** Why a task of this priority does not go into a queue of these rules; `undefined` if it does. */
+/** Returns the reason why the rules forbid this priority, or `undefined` if they allow it. */
 export function refusedPriority(rules: QueueRules, priority: Int64): string | undefined {
   const { priorityMin, priorityMax } = rules;
   if (rules.implementation === "fifo")
@@ -163,7 +163,7 @@ export function refusedPriority(rules: QueueRules, priority: Int64): string | un
     : `it takes ${priorityMin} to ${priorityMax}`;
 }
 
-/** Fits a priority to a queue: unchanged if allowed, else 0, else the range's end nearest to 0. */
+/** Returns the priority if the rules allow it, otherwise the allowed priority closest to 0. */
 export function fittedPriority(rules: QueueRules, priority: Int64): Int64 {
   if (refusedPriority(rules, priority) === undefined) return priority;
   if (refusedPriority(rules, 0) === undefined) return 0;

@@ -1,6 +1,6 @@
 /**
- * Finds and orders the queues of one partition. It visits each queue once, reads only its counts,
- * and sorts no more than twice the wanted number at a time.
+ * Filters and sorts the queues of one partition. The search visits each queue once, reads only its
+ * counts, and sorts at most twice the requested number of queues at a time.
  */
 import { limits } from "../../base/limits.ts";
 import type { QueueSearch } from "../../protocol/node-status.ts";
@@ -8,16 +8,16 @@ import { dead, delayed, leased, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
-/** A queue, and the number that it is sorted by. */
+/** A queue's name and its sort key. */
 export interface RankedQueue {
   readonly name: string;
   readonly value: number;
 }
 
 export interface QueueRanking {
-  /** Queues that match. */
+  /** The number of matching queues. */
   readonly total: number;
-  /** The first `offset + count` of them. */
+  /** The first `offset + count` matching queues. */
   readonly first: readonly RankedQueue[];
 }
 
@@ -44,18 +44,21 @@ export function rankQueues(tables: QueueTables, search: QueueSearch, nowMs: numb
   return { total, first: first.sort(compare).slice(0, end) };
 }
 
-/** The wanted places in the order, from 0 and without `end`. */
+/** Returns the zero-based index range of the requested page. `end` is exclusive. */
 export function pageOf({ offset = 0, count = 100 }: QueueSearch): { start: number; end: number } {
   return { start: offset, end: offset + count };
 }
 
-/** Numbers descend, and names ascend among equal numbers. */
+/** Sorts by descending value, and breaks ties by ascending name. */
 export function comparatorOf({ reverse }: QueueSearch): (a: RankedQueue, b: RankedQueue) => number {
   const sign = reverse === true ? -1 : 1;
   return (a, b) => sign * (b.value - a.value || (a.name < b.name ? -1 : 1));
 }
 
-/** A worker could have taken a task for some time, and none has. Dead letters need no worker. */
+/**
+ * Whether a task has been available for some time without any worker taking it. Dead-letter queues
+ * are exempt, because they need no worker.
+ */
 export function isUnattended(tables: QueueTables, queue: QueueState, nowMs: number): boolean {
   return (
     nowMs - queue.offeredSinceMs >= limits.unattendedAfterMs &&
@@ -77,7 +80,7 @@ const sortValues: Readonly<Record<NonNullable<QueueSearch["sort"]>, SortValue>> 
   bytes: (_, queue) => queue.payloadBytes,
 };
 
-/** The tasks that `queue.revive` brings back. */
+/** Counts the tasks that `queue.revive` would restore. */
 function deadCount({ deadLetters }: QueueTables, queue: QueueState): number {
   return queue.count(dead) + (deadLetters.get(queue.number)?.size ?? 0);
 }

@@ -1,4 +1,4 @@
-/** Checks of a queue's settings before the log: each by its row, and those that go together. */
+/** Validates queue settings before they are logged, both individually and in combination. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -11,7 +11,7 @@ import { type QueueRules, rulesOf } from "./queue-rules.ts";
 
 const policyFields = verbs["queue.alter"].fields.filter(({ name }) => name !== "queue");
 
-/** The policies that are given. Throws BADMAXSIZE, BADMAXPAYLOAD, BADQUEUENAME, BADVALUE. */
+/** Validates the specified policies. Throws BADMAXSIZE, BADMAXPAYLOAD, BADQUEUENAME or BADVALUE. */
 export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePolicies {
   for (const field of policyFields) {
     const value = policies[field.name as keyof QueuePolicies];
@@ -22,8 +22,8 @@ export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePo
 }
 
 /**
- * The rules of a new queue. Throws BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE and as
- * {@link checkedPolicies}.
+ * Builds the rules of a new queue. Throws BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE or
+ * any error of {@link checkedPolicies}.
  */
 export function checkedRules(queue: string, settings: QueueSettings): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
@@ -50,21 +50,22 @@ function checkedRange(
     if (implementation !== "range") return undefined;
     throw new TrubaError(
       "NOPRIORITYRANGE",
-      "a queue of type range needs its lowest and highest priority",
+      "a queue of type range requires a lowest and a highest priority",
     );
   }
   if (priorityMin === undefined || priorityMax === undefined)
     throw badRange(
-      `the ${priorityMin === undefined ? "lowest" : "highest"} priority is missing; both must be given, or none`,
+      `the ${priorityMin === undefined ? "lowest" : "highest"} priority is missing; specify both bounds or neither`,
     );
-  if (implementation === "fifo") throw badRange("a queue of type fifo takes no priority range");
+  if (implementation === "fifo")
+    throw badRange("a queue of type fifo cannot have a priority range");
   const min = checkedInt64("priorityMin", priorityMin);
   const max = checkedInt64("priorityMax", priorityMax);
   if (min > max) throw badRange(`the lowest priority, ${min}, is above the highest, ${max}`);
   const width = BigInt(max) - BigInt(min) + 1n;
   if (implementation === "range" && width > limits.priorityRangeMaxCount)
     throw badRange(
-      `${min} to ${max} are ${width} priorities; a queue of type range has ${limits.priorityRangeMaxCount} at most`,
+      `the range ${min} to ${max} has ${width} priorities; a queue of type range allows at most ${limits.priorityRangeMaxCount}`,
     );
   return { min, max };
 }
@@ -76,16 +77,16 @@ function badRange(text: string): TrubaError {
 /** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
 function checkDeadLetter(queue: string, deadLetter: string): void {
   if (deadLetter === queue)
-    throw new TrubaError("BADVALUE", `deadLetter is the queue "${queue}" itself`);
+    throw new TrubaError("BADVALUE", `queue "${queue}" cannot be its own deadLetter queue`);
   if (slotOfName(deadLetter) === slotOfName(queue)) return;
   const suggestions = [`${queue}.dead`, `{${queue}}.dead`];
   const good = suggestions.find(
     (name) => queueNamePattern.test(name) && slotOfName(name) === slotOfName(queue),
   );
-  const hint = good === undefined ? "" : `; ${good} would be`;
+  const hint = good === undefined ? "" : `; for example, use ${good}`;
   throw new TrubaError(
     "BADVALUE",
-    `deadLetter "${deadLetter}" is not bound to one partition with "${queue}" (they share no {tag})${hint}`,
+    `deadLetter "${deadLetter}" must have the same {tag} as queue "${queue}", so that both are in one partition${hint}`,
   );
 }
 

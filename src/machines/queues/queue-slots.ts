@@ -1,4 +1,4 @@
-/** The slots of the rows of queues: each row has the slot of its queue's name. */
+/** Maps the rows of the queue tables to slots. Each row has the slot of its queue's name. */
 import { must } from "../../base/assert.ts";
 import { slotOfAscii } from "../../placement/slots.ts";
 import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
@@ -15,7 +15,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
     return task === 0 ? "none" : ofQueue(tasks.queueOf(task));
   };
   return [
-    // The last queue number is inherited, like the operation number.
+    // Every new partition inherits the last queue number, as it does the operation number.
     {
       table: queues.table,
       slotOf: (address) => (queues.isQueue(address) ? ofQueue(queues.numberOf(address)) : "all"),

@@ -24,7 +24,7 @@ import { RateRows } from "./rate-rows.ts";
 import { TaskGroups, absent } from "./task-groups.ts";
 import { TaskRows } from "./task-row.ts";
 
-/** Tasks of all queues. */
+/** Task counts across all queues, and the number of queues. */
 export interface QueueTotals {
   readonly waiting: number;
   readonly delayed: number;
@@ -42,32 +42,32 @@ export class QueueTables {
   readonly notes: NoteRows;
   readonly rates: RateRows;
   readonly events: EventRows;
-  /** Ends of leases, with the numbers of tasks. */
+  /** Rows of (lease deadline, task number). */
   readonly leases = new SortedRows(2);
   readonly delays = new SortedRows(2);
-  /** Ends of delays that go by the wall clock. */
+  /** Like `delays`, but for tasks that are delayed until a wall-clock time. */
   readonly moments = new SortedRows(2);
-  /** Of tasks that wait or are delayed. */
+  /** Rows of (expiry time, task number) for waiting and delayed tasks. */
   readonly expiries = new SortedRows(2);
   readonly holdings = new Holdings();
-  /** Numbers of queues that are gone and have tasks left. */
-  readonly #gone = new NumberSet();
-  /** A task of the queue can be handed out now. */
+  /** The numbers of deleted queues that still have tasks. */
+  readonly #deleted = new NumberSet();
+  /** Called when the queue has a task that is ready for delivery. */
   onReady: ((queue: string) => void) | undefined;
-  /** Something happened to a task; without a task, the queue was altered or deleted. */
+  /** Called for each task event. `task` is omitted if the queue itself was altered or deleted. */
   onEvent: ((queue: string, task?: number) => void) | undefined;
-  /** Number of a queue → its dead tasks that are in other queues. */
+  /** Maps a queue's number to its dead tasks that were moved to other queues. */
   readonly deadLetters = new Map<number, NumberSet>();
   readonly #byNumber = new Map<number, QueueState>();
   readonly #byName = new Map<string, QueueState>();
   readonly #moment: Moment;
   #sortedNames: string[] | undefined;
   #deadLetterQueues: Set<string | null> | undefined;
-  /** By state; those of queues that are gone do not count. */
+  /** Task counts by state, excluding the tasks of deleted queues. */
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
-  /** The groups of tasks in all queues. */
+  /** The number of task groups across all queues. */
   groupsCount = 0;
 
   constructor(state: State, moment: Moment, context: MachineContext) {
@@ -101,7 +101,7 @@ export class QueueTables {
     this.queues.table.each((address) => this.#queueChanged(0, address));
     this.tasks.table.each((address) => this.#taskChanged(0, address));
     this.deliveries.table.each((address) =>
-      this.#noteDelivery(address, this.deliveries.numberOf(address)),
+      this.#indexDelivery(address, this.deliveries.numberOf(address)),
     );
     this.dedup.loaded();
     this.rates.loaded();
@@ -113,7 +113,7 @@ export class QueueTables {
     return this.#byName.get(name);
   }
 
-  /** The queue whose name stands in `source`. */
+  /** Looks up a queue by the name at the given range of `source`. */
   find(source: Buffer, start: number, bytes: number): QueueState | undefined {
     const latest = this.#latest;
     if (latest !== undefined && isName(latest.nameBytes, source, start, bytes)) return latest;
@@ -124,20 +124,20 @@ export class QueueTables {
     return queue;
   }
 
-  /** The queue of a task, which may be gone. */
+  /** Returns the queue of a task, even if that queue has been deleted. */
   queueOf(task: number): QueueState {
     const number = this.tasks.queueOf(task);
-    return this.#latest?.number === number ? this.#latest : this.#withNumber(number);
+    return this.#latest?.number === number ? this.#latest : this.#numbered(number);
   }
 
-  /** The address of a task of this queue or of one of its dead letters, or 0. */
+  /** Returns the address of a task that is in this queue or is its dead letter, otherwise 0. */
   taskOf(queue: QueueState, number: number): number {
     const task = this.tasks.find(number);
     if (task === 0 || this.tasks.queueOf(task) === queue.number) return task;
     return this.tasks.originOf(task)?.queue === queue.number ? task : 0;
   }
 
-  /** How many more tasks the pause, the concurrency and the rate of a queue let out now. */
+  /** How many more tasks the queue may deliver now, given its pause, concurrency and rate limit. */
   allowance(queue: QueueState): number {
     if (queue.paused) return 0;
     const { concurrency, rate } = queue.rules;
@@ -146,7 +146,7 @@ export class QueueTables {
     return Math.max(0, Math.min(slots, window));
   }
 
-  /** Names of all queues in the order of their bytes. */
+  /** The names of all queues, in byte order. */
   get names(): readonly string[] {
     this.#sortedNames ??= [...this.#byName.keys()].sort();
     return this.#sortedNames;
@@ -156,29 +156,29 @@ export class QueueTables {
     return this.#byName.values();
   }
 
-  /** The names that queues give in their option `deadLetter`. */
+  /** The names of the queues that are configured as another queue's `deadLetter`. */
   get deadLetterQueues(): ReadonlySet<string | null> {
     return (this.#deadLetterQueues ??= new Set([...this.all].map(({ rules }) => rules.deadLetter)));
   }
 
-  /** Takes the task and its delivery row away. Its notes stay, for it may enter another queue. */
+  /** Removes a task and its delivery row. Keeps its notes, since it may move to another queue. */
   removeTask(number: number, task: number): void {
     this.tasks.removeAt(task);
     this.deliveries.remove(number);
   }
 
-  /** Whether tasks are left of queues that are gone. */
+  /** Whether any deleted queue still has tasks. */
   get hasGone(): boolean {
-    return this.#gone.size > 0;
+    return this.#deleted.size > 0;
   }
 
-  /** The lowest task of the oldest queue that is gone. */
+  /** Returns the lowest task number of the oldest deleted queue. */
   lowestGone(): number | undefined {
-    return this.#gone.size === 0 ? undefined : this.#withNumber(this.#gone.first).lowest();
+    return this.#deleted.size === 0 ? undefined : this.#numbered(this.#deleted.first).lowest();
   }
 
-  /** The queue of this number. A queue without a row gets a placeholder marked as gone. */
-  #withNumber(number: number): QueueState {
+  /** Looks up a queue by number. For a deleted queue, creates a placeholder marked as `gone`. */
+  #numbered(number: number): QueueState {
     const known = this.#byNumber.get(number);
     if (known !== undefined) return known;
     const row = {
@@ -188,13 +188,13 @@ export class QueueTables {
       paused: false,
       rules: defaultRules,
     };
-    const queue = this.#make(row);
+    const queue = this.#createState(row);
     queue.gone = true;
-    this.#gone.add(number);
+    this.#deleted.add(number);
     return queue;
   }
 
-  #make(row: QueueState["row"]): QueueState {
+  #createState(row: QueueState["row"]): QueueState {
     const queue = new QueueState(row);
     this.#byNumber.set(row.number, queue);
     return queue;
@@ -205,19 +205,19 @@ export class QueueTables {
     this.#deadLetterQueues = undefined;
     if (after !== 0) {
       const row = this.queues.read(after);
-      if (before === 0) this.#queueMade(row);
+      if (before === 0) this.#queueCreated(row);
       else this.#queueAltered(row);
-    } else this.#queueGone(this.queues.read(before).number);
+    } else this.#queueDeleted(this.queues.read(before).number);
   }
 
-  #queueMade(row: QueueState["row"]): void {
+  #queueCreated(row: QueueState["row"]): void {
     const known = this.#byNumber.get(row.number);
-    const queue = known ?? this.#make(row);
+    const queue = known ?? this.#createState(row);
     queue.row = row;
     // The queue's deletion was undone.
     if (queue.gone) {
       this.#count(queue, 1);
-      this.#gone.delete(row.number);
+      this.#deleted.delete(row.number);
       queue.gone = false;
     }
     this.#byName.set(queue.name, queue);
@@ -232,18 +232,18 @@ export class QueueTables {
     this.onEvent?.(queue.name);
   }
 
-  #queueGone(number: number): void {
+  #queueDeleted(number: number): void {
     const queue = must(this.#byNumber.get(number));
     this.#byName.delete(queue.name);
     this.#sortedNames = undefined;
     if (this.#latest === queue) this.#latest = undefined;
     this.#count(queue, -1);
     queue.gone = true;
-    // Wake its waiters.
+    // Wake the clients that are waiting on the deleted queue.
     this.onReady?.(queue.name);
     this.onEvent?.(queue.name);
     if (queue.isEmpty) this.#byNumber.delete(number);
-    else this.#gone.add(number);
+    else this.#deleted.add(number);
   }
 
   #count(queue: QueueState, sign: 1 | -1): void {
@@ -287,7 +287,7 @@ export class QueueTables {
     const before = groups.count;
     const isReady = groups.changed(this.tasks.numberOf(task), task, from, to);
     this.groupsCount += groups.count - before;
-    if (isReady) this.#tellReady(queue);
+    if (isReady) this.#notifyReady(queue);
   }
 
   #indexDeadLetter(task: number, change: "add" | "delete"): void {
@@ -302,10 +302,10 @@ export class QueueTables {
   #limitLifted(queue: QueueState | undefined): void {
     if (queue === undefined) return;
     queue.offeredSinceMs = this.#moment.timestamp;
-    this.#tellReady(queue);
+    this.#notifyReady(queue);
   }
 
-  #tellReady(queue: QueueState): void {
+  #notifyReady(queue: QueueState): void {
     if (queue.gone || queue.paused || this.#loading) return;
     if (queue.count(waiting) > 0) this.onReady?.(queue.name);
   }
@@ -313,8 +313,8 @@ export class QueueTables {
   #deliveryChanged(before: number, after: number): void {
     const { deliveries } = this;
     const number = deliveries.numberOf(after === 0 ? before : after);
-    if (before !== 0) this.#forgetDelivery(before, number);
-    if (after !== 0) this.#noteDelivery(after, number);
+    if (before !== 0) this.#unindexDelivery(before, number);
+    if (after !== 0) this.#indexDelivery(after, number);
     const task = this.tasks.find(number);
     if (task === 0) return;
     const from = deliveries.stateAt(before);
@@ -327,7 +327,7 @@ export class QueueTables {
   }
 
   /** Indexes a delivery's deadline and owner. */
-  #noteDelivery(address: number, number: number): void {
+  #indexDelivery(address: number, number: number): void {
     const { deliveries } = this;
     const state = deliveries.stateAt(address);
     if (state === leased) {
@@ -336,7 +336,7 @@ export class QueueTables {
     } else if (state === delayed) this.#delaysOf(address).add(deliveries.dueAt(address), number);
   }
 
-  #forgetDelivery(address: number, number: number): void {
+  #unindexDelivery(address: number, number: number): void {
     const { deliveries } = this;
     const state = deliveries.stateAt(address);
     if (state === leased) {
@@ -366,7 +366,7 @@ export class QueueTables {
   #leave(queue: QueueState, state: number, task: number, number: number): void {
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;
-    if (state === leased && queue.rules.concurrency !== null) this.#tellReady(queue);
+    if (state === leased && queue.rules.concurrency !== null) this.#notifyReady(queue);
     if (state !== waiting || !this.#isGrouped(queue, task))
       queue.leave(state, this.tasks.priorityOf(task), number);
     if (state === waiting || state === delayed) {
@@ -376,11 +376,11 @@ export class QueueTables {
     if (!queue.gone) this.#totals[state] = (this.#totals[state] as number) - 1;
   }
 
-  /** A queue that is gone is forgotten with its last task. */
+  /** Discards a deleted queue once its last task has been removed. */
   #maybeForget(queue: QueueState): void {
     if (!queue.gone || !queue.isEmpty) return;
     this.#byNumber.delete(queue.number);
-    this.#gone.delete(queue.number);
+    this.#deleted.delete(queue.number);
   }
 }
 

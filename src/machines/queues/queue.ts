@@ -15,20 +15,20 @@ export class QueueState {
   readonly nameBytes: Buffer;
   readonly name: string;
   #row: QueueRow;
-  /** It has no row any more: its tasks are dropped, slice by slice. */
+  /** True once the queue is deleted. Its remaining tasks are then dropped in batches. */
   gone = false;
-  /** By state. */
+  /** Task counts, indexed by state. */
   readonly counts: number[] = [0, 0, 0, 0];
-  /** Payloads of all its tasks. */
+  /** The total payload size of the queue's tasks. */
   payloadBytes = 0;
   /**
-   * The log time at which it last got a task to offer, had a limit lifted, or ended a lease. Not
-   * part of the state: a loaded queue begins at the time of its checkpoint.
+   * The log time at which the queue last became able to deliver, had a limit lifted, or ended a
+   * lease. Not part of the replicated state: a loaded queue starts with the time of its checkpoint.
    */
   offeredSinceMs = 0;
   /** The waiting tasks without a group. */
   readonly order: Order;
-  /** Made for its first task with a group. */
+  /** Created when the queue receives its first grouped task. */
   groups: TaskGroups | undefined;
   readonly #delayed = new NumberSet();
   readonly #leased = new NumberSet();
@@ -46,7 +46,7 @@ export class QueueState {
     return this.#row;
   }
 
-  /** Takes an altered row; type, order and priority range never change. */
+  /** Replaces the row after an alter. The type, order and priority range never change. */
   set row(row: QueueRow) {
     this.#row = row;
   }
@@ -68,7 +68,7 @@ export class QueueState {
     return this.count(waiting) + this.count(delayed) + this.count(leased);
   }
 
-  /** Waiting tasks that no earlier task of their group holds back. */
+  /** The number of waiting tasks that are not blocked by an earlier task in their group. */
   get unblockedCount(): number {
     return this.count(waiting) - (this.groups?.blockedCount ?? 0);
   }
@@ -77,25 +77,25 @@ export class QueueState {
     return this.size === 0 && this.count(dead) === 0;
   }
 
-  /** The task that is handed out next, or 0. */
+  /** Returns the next task to deliver, or 0 if there is none. */
   next(): number {
     const single = this.order.first();
     return this.groups?.next(single, this.rules.order === "lowest") ?? single;
   }
 
-  /** A task came into a state. `counts` are the caller's. */
+  /** Indexes a task that has entered a state. The caller updates `counts`. */
   enter(state: number, priority: Int64, number: number): void {
     if (state === waiting) this.order.add(priority, number);
     else this.#numbersIn(state).add(number);
   }
 
-  /** A task left a state. `counts` are the caller's. */
+  /** Removes a task from the index of its previous state. The caller updates `counts`. */
   leave(state: number, priority: Int64, number: number): void {
     if (state === waiting) this.order.leave(priority, number);
     else this.#numbersIn(state).delete(number);
   }
 
-  /** The lowest number of all its tasks; Infinity: it has none. */
+  /** Returns the lowest task number in the queue, or Infinity if the queue is empty. */
   lowest(): number {
     const { order, groups } = this;
     return [
@@ -109,34 +109,34 @@ export class QueueState {
 
   /**
    * Calls `visit` for the waiting tasks with numbers above `after` and up to `upTo`, until it
-   * returns false. Tasks without a group come in the order of delivery; the others are merged in by
-   * number.
+   * returns false. Ungrouped tasks are visited in delivery order, and grouped tasks are merged in
+   * by number.
    */
   walkWaiting(after: number, upTo: number, visit: (number: number) => boolean): void {
     let last = after;
-    let goesOn = true;
+    let proceed = true;
     const visitGrouped = (until: number): boolean => {
       this.groups?.waiting.each(last, (number) => {
         if (number > until) return false;
         last = number;
-        return (goesOn = visit(number));
+        return (proceed = visit(number));
       });
-      return goesOn;
+      return proceed;
     };
-    this.#walkSingle(after, upTo, (number) => visitGrouped(number) && (goesOn = visit(number)));
-    if (goesOn) visitGrouped(upTo);
+    this.#walkUngrouped(after, upTo, (number) => visitGrouped(number) && (proceed = visit(number)));
+    if (proceed) visitGrouped(upTo);
   }
 
-  #walkSingle(after: number, upTo: number, visit: (number: number) => boolean): void {
+  #walkUngrouped(after: number, upTo: number, visit: (number: number) => boolean): void {
     if (this.order.lowest() > upTo) return;
     this.order.each((fifo) => {
-      let goesOn = true;
+      let proceed = true;
       fifo.each(after, (number) => {
         if (number > upTo) return false;
-        goesOn = visit(number);
-        return goesOn;
+        proceed = visit(number);
+        return proceed;
       });
-      return goesOn;
+      return proceed;
     });
   }
 

@@ -1,11 +1,11 @@
 /**
- * The queues machine (docs/reference/queues-and-sessions.md#queues). Tasks are handed out by
- * priority, then by number, which is push order. When a lease ends, the task returns to its old
- * place. The tables are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and `*-rows.ts`;
- * their indexes are in `queue-tables.ts`.
+ * The queue state machine (docs/reference/queues-and-sessions.md#queues). Tasks are delivered by
+ * priority, then by number, which is push order. When a lease expires, the task returns to its old
+ * position. The table layouts are in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and
+ * `*-rows.ts`; their indexes are in `queue-tables.ts`.
  *
- * A deadline has the same effect however late it is handled. An expired task is never handed out,
- * even while its row remains. A lease holds until the `due` operation that ends it.
+ * A deadline has the same effect however late it is handled. An expired task is never delivered,
+ * even while its row remains. A lease stays valid until the `due` operation that ends it.
  */
 import type { FoundQueues, QueueSearch } from "../../protocol/node-status.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
@@ -62,8 +62,8 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   /**
-   * Called during apply when a queue has a task to hand out, so it must only take a note. A failed
-   * group may undo the change afterwards.
+   * Called when a queue has a task to deliver. It runs during apply, so it must only record the
+   * fact for later. A failed group may undo the change afterwards.
    */
   get onReady(): ((queue: string) => void) | undefined {
     return this.#tables.onReady;
@@ -74,21 +74,21 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   /**
-   * Has `listener` told of events, kept or not, under the same terms as {@link onReady}. Without a
-   * task, the queue was altered or deleted.
+   * Registers a listener for all task events, retained or not. The restrictions of {@link onReady}
+   * apply. `task` is omitted if the queue itself was altered or deleted.
    */
   watch(listener: (queue: string, task?: number) => void): void {
     this.#tables.onEvent = listener;
   }
 
-  /** Tasks ready for a pop, including expired ones not yet removed; 0 if paused or missing. */
+  /** Counts the tasks ready for a pop, including expired ones not yet removed; 0 if paused. */
   readyCount(queue: string): number {
     const found = this.#tables.named(queue);
     if (found === undefined) return 0;
     return Math.min(found.unblockedCount, this.#tables.allowance(found));
   }
 
-  /** Whether the queue's next task may go to a consumer that cannot start it at once. */
+  /** Whether the queue's next task may go to a consumer that cannot start it immediately. */
   mayPrefetchNext(queue: string): boolean {
     const found = this.#tables.named(queue);
     return found !== undefined && mayPrefetch(this.#tables, found, found.next());
@@ -98,24 +98,24 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.named(queue) !== undefined;
   }
 
-  /** Tells a queue from earlier ones of its name; 0 if there is none. */
+  /** Returns the number that distinguishes the queue from earlier ones of that name, or 0. */
   numberOf(queue: string): number {
     return this.#tables.named(queue)?.number ?? 0;
   }
 
-  /** An estimate of the indexes on the heap. */
+  /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
     const { totals, dedup, groupsCount } = this.#tables;
     const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
     return sortedEntryBytes * tasks + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
   }
 
-  /** Tasks of all queues, by state. */
+  /** Task counts across all queues, by state. */
   get totals(): QueueTotals {
     return this.#tables.totals;
   }
 
-  /** Answers from the tables as they are. Throws TrubaError NOQUEUE, BADQUEUENAME, BADVALUE. */
+  /** Serves a read from the current state. Throws TrubaError NOQUEUE, BADQUEUENAME or BADVALUE. */
   read<V extends QueueReadVerb>(verb: V, request: RequestOf<V>): ResponseOf<V> {
     return this.#reader.read(verb, request);
   }
@@ -124,7 +124,7 @@ export class QueueMachine implements TimedMachine, Holder {
     return rankQueues(this.#tables, search, nowMs);
   }
 
-  /** Those of the named queues that are in this partition. */
+  /** Returns statistics for those of the named queues that are in this partition. */
   describe(names: readonly string[], nowMs: number): FoundQueues["queues"] {
     const queues = names.flatMap((name) => this.#tables.named(name) ?? []);
     return queues.map((queue) => ({
@@ -166,7 +166,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
       default:
-        throw new Error(`the queues do not take operations of code ${operation.code}`);
+        throw new Error(`the queue machine does not handle operation code ${operation.code}`);
     }
   }
 
@@ -191,7 +191,7 @@ export class QueueMachine implements TimedMachine, Holder {
     );
   }
 
-  /** In order: leases, delays, expiries, dedup ids, rate windows, events, deleted queues. */
+  /** Handles leases, then delays, expiries, dedup ids, rate windows, events and deleted queues. */
   handleDue(moment: Moment, maxRows: number): number {
     const tables = this.#tables;
     const { timestamp } = moment;
@@ -208,12 +208,12 @@ export class QueueMachine implements TimedMachine, Holder {
     return rows + dropGone(tables, moment, maxRows - rows);
   }
 
-  /** As {@link nextDue}, by the wall clock. */
+  /** Like {@link nextDue}, but for wall-clock deadlines. */
   nextByWall(): number {
     return this.#tables.moments.first();
   }
 
-  /** `wallMs` is a leader's reading, from the log. */
+  /** Ends the delays that are due at `wallMs`, a wall-clock time that the leader has logged. */
   handleByWall(wallMs: number, maxRows: number): number {
     const { moments } = this.#tables;
     let rows = 0;

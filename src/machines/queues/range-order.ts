@@ -1,6 +1,6 @@
 /**
- * Order of a range queue: an array with a {@link TaskList} for each priority, created on first use.
- * Finding the next takes a few steps, however wide the range is.
+ * The delivery order of a range queue: an array with a {@link TaskList} for each priority, created
+ * on first use. Finding the next task takes a few steps, however wide the range is.
  */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
@@ -15,23 +15,23 @@ export class RangeOrder implements Order {
   readonly #lowestFirst: boolean;
   readonly #min: Int64;
   readonly #width: number;
-  /** Lists by priority, from the lowest on, in pages. */
+  /** The task lists in ascending order of priority, split into pages. */
   readonly #pages: (TaskList | undefined)[][] = [];
-  /** Where tasks stand. */
-  readonly #busy: BitTree;
-  /** Of all priorities. */
+  /** The indexes of the non-empty lists. */
+  readonly #nonEmpty: BitTree;
+  /** The task numbers of all priorities. */
   readonly #numbers = new NumberSet();
 
   constructor(order: QueueOrder, range: { readonly min: Int64; readonly max: Int64 }) {
     this.#lowestFirst = order === "lowest";
     this.#min = range.min;
     this.#width = differenceOf(range.max, range.min) + 1;
-    this.#busy = new BitTree(this.#width);
+    this.#nonEmpty = new BitTree(this.#width);
     for (let i = 0; i < this.#width; i += pageCount) this.#pages.push([]);
   }
 
   add(priority: Int64, number: number): void {
-    this.#busyFifo(priority).add(number);
+    this.#fifoForAdding(priority).add(number);
     this.#numbers.add(number);
   }
 
@@ -40,7 +40,7 @@ export class RangeOrder implements Order {
     const fifo = this.#fifoAt(place);
     fifo.delete(number);
     this.#numbers.delete(number);
-    if (fifo.size === 0) this.#busy.delete(place);
+    if (fifo.size === 0) this.#nonEmpty.delete(place);
   }
 
   first(): number {
@@ -57,16 +57,16 @@ export class RangeOrder implements Order {
       if (!visit(this.#fifoAt(place))) return;
   }
 
-  #busyFifo(priority: Int64): TaskList {
+  #fifoForAdding(priority: Int64): TaskList {
     const place = differenceOf(priority, this.#min);
-    const page = must(this.#pages[Math.floor(place / pageCount)], "a priority is out of its range");
+    const page = must(this.#pages[Math.floor(place / pageCount)], "the priority is out of range");
     if (page.length === 0) for (let i = 0; i < pageCount; i++) page.push(undefined);
     let fifo = page[place % pageCount];
     if (fifo === undefined) {
       fifo = new TaskList(priority);
       page[place % pageCount] = fifo;
     }
-    if (fifo.size === 0) this.#busy.add(place);
+    if (fifo.size === 0) this.#nonEmpty.add(place);
     return fifo;
   }
 
@@ -74,10 +74,10 @@ export class RangeOrder implements Order {
     return must(this.#pages[Math.floor(place / pageCount)]?.[place % pageCount]);
   }
 
-  /** The next non-empty place after `place`. Pass -1 to begin; a result of -1 is the end. */
+  /** Returns the next non-empty index after `place`, or -1 at the end. Pass -1 to start. */
   #next(place: number): number {
-    if (this.#lowestFirst) return this.#busy.atLeast(place + 1);
+    if (this.#lowestFirst) return this.#nonEmpty.atLeast(place + 1);
     const from = place < 0 ? this.#width - 1 : place - 1;
-    return from < 0 ? -1 : this.#busy.atMost(from);
+    return from < 0 ? -1 : this.#nonEmpty.atMost(from);
   }
 }

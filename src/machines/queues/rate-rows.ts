@@ -2,7 +2,7 @@
  * The sliding windows of rate limits: one row for each pop, until the queue's period has passed.
  *
  *     key    f64 lease of the pop
- *     body   f64 number of the queue, f64 tasks handed out, f64 log time at which they stop
+ *     body   f64 number of the queue, f64 tasks delivered, f64 log time at which they stop
  *            counting, ms
  */
 import { must } from "../../base/assert.ts";
@@ -24,17 +24,17 @@ interface CountedPop {
 
 export class RateRows {
   readonly #table: Table;
-  /** (time, lease) → row address. */
+  /** Maps (expiry, lease) to the row address. */
   readonly #ends = new OrderedMap();
-  /** Queue number → deliveries in its window. */
+  /** Maps a queue's number to the number of deliveries in its current window. */
   readonly #used = new Map<number, number>();
   readonly #key = Buffer.alloc(keyBytes);
 
-  /** `onRoom` is told the number of a queue whose window has room again. */
-  constructor(state: State, onRoom: (queue: number) => void) {
+  /** `onCapacity` is called with a queue's number when its rate limit allows more deliveries. */
+  constructor(state: State, onCapacity: (queue: number) => void) {
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
-      if (before !== 0) onRoom(this.#index(before, -1));
+      if (before !== 0) onCapacity(this.#index(before, -1));
       if (after !== 0) this.#index(after, 1);
     };
   }
@@ -67,7 +67,7 @@ export class RateRows {
     return this.#ends.lowest();
   }
 
-  /** Removes up to `maxRows` rows whose time is over; returns how many. */
+  /** Removes up to `maxRows` expired rows, and returns their number. */
   forget(timestamp: number, maxRows: number): number {
     let rows = 0;
     for (; rows < maxRows && this.#ends.lowest() <= timestamp; rows++)
@@ -75,7 +75,7 @@ export class RateRows {
     return rows;
   }
 
-  /** Returns the number of the row's queue. */
+  /** Adds the row to the indexes (`sign` 1) or removes it (-1). Returns its queue's number. */
   #index(address: number, sign: 1 | -1): number {
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);

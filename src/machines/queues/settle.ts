@@ -1,4 +1,4 @@
-/** Ack, nack, extend, check and progress. Each names a delivery by its task and lease. */
+/** Applies ack, nack, extend, check and progress. Each identifies a delivery by task and lease. */
 import { must } from "../../base/assert.ts";
 import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
@@ -18,10 +18,10 @@ export const nackReason = 4;
  * Body: name, then
  *
  *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason]
- *     result    u32 bytes, result: an ack that has one
+ *     result    u32 bytes, result (for an ack with a result)
  *     progress  u32 bytes, progress
- *     extend    f64 lease ms, 0 = that of the queue
- *     all       u16 count, so many times f64 task and f64 lease
+ *     extend    f64 lease ms, 0 = the queue's default
+ *     all       u16 count, then that many pairs of f64 task and f64 lease
  */
 export function settleTasks(
   tables: QueueTables,
@@ -76,7 +76,7 @@ function readNack(operation: OperationReader): GiveBackOptions {
   };
 }
 
-/** The delivery row of a task that is leased by this lease, or 0. */
+/** Returns the task's delivery row if the task is currently held under this lease, otherwise 0. */
 function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
   const delivery = deliveries.find(number);
   if (delivery === 0 || deliveries.stateAt(delivery) !== leased) return 0;

@@ -1,4 +1,4 @@
-/** Order of a queue of type fifo: one priority. */
+/** The delivery order of a FIFO queue, which has a single priority. */
 import type { Int64 } from "../../protocol/requests.ts";
 import { type Order, TaskList } from "./order.ts";
 

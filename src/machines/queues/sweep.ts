@@ -1,4 +1,4 @@
-/** Bulk changes, done in slices: purge, revive, and dropping the tasks of deleted queues. */
+/** Bulk changes, applied in batches: purge, revive, and dropping the tasks of deleted queues. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
@@ -57,7 +57,7 @@ export function reviveTasks(
   const { deliveries } = tables;
   const collect = (number: number): boolean => {
     if (number > upTo || numbers.length === limits.sweepMaxRows) return false;
-    // A consumer of the dead-letter queue may hold it.
+    // Skip a task that is leased to a consumer of the dead-letter queue.
     if (deliveries.stateAt(deliveries.find(number)) !== leased) numbers.push(number);
     return true;
   };
@@ -88,7 +88,7 @@ function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: 
   );
 }
 
-/** Drops up to `maxRows` tasks of deleted queues, oldest queue and task first. Gives the count. */
+/** Drops up to `maxRows` tasks of deleted queues, oldest first, and returns their number. */
 export function dropGone(tables: QueueTables, moment: Moment, maxRows: number): number {
   let rows = 0;
   for (; rows < maxRows; rows++) {

@@ -1,4 +1,4 @@
-/** A task leaves its queue: the event is kept, and its group's turn passes to the next task. */
+/** Removes a task from its queue, records the event, and advances the task's group. */
 import { limits } from "../../base/limits.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
@@ -6,7 +6,7 @@ import { dead, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
-/** An event, before it has a task and a time. */
+/** A queue event without its task and timestamp. */
 export interface Happening {
   readonly type: QueueEvent["type"];
   readonly detail?: Buffer | undefined;
@@ -17,7 +17,7 @@ export const cancelled: Happening = { type: "cancelled" };
 export const expired: Happening = { type: "expired" };
 const empty: Happening = { type: "empty" };
 
-/** Removes a task for good. `task` is its address. */
+/** Removes a task permanently. `task` is the address of its row. */
 export function endTask(
   tables: QueueTables,
   moment: Moment,
@@ -25,14 +25,14 @@ export function endTask(
   end: Happening,
   task = tables.tasks.find(number),
 ): void {
-  if (end === cancelled) tellHolder(tables, number, task);
+  if (end === cancelled) notifyHolder(tables, number, task);
   else if (end.type === "done") tables.context.work.tasks.done++;
   announceEnd(tables, moment, number, task, end);
   tables.removeTask(number, task);
   tables.notes.remove(number);
 }
 
-function tellHolder(tables: QueueTables, number: number, task: number): void {
+function notifyHolder(tables: QueueTables, number: number, task: number): void {
   const { deliveries, context } = tables;
   const delivery = deliveries.find(number);
   if (delivery === 0 || !deliveries.isHeld(delivery)) return;
@@ -41,7 +41,10 @@ function tellHolder(tables: QueueTables, number: number, task: number): void {
   context.notices.add(deliveries.ownerAt(delivery), { type: "cancelled", ...notice });
 }
 
-/** Must precede the change of rows by which a task is removed, moved away or dead. */
+/**
+ * Records the end of a task and advances its group. Must be called before the task's rows are
+ * removed, moved or marked as dead.
+ */
 export function announceEnd(
   tables: QueueTables,
   moment: Moment,
@@ -60,12 +63,12 @@ export function announceEnd(
   const next = queue.groups.successor(number, task);
   if (next === 0) return;
   const delivery = deliveries.find(next);
-  // A fresh operation number puts the group behind everything that waits now.
+  // A new operation number places the group after all tasks that are currently waiting.
   if (deliveries.stateAt(delivery) === waiting)
     deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
 }
 
-/** Keeps an event if the queue keeps events. A result is kept in any case. */
+/** Reports an event, and stores it if the queue keeps events. A result is always stored. */
 export function announce(
   tables: QueueTables,
   { timestamp: atMs }: Moment,
@@ -76,7 +79,7 @@ export function announce(
   tables.onEvent?.(queue.name, task);
   const { keepMs } = queue.rules;
   if (keepMs === null && (type !== "done" || detail === undefined)) return;
-  // Whole seconds: one `due` operation then removes the events of a second.
+  // Round up to whole seconds, so that one `due` operation removes a full second of events.
   const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
   tables.events.add(queue.number, { type, task, deliveries, detail, atMs, untilMs });

@@ -1,9 +1,11 @@
 /**
- * The groups of one queue, in memory. A group hands out one task at a time, the oldest first.
+ * The in-memory index of one queue's task groups. A group delivers one task at a time, oldest
+ * first.
  *
- * A group stands in line while none of its tasks is leased and its oldest task waits. Its place is
- * the turn of that task (`delivery-row.ts`), or else the task's number. Both are operation numbers,
- * so groups and tasks without a group compare directly. Everything here follows from the rows.
+ * A group is *in line* for delivery while none of its tasks is leased and its oldest task is
+ * waiting. Its place in line is that task's turn (`delivery-row.ts`), or else the task's number.
+ * Both are operation numbers, so groups can be compared directly with ungrouped tasks. The whole
+ * index is derived from the rows.
  */
 import { must } from "../../base/assert.ts";
 import type { Int64 } from "../../protocol/requests.ts";
@@ -12,7 +14,10 @@ import { type DeliveryRows, dead, leased, waiting } from "./delivery-row.ts";
 import type { Order } from "./order.ts";
 import type { TaskRows } from "./task-row.ts";
 
-/** The state of a task before its push and after its removal. Dead tasks are in no group either. */
+/**
+ * The pseudo-state of a task before its push and after its removal. It equals `dead`, because dead
+ * tasks do not belong to a group either.
+ */
 export const absent = dead;
 
 /** The numbers of the waiting, delayed and leased tasks of one group. */
@@ -20,7 +25,7 @@ class TaskGroup extends NumberSet {
   readonly name: string;
   /** The leased task, or 0. */
   leased = 0;
-  /** Its place in the line; 0 while it is not in line. */
+  /** The group's place in line, or 0 while it is not in line. */
   place = 0;
   priority: Int64 = 0;
 
@@ -31,16 +36,16 @@ class TaskGroup extends NumberSet {
 }
 
 export class TaskGroups {
-  /** All waiting tasks that have a group, those behind the oldest included. */
+  /** All waiting tasks that belong to a group, including those that are blocked. */
   readonly waiting = new NumberSet();
   readonly #tasks: TaskRows;
   readonly #deliveries: DeliveryRows;
   readonly #line: Order;
   readonly #byName = new Map<string, TaskGroup>();
   readonly #byPlace = new Map<number, TaskGroup>();
-  /** By leased task: settling a task needs no lookup by name. */
+  /** Groups by their leased task, so that settling a task needs no lookup by name. */
   readonly #byLeased = new Map<number, TaskGroup>();
-  /** The group that stood first in line last; its task is usually leased next. */
+  /** The group most recently seen at the front of the line. Its task is usually leased next. */
   #front: TaskGroup | undefined;
 
   constructor(rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows }, line: Order) {
@@ -53,12 +58,12 @@ export class TaskGroups {
     return this.#byName.size;
   }
 
-  /** Waiting tasks that are held back by another task of their group. */
+  /** The number of waiting tasks that are blocked by another task in their group. */
   get blockedCount(): number {
     return this.waiting.size - this.#byPlace.size;
   }
 
-  /** The task to hand out next: `single`, the first task without a group (or 0), or a group's. */
+  /** Chooses the next task to deliver: `single` (the first ungrouped task, or 0) or a group's. */
   next(single: number, lowestFirst: boolean): number {
     const group = this.#byPlace.get(this.#line.first());
     this.#front = group;
@@ -70,7 +75,7 @@ export class TaskGroups {
     return isLower === lowestFirst ? single : group.first;
   }
 
-  /** The task that gets the group's turn when this one leaves; 0 if the turn does not pass on. */
+  /** Returns the task that gets the group's turn when this one is removed, or 0 if none does. */
   successor(number: number, task: number): number {
     const group = this.#byLeased.get(number) ?? this.#byName.get(must(this.#tasks.groupOf(task)));
     if (group === undefined || group.size === 1) return 0;
@@ -78,7 +83,7 @@ export class TaskGroups {
     return group.first === number ? group.above(number) : group.first;
   }
 
-  /** A task went from one state to another. Returns whether its group has entered the line. */
+  /** Records a task's state change. Returns whether its group has entered the line. */
   changed(number: number, task: number, from: number, to: number): boolean {
     if (from === to) return false;
     const group = from === leased ? must(this.#byLeased.get(number)) : this.#groupOf(number, task);

@@ -26,8 +26,8 @@ const flagExpiry = 2;
 const flagOrigin = 4;
 const flagGroup = 8;
 const flagTrace = 16;
-/** Stands for the payload, which is behind all optional parts. */
-const behindAll = 32;
+/** A pseudo-flag that locates the payload, which follows all optional parts. */
+const flagPayload = 32;
 const originBytes = 20;
 
 /** The queue in which a dead letter died, and its priority and deliveries there. */
@@ -42,7 +42,7 @@ export interface NewTask {
   readonly queue: number;
   readonly priority: Int64;
   readonly pushedAtMs: number;
-  /** 0 = it does not expire. */
+  /** 0 if the task does not expire. */
   readonly expiresAtMs: number;
   readonly origin: Origin | undefined;
   readonly group: Buffer | undefined;
@@ -105,7 +105,7 @@ export class TaskRows {
     table.put(address);
   }
 
-  /** Everything but the payload, as a copy. */
+  /** Returns a copy of all fields except the payload. */
   read(address: number): NewTask {
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
@@ -145,7 +145,7 @@ export class TaskRows {
       : int64At(buffer, body + fixedBytes);
   }
 
-  /** Log time in ms; 0 = it does not expire. */
+  /** Returns the expiry as log time in ms, or 0 if the task does not expire. */
   expiresAtMs(address: number): number {
     const buffer = this.table.slab.buffer(address);
     const body = this.table.bodyStart(address);
@@ -154,12 +154,12 @@ export class TaskRows {
     return buffer.readDoubleLE(body + fixedBytes + ((flags & flagPriority) === 0 ? 0 : 8));
   }
 
-  /** Whether it has no origin, no group and no traceparent. */
+  /** Whether the task has no origin, no group and no traceparent. */
   isPlain(address: number): boolean {
     return this.#flagsOf(address) < flagOrigin;
   }
 
-  /** Whether its group decides when it goes. A dead letter only remembers its group. */
+  /** Whether the task is ordered by its group. A dead letter keeps its group only as a label. */
   isGrouped(address: number): boolean {
     return (this.#flagsOf(address) & (flagGroup | flagOrigin)) === flagGroup;
   }
@@ -183,7 +183,7 @@ export class TaskRows {
     return this.#text(address, flagTrace);
   }
 
-  /** The group and the traceparent as fields of an answer, as far as the task has them. */
+  /** Returns the task's group and traceparent, if it has them, as response fields. */
   labelsOf(address: number): { readonly group?: string; readonly traceparent?: string } {
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
@@ -192,13 +192,13 @@ export class TaskRows {
   }
 
   payloadBytes(address: number): number {
-    return this.table.bodyEnd(address) - this.#startOf(address, behindAll);
+    return this.table.bodyEnd(address) - this.#startOf(address, flagPayload);
   }
 
-  /** A copy. */
+  /** Returns a copy of the payload. */
   payload(address: number): Buffer {
     const end = this.table.bodyEnd(address);
-    const start = this.#startOf(address, behindAll);
+    const start = this.#startOf(address, flagPayload);
     const copy = Buffer.allocUnsafe(end - start);
     this.table.slab.buffer(address).copy(copy, 0, start, end);
     return copy;
@@ -215,7 +215,7 @@ export class TaskRows {
     return buffer.toString("utf8", at + 1, at + 1 + (buffer[at] as number));
   }
 
-  /** Where the part with this flag begins. */
+  /** Returns the offset of the optional part with this flag. */
   #startOf(address: number, flag: number): number {
     const buffer = this.table.slab.buffer(address);
     const body = this.table.bodyStart(address);
@@ -231,7 +231,7 @@ export class TaskRows {
   }
 }
 
-/** Returns the position behind it. */
+/** Writes a u8 length and the text, and returns the end offset. */
 function writeText(buffer: Buffer, at: number, text: Buffer): number {
   buffer[at] = text.length;
   buffer.set(text, at + 1);

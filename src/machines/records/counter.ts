@@ -1,13 +1,13 @@
-/** The arithmetic of INCR. Request ids store its refusals, so their texts must not change. */
+/** The arithmetic of INCR. Its errors are stored under request ids, so their texts are fixed. */
 import { int64Max, int64Min } from "../../protocol/int64.ts";
 import { type ErrorOutcome, type IntegerOutcome, errorOutcome } from "../outcome.ts";
 
 export const notInteger = errorOutcome("ERR", "value is not an integer or out of range");
 const overflow = errorOutcome("ERR", "increment or decrement would overflow");
 
-/** Reads a signed 64-bit integer as Redis does: no plus, blank, leading zero or -0. */
+/** Parses a signed 64-bit integer as Redis does: no plus sign, spaces, leading zeros or -0. */
 export function counterOf(bytes: Buffer): bigint | undefined {
-  // One byte more than the longest integer has.
+  // Read one byte more than the longest valid integer, so that longer values are rejected.
   const text = bytes.toString("latin1", 0, 21);
   return /^(0|-?[1-9]\d*)$/.test(text) ? inRange(BigInt(text)) : undefined;
 }

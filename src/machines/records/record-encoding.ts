@@ -1,6 +1,6 @@
 /**
- * Record operations as bytes. Each body begins with u8 flags, u8 key bytes and the row's key; the
- * rest is drawn above each function.
+ * The binary encoding of record operations. Each body begins with u8 flags, u8 key bytes and the
+ * row's key. The rest of the layout is documented above each function.
  */
 import { type OperationReader, type OperationWriter, operationCodes } from "../operation.ts";
 import { type RecordKey, isHashedKey, recordKeyBytes, recordKeyMinBytes } from "./record-key.ts";
@@ -9,14 +9,14 @@ export const flagNx = 1;
 export const flagXx = 2;
 export const flagIfVersion = 4;
 export const flagExpiry = 8;
-/** The answer is the value that was there. */
+/** The operation returns the previous value. */
 export const flagOld = 16;
 export const flagKeepExpiry = 32;
-/** The expiry is a moment, not a length. */
+/** The expiry is an absolute time, not a duration. */
 export const flagMoment = 64;
-/** Of a SET or DELETE: only a record of this value. */
+/** For SET and DELETE: apply only if the record has the given value. */
 export const flagIfEqual = 128;
-/** Of an EXPIRE: only if the new expiry is later, or sooner. No expiry is the latest. */
+/** For EXPIRE: apply only if the new expiry is later (or sooner). No expiry counts as infinite. */
 export const flagLater = 32;
 export const flagSooner = 128;
 
@@ -27,30 +27,30 @@ export interface SetFields {
   readonly equalTo?: Buffer | undefined;
   /** For condition `version`: the version that the record must have; 0 = it must not exist. */
   readonly version: number;
-  /** From the batch's log time on, in ms; 0 = never. */
+  /** The time to live in ms, counted from the batch's log time; 0 = no expiry. */
   readonly expiryMs: number;
-  /** `expiryMs` is a moment of log time. */
+  /** `expiryMs` is an absolute log time. */
   readonly isMoment?: boolean;
-  /** The record keeps the expiry that it has. */
+  /** The record keeps its current expiry. */
   readonly keepsExpiry?: boolean;
-  /** The outcome is the value that was there, whether the condition holds or not. */
+  /** Return the previous value, whether or not the condition holds. */
   readonly answersOld?: boolean;
 }
 
 /** When a record expires. */
 export interface Expiry {
-  /** Ms after the batch, or a log time; `undefined` = never. A past time removes the record. */
+  /** A duration or an absolute log time; `undefined` = never. A past time removes the record. */
   readonly ms: number | undefined;
   readonly isMoment: boolean;
-  /** `flagNx` (only without an expiry), `flagXx` (with), `flagLater`, `flagSooner`, `flagOld`. */
+  /** Any of `flagNx` (has no expiry), `flagXx` (has one), `flagLater`, `flagSooner`, `flagOld`. */
   readonly flags: number;
 }
 
-/** Options of a DELETE that names no version. */
+/** The options of a DELETE that does not specify a version. */
 export interface DeleteFields {
-  /** Only a record of this value; else the outcome is `missing`. */
+  /** Delete the record only if it has this value. Otherwise the outcome is `missing`. */
   readonly value?: Buffer | undefined;
-  /** The outcome is the value that was there. */
+  /** Return the previous value. */
   readonly answersOld?: boolean;
 }
 
@@ -152,7 +152,7 @@ function encodeWhole(writer: OperationWriter, { whole }: RecordKey): void {
   writer.bytesOf(whole, 0, whole.length);
 }
 
-/** The record's key that an operation on records names. Throws RangeError when it is cut off. */
+/** Returns the record key of an encoded record operation. Throws RangeError if it is truncated. */
 export function keyOfOperation(operation: OperationReader): Buffer {
   const flags = operation.u8();
   const bytes = operation.u8();
@@ -165,7 +165,7 @@ export function keyOfOperation(operation: OperationReader): Buffer {
   const isHashed = isHashedKey(buffer, start, bytes);
   const wholeBytes = isHashed ? operation.u16() : 0;
   const wholeStart = operation.skip(wholeBytes);
-  if (bytes < recordKeyMinBytes || operation.at > end) throw new RangeError("a key is cut off");
+  if (bytes < recordKeyMinBytes || operation.at > end) throw new RangeError("the key is truncated");
   return isHashed
     ? buffer.subarray(wholeStart, wholeStart + wholeBytes)
     : recordKeyBytes(buffer, start, bytes);

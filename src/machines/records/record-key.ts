@@ -7,7 +7,7 @@
  *     7 bytes, all 0, then the key                      any other key, up to 248 bytes
  *     7 bytes, 1 and then 0, then the key's SHA-256     a longer key, stored before the value
  *
- * No UUID of version 4 has a 0 as its seventh byte.
+ * These forms cannot collide, because the seventh byte of a version 4 UUID is never 0.
  */
 import { createHash } from "node:crypto";
 import { limits } from "../../base/limits.ts";
@@ -23,23 +23,23 @@ const markBytes = 7;
 const hashedKeyBytes = markBytes + 32;
 const hashedMark = 1;
 
-/** Of a row's key. */
+/** The minimum length of a row key. */
 export const recordKeyMinBytes = markBytes + 1;
 
 /** A row's key: the first `bytes` bytes of a buffer that the caller may reuse afterwards. */
 export interface RecordKey {
   readonly buffer: Buffer;
   readonly bytes: number;
-  /** The record's key itself, if the row's has only its hash. */
+  /** The full record key, if the row key holds only its hash. */
   readonly whole?: Buffer | undefined;
 }
 
-/** Said in these words since Warehouse. */
+/** This wording is kept for compatibility with Warehouse, whose line protocol Truba implements. */
 const notUuid = errorOutcome("BADKEY", "Key is not a proper UUID4");
 
-/** Room for one key, used again for each request. */
+/** Parses record keys into a buffer that is reused for each request. */
 export class RecordKeyParser implements RecordKey {
-  /** From the pool: the library makes a parser for each call. Only its first `bytes` are read. */
+  /** Pooled, because the library creates a parser per call. Only the first `bytes` are valid. */
   readonly buffer = Buffer.allocUnsafe(rowKeyMaxBytes);
   bytes = 0;
   slot = 0;
@@ -67,7 +67,7 @@ export class RecordKeyParser implements RecordKey {
     return undefined;
   }
 
-  /** As {@link parse}, for the surfaces of Warehouse, where a key is a UUID. */
+  /** Like {@link parse}, but accepts only UUIDs, as the Warehouse line protocol requires. */
   parseUuidOnly(source: Buffer, start: number, end: number): ErrorOutcome | undefined {
     return this.#parseUuid(source, start, end) ? undefined : notUuid;
   }
@@ -97,14 +97,16 @@ export class RecordKeyParser implements RecordKey {
   }
 }
 
-/** Whether the key of a row is only the hash of a record's key, which then stands elsewhere. */
+/**
+ * Whether a row key holds only the hash of the record key. The full key then precedes the value.
+ */
 export function isHashedKey(buffer: Buffer, start: number, bytes: number): boolean {
   return bytes === hashedKeyBytes && buffer[start] === hashedMark && buffer[start + 6] === 0;
 }
 
 /**
- * The record's key from its row's key, with a UUID in lower case. Not for a key that
- * {@link isHashedKey}. Valid until `buffer` changes.
+ * Reconstructs the record key from a row key, with any UUID in lower case. Must not be used if
+ * {@link isHashedKey} is true. The result is valid until `buffer` changes.
  */
 export function recordKeyBytes(buffer: Buffer, start: number, bytes: number): Buffer {
   if (buffer[start + 6] === 0) return buffer.subarray(start + markBytes, start + bytes);

@@ -1,4 +1,4 @@
-/** Requests for records as operations, and their outcomes as responses. */
+/** Converts record requests to operations, and their outcomes to responses. */
 import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -39,7 +39,7 @@ export class RecordOperation implements Operation {
   #amount = 0n;
   readonly #value = { source: noValue as Buffer, start: 0, end: 0 };
 
-  /** Begins as a read of this key. Throws TrubaError BADKEY. */
+  /** Sets the key, and resets the operation to a GET. Throws TrubaError BADKEY. */
   at(source: Buffer, start = 0, end = source.length): this {
     const failed = this.key.parse(source, start, end);
     if (failed !== undefined) throw errorOf(failed);
@@ -48,7 +48,7 @@ export class RecordOperation implements Operation {
     return this;
   }
 
-  /** As {@link at}, for the line protocol, where a key is a UUID. */
+  /** Like {@link at}, but accepts only UUIDs, as the line protocol requires. */
   atUuid(source: Buffer, start: number, end: number): this {
     const failed = this.key.parseUuidOnly(source, start, end);
     if (failed !== undefined) throw errorOf(failed);
@@ -68,7 +68,7 @@ export class RecordOperation implements Operation {
     return this;
   }
 
-  /** Gives a SET its options. */
+  /** Sets the options of a SET. */
   with(options: SetFields): this {
     this.#options = options;
     return this;
@@ -93,7 +93,7 @@ export class RecordOperation implements Operation {
     return this;
   }
 
-  /** `amount` has 64 bits, with a sign. */
+  /** `amount` is a signed 64-bit integer. */
   increment(amount: bigint): this {
     this.code = operationCodes.recordIncrement;
     this.#amount = amount;
@@ -120,7 +120,7 @@ export function recordOperation<V extends VerbOf<"record">>(
   verb: V,
   request: RequestOf<V>,
 ): Operation {
-  // The fields of the other verbs are a part of these.
+  // The fields of the other record verbs are a subset of those of `record.set`.
   const fields = request as RequestOf<"record.set">;
   const { key, value, ifVersion } = fields;
   const record = new RecordOperation().at(keyBytes(key));
@@ -140,8 +140,8 @@ export function isWritten(
 }
 
 /**
- * `outcome` is not an error. A failed condition is a status, except that `record.check` throws
- * TrubaError VERSIONCONFLICT or NOTFOUND.
+ * `outcome` must not be an error. A failed condition is returned as a status, except that
+ * `record.check` throws TrubaError VERSIONCONFLICT or NOTFOUND.
  */
 export function recordResponse(
   verb: VerbOf<"record">,
@@ -152,7 +152,7 @@ export function recordResponse(
     const { version, value = null, expiresAtMs } = outcome;
     return { version, value, ...present({ expiresAtMs }) };
   }
-  if (outcome.kind !== "record") throw new Error(`${verb} has no outcome ${outcome.kind}`);
+  if (outcome.kind !== "record") throw new Error(`unexpected outcome ${outcome.kind} for ${verb}`);
   const { status, version } = outcome;
   if (status === "checked") return { version };
   if (verb === "record.check") throw errorOf({ kind: "error", ...must(abortReason(outcome)) });

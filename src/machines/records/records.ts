@@ -1,5 +1,5 @@
 /**
- * The records machine: values of bytes under keys, each with a version and perhaps an expiry.
+ * The record state machine: a key-value store whose records have a version and an optional expiry.
  *
  *     key of a row     see record-key.ts
  *     body of a row    f64 version = number of the operation that wrote it,
@@ -7,7 +7,7 @@
  *
  * Rows and operations carry the whole key (u16 bytes, key) only if the row's key is a hash.
  *
- * A record is gone from the first batch whose log time has reached its expiry. The leader proposes
+ * A record counts as deleted as soon as a batch's log time reaches its expiry. The leader proposes
  * a `due` operation at that time.
  */
 import { slotOf } from "../../placement/slots.ts";
@@ -46,7 +46,7 @@ export class RecordMachine implements TimedMachine {
     operationCodes.recordIncrement,
   ];
   readonly #table: Table;
-  /** (expiry, version) → row address. */
+  /** Maps (expiry, version) to the row address. */
   readonly #expiries = new OrderedMap();
   readonly #moment: Moment;
 
@@ -64,7 +64,7 @@ export class RecordMachine implements TimedMachine {
     return this.#table.count;
   }
 
-  /** Those that expire some time. */
+  /** The number of records that have an expiry. */
   get expiringCount(): number {
     return this.#expiries.size;
   }
@@ -109,7 +109,7 @@ export class RecordMachine implements TimedMachine {
     return rows;
   }
 
-  /** The record's row, or 0. The address is good until the next change of the state. */
+  /** Returns the address of the record's row, or 0. It is valid until the state next changes. */
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
     return this.#unexpired(this.#table.find(source, keyStart, keyBytes));
   }
@@ -142,17 +142,17 @@ export class RecordMachine implements TimedMachine {
     return this.#table.bodyEnd(address);
   }
 
-  /** Of the row's key. */
+  /** Returns the offset of the row key. */
   keyStart(address: number): number {
     return this.#table.keyStart(address);
   }
 
-  /** Of the row's key. */
+  /** Returns the length of the row key. */
   keyBytes(address: number): number {
     return this.#table.keyBytes(address);
   }
 
-  /** The record's key. Good until the next change of the state. */
+  /** Returns the record key, which is valid until the state next changes. */
   key(address: number): Buffer {
     const buffer = this.buffer(address);
     if (!this.#isHashed(address))
@@ -161,7 +161,7 @@ export class RecordMachine implements TimedMachine {
     return buffer.subarray(start, this.valueStart(address));
   }
 
-  /** The record at an address, 0 = none. Its value is good until the next change of the state. */
+  /** Reads the record at an address (0 = none). The value is valid until the state next changes. */
   view(address: number): ValueOutcome {
     if (address === 0) return { kind: "value", version: 0, value: undefined };
     const seen = {
@@ -173,7 +173,7 @@ export class RecordMachine implements TimedMachine {
     return expiresAtMs === 0 ? seen : { ...seen, expiresAtMs };
   }
 
-  /** Rows from a cursor on: see `Table.scan`. */
+  /** Visits unexpired records, starting at a cursor. See `Table.scan`. */
   scan(cursor: number, count: number, visit: (address: number) => void): number {
     return this.#table.scan(cursor, count, (address) => {
       const expiry = this.expiresAt(address);
@@ -198,8 +198,8 @@ export class RecordMachine implements TimedMachine {
     if ((flags & (flagNx | flagXx | flagIfVersion | flagIfEqual)) !== 0) {
       const refused =
         (flags & flagIfEqual) === 0
-          ? this.#refuse(flags, required, existing)
-          : this.#refuseUnequal(operation, existing);
+          ? this.#failedCondition(flags, required, existing)
+          : this.#failedEquality(operation, existing);
       if (refused !== undefined) return old ?? refused;
     }
     const keeps = (flags & flagKeepExpiry) !== 0 && existing !== 0;
@@ -215,7 +215,7 @@ export class RecordMachine implements TimedMachine {
     return old ?? recordOutcome(existing === 0 ? "created" : "updated", moment.number);
   }
 
-  /** The record with another expiry, as a new version. */
+  /** Changes the record's expiry, which creates a new version. */
   #expire(
     operation: OperationReader,
     moment: Moment,
@@ -244,7 +244,7 @@ export class RecordMachine implements TimedMachine {
     return old ?? recordOutcome("updated", moment.number);
   }
 
-  /** The record keeps its expiry. */
+  /** Increments the record's value, and keeps its expiry. */
   #increment(
     operation: OperationReader,
     moment: Moment,
@@ -280,26 +280,26 @@ export class RecordMachine implements TimedMachine {
     const required = (flags & flagIfVersion) !== 0 ? operation.f64() : 0;
     const existing = this.find(operation.buffer, keyStart, keyBytes);
     if ((flags & flagIfVersion) !== 0) {
-      const refused = this.#refuse(flags, required, existing);
+      const refused = this.#failedCondition(flags, required, existing);
       if (refused !== undefined) return refused;
     }
     const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
     if (existing === 0) return old ?? recordOutcome("missing", 0);
     const version = this.version(existing);
-    if ((flags & flagIfEqual) !== 0 && !this.#holds(existing, operation))
+    if ((flags & flagIfEqual) !== 0 && !this.#hasValue(existing, operation))
       return recordOutcome("missing", version);
     this.#table.removeAt(existing);
     return old ?? recordOutcome("deleted", version);
   }
 
-  /** Whether the record has the value with which the operation ends. */
-  #holds(address: number, { buffer, at, end }: OperationReader): boolean {
+  /** Whether the record's value equals the value at the end of the operation. */
+  #hasValue(address: number, { buffer, at, end }: OperationReader): boolean {
     const isHashed = this.#isHashed(address);
     const start = isHashed ? at + 2 + buffer.readUInt16LE(at) : at;
     return this.#value(address).equals(buffer.subarray(start, end));
   }
 
-  #refuseUnequal(operation: OperationReader, existing: number): RecordOutcome | undefined {
+  #failedEquality(operation: OperationReader, existing: number): RecordOutcome | undefined {
     const required = operation.buffer.subarray(operation.skip(operation.u32()), operation.at);
     if (existing === 0) return recordOutcome("notfound", 0);
     if (this.#value(existing).equals(required)) return undefined;
@@ -313,10 +313,12 @@ export class RecordMachine implements TimedMachine {
   #check(operation: OperationReader, keyStart: number, keyBytes: number): RecordOutcome {
     const required = operation.f64();
     const existing = this.find(operation.buffer, keyStart, keyBytes);
-    return this.#refuse(flagIfVersion, required, existing) ?? recordOutcome("checked", required);
+    return (
+      this.#failedCondition(flagIfVersion, required, existing) ?? recordOutcome("checked", required)
+    );
   }
 
-  #refuse(flags: number, required: number, existing: number): RecordOutcome | undefined {
+  #failedCondition(flags: number, required: number, existing: number): RecordOutcome | undefined {
     const version = existing === 0 ? 0 : this.version(existing);
     if ((flags & flagNx) !== 0)
       return existing === 0 ? undefined : recordOutcome("exists", version);
@@ -338,7 +340,7 @@ export class RecordMachine implements TimedMachine {
   }
 }
 
-/** The log time of an expiry; 0 = never. A time at or before the batch's expires at once. */
+/** Computes the expiry as log time; 0 = never. A time not after the batch expires immediately. */
 function expiryAt(flags: number, ms: number, { timestamp }: Moment): number {
   if ((flags & flagExpiry) === 0) return 0;
   return Math.max(1, (flags & flagMoment) !== 0 ? ms : timestamp + ms);

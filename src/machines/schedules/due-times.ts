@@ -1,6 +1,6 @@
 /**
- * Due times, from cron patterns and time zones. Nodes may differ in their time-zone data, so none
- * of this runs while the log is applied. A leader works out each step and writes it into the log.
+ * Computes due times from cron patterns and time zones. Nodes may have different time-zone data, so
+ * this code never runs while the log is applied. The leader computes each step and logs it.
  */
 import { Cron } from "croner";
 import { limits } from "../../base/limits.ts";
@@ -8,17 +8,17 @@ import { type Definition, type Schedule, finished, unplanned } from "./schedule-
 
 /** The next change of a schedule. */
 export interface ScheduleStep {
-  /** The due time that fires; 0 = none. */
+  /** The due time to fire for, or 0 if the step does not fire. */
   readonly dueAtMs: number;
-  /** `unplanned`: this node cannot read the pattern or the time zone. */
+  /** The next due time, or `unplanned` if this node cannot parse the pattern or time zone. */
   readonly nextAtMs: number;
   /** When to try again if the step fails. */
   readonly retryAtMs: number;
 }
 
-/** The step for a schedule that is unplanned, or due at `wallMs`. */
+/** Computes the next step of a schedule that is unplanned, or is due at `wallMs`. */
 export function nextStep(schedule: Schedule, wallMs: number): ScheduleStep {
-  // The wait doubles with each failure, because it is as long as the firing is late.
+  // The retry delay equals the firing's lateness so far, so it doubles with each failure.
   const lateMs = Math.max(wallMs - schedule.nextAtMs, limits.scheduleRetryMinMs);
   const retryAtMs = wallMs + Math.min(lateMs, limits.scheduleRetryMaxMs);
   try {
@@ -29,7 +29,7 @@ export function nextStep(schedule: Schedule, wallMs: number): ScheduleStep {
   }
 }
 
-/** Throws Croner's error for a pattern that it cannot read. */
+/** Whether any date matches the pattern. Throws Croner's error if the pattern is invalid. */
 export function hasDueTimes(cron: string): boolean {
   return after(patternOf({ cron, timeZone: "UTC" }), 0) !== finished;
 }
@@ -37,7 +37,7 @@ export function hasDueTimes(cron: string): boolean {
 function firstDueTime(schedule: Schedule, wallMs: number): number {
   const { atMs, lastAtMs, sinceMs } = schedule;
   if (atMs !== null) return atMs === lastAtMs ? finished : atMs;
-  // After a clock was set back, log time is ahead of it, and so may be the last firing.
+  // If the wall clock was set back, both log time and the last firing may be ahead of it.
   return after(patternOf(schedule), Math.max(lastAtMs, Math.min(sinceMs, wallMs)));
 }
 
@@ -57,7 +57,7 @@ function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAt
   return { dueAtMs: isSkipped ? 0 : dueAtMs, nextAtMs };
 }
 
-/** Without a callback Croner sets no timer. */
+/** Parses the pattern. Croner starts no timer, because it is given no callback. */
 function patternOf({ cron, timeZone }: Pick<Definition, "cron" | "timeZone">): Cron {
   const zone = timeZone === null || timeZone === "UTC" ? { utcOffset: 0 } : { timezone: timeZone };
   return new Cron(cron ?? "", zone);

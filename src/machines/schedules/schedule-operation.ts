@@ -1,5 +1,5 @@
 /**
- * Requests for schedules as checked operations, and their outcomes as responses. Bodies:
+ * Converts schedule requests to operations, and their outcomes to responses. The bodies are:
  *
  *     create                       the definition (schedule-row.ts)
  *     pause, resume, run, delete   key
@@ -7,7 +7,8 @@
  *                                  f64 retry time, key
  *
  * A schedule is on the partition of its queue, so that a firing is one operation. The schedule of
- * a kind or workflow is placed by its own name, which also gives its sessions or runs their tag.
+ * a kind or workflow is placed by its own name, which also supplies the tag of its sessions or
+ * runs.
  */
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
@@ -49,7 +50,7 @@ const codes: Readonly<Record<VerbOf<"schedule", "admin">, number>> = {
 export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVerb }>): Operation {
   const { verb, request } = asked;
   if (verb === "schedule.get" || verb === "schedule.list")
-    throw new TrubaError("NOTSUPPORTED", `${verb} reads; it is no operation`);
+    throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
   checkRequest(asked);
   const name = checkedName(request);
   const body =
@@ -63,7 +64,7 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   };
 }
 
-/** It takes effect only while the schedule has the version that the step was worked out for. */
+/** Builds a step, which takes effect only if the schedule still has the version it was made for. */
 export function stepOperation(schedule: Schedule, step: ScheduleStep): Omit<Operation, "slot"> {
   const key = keyOf(schedule);
   return {
@@ -78,7 +79,7 @@ export function stepOperation(schedule: Schedule, step: ScheduleStep): Omit<Oper
   };
 }
 
-/** `outcome` is that of an operation of the verb, and no error. */
+/** `outcome` must come from an operation of this verb, and must not be an error. */
 export function scheduleResponse(verb: ScheduleVerb, outcome: Outcome): ResponseOf<ScheduleVerb> {
   if (outcome.kind === "pushed") return { task: outcome.task, session: null };
   if (outcome.kind === "session") return { task: null, session: outcome.session };
@@ -92,19 +93,19 @@ export function scheduleSlot({ schedule, queue }: ScheduleName): number {
   return slotOf(Buffer.from(queue ?? schedule));
 }
 
-/** Of a request that has passed `checkRequest`. Throws TrubaError BADVALUE. */
+/** Validates the schedule's name and target, after `checkRequest`. Throws TrubaError BADVALUE. */
 export function checkedName(request: RequestOf<"schedule.get">): ScheduleName {
   const { schedule, queue = null, kind = null, workflow } = request;
   const isPrintable = schedule.length <= limits.tagMaxBytes && /^[!-~]+$/.test(schedule);
   if (!isPrintable || /[{}]/.test(schedule.replace(/\{[^{}]+\}/, "")))
-    refuse(
-      `schedule is ${shown(schedule)}; it must be 1 to ${limits.tagMaxBytes} printable ASCII characters without blanks, with braces only around one {tag}`,
+    throwBadValue(
+      `schedule is ${shown(schedule)}; it must be 1 to ${limits.tagMaxBytes} printable ASCII characters without spaces, with braces only around one {tag}`,
     );
   if (targetsCount(request) !== 1)
-    refuse("a schedule needs exactly one of queue, kind and workflow");
+    throwBadValue("a schedule needs exactly one of queue, kind and workflow");
   if (workflow !== undefined) checkedWorkflowName(workflow);
   if (kind !== null && !isKindName(kind))
-    refuse(`kind is ${shown(kind)}; no kind can have this name`);
+    throwBadValue(`kind is ${shown(kind)}; it is not a valid name for a session kind`);
   return { schedule, queue, kind, ...present({ workflow }) };
 }
 
@@ -123,31 +124,32 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
     group,
   } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
-  if ((cron === null) === (atMs === null)) refuse("a schedule needs exactly one of cron and at");
+  if ((cron === null) === (atMs === null))
+    throwBadValue("a schedule needs exactly one of cron and at");
   if (cron !== null) checkTimeZone(timeZone);
   else if (request.timeZone !== undefined)
-    refuse("timeZone goes with cron; a moment has its own offset");
+    throwBadValue("timeZone applies only to cron; the time in at includes its own UTC offset");
   if (name.queue === null && request.priority !== undefined)
-    refuse("priority goes with a queue; sessions and runs have none");
+    throwBadValue("priority applies only to a schedule that targets a queue");
   if (name.queue === null && group !== undefined)
-    refuse("group goes with a queue; sessions and runs have none");
+    throwBadValue("group applies only to a schedule that targets a queue");
   if (group !== undefined) checkedText("group", group, limits.taskGroupMaxBytes);
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
-    refuse(`placeholder is ${shown(placeholder)}; it must be a part of the payload`);
+    throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });
   const pattern = cron === null ? null : checkedPattern(cron);
   const timing = { cron: pattern, timeZone: cron === null ? null : timeZone, atMs, catchUp };
   return { ...name, ...timing, priority: String(priority), group, placeholder, payload };
 }
 
-/** The payload itself must be JSON too, since `get` of the library parses it. */
+/** The payload must be JSON before substitution too, because the library's `get` parses it. */
 function checkInput(input: Pick<Definition, "payload" | "placeholder">): void {
   if (!isUtf8(input.payload))
     throw new TrubaError("BADJSON", "payload is not UTF-8; the input of a run must be JSON");
-  parseJson(input.payload.toString(), "payload, the input of the runs,");
-  parseJson(payloadAt(input, 0).toString(), "payload with a time in place of the placeholder");
+  parseJson(input.payload.toString(), "payload (the workflow's input)");
+  parseJson(payloadAt(input, 0).toString(), "payload with its placeholder replaced by a time");
 }
 
-function refuse(text: string): never {
+function throwBadValue(text: string): never {
   throw new TrubaError("BADVALUE", text);
 }

@@ -1,4 +1,4 @@
-/** Reads of schedules. */
+/** Schedule reads: `schedule.get` and `schedule.list`. */
 import { must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -39,7 +39,7 @@ export function readSchedules(asked: ScheduleRead, table: ScheduleTable): Respon
   };
 }
 
-/** One page of `schedule.list` from the pages of all partitions. */
+/** Merges the pages of all partitions into one page of `schedule.list`. */
 export function mergeSchedules(
   request: RequestOf<"schedule.list">,
   schedules: readonly ScheduleInfo[],
@@ -58,7 +58,10 @@ function list(request: RequestOf<"schedule.list">, table: ScheduleTable): Schedu
   return firstKeys(keys, request).map((key) => infoOf(must(table.get(Buffer.from(key)))));
 }
 
-/** Targets may share a name. A page has all of its last name, or `after` would skip some. */
+/**
+ * Returns one page of keys. Schedules with different targets may share a name. The page includes
+ * all schedules with its last name, because paging by `after` would otherwise skip some.
+ */
 function firstKeys(
   sorted: readonly string[],
   { after = "", count = 100 }: RequestOf<"schedule.list">,
@@ -76,7 +79,7 @@ function nameIn(key: string): string {
 function infoOf(row: Schedule): ScheduleInfo {
   const { schedule, queue, kind, cron, timeZone, atMs, catchUp, lastAtMs, firings, error } = row;
   let next = row.paused ? finished : row.nextAtMs;
-  // A read right after `create` may come before the leader's first step.
+  // A read right after `create` may arrive before the leader has planned the first step.
   if (next === unplanned) next = nextStep(row, row.sinceMs).nextAtMs;
   const state = row.paused ? "paused" : next === finished ? "done" : "active";
   const progress = { nextAtMs: Math.max(next, 0), lastAtMs, firings, error };

@@ -1,10 +1,10 @@
 /**
- * A schedule as a row.
+ * The row layout of a schedule.
  *
  *     key    "NAME queue TARGET", "NAME kind TARGET" or "NAME workflow TARGET"
  *     body   u16 bytes of the JSON, JSON of the members listed below, payload
  *
- * A definition stands in the log in the form of the body, without the members of its progress.
+ * In the log, a definition is encoded like the body, but without the members that track progress.
  */
 import type { ErrorCode } from "../../base/errors.ts";
 import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
@@ -14,7 +14,7 @@ export type ScheduleName = Pick<ScheduleInfo, "schedule" | "queue" | "kind" | "w
 
 export interface Definition
   extends ScheduleName, Pick<ScheduleInfo, "cron" | "timeZone" | "atMs" | "catchUp"> {
-  /** In decimal digits, because JSON has no numbers of 64 bits. */
+  /** A decimal string, because JSON numbers cannot represent all 64-bit integers. */
   readonly priority: string;
   /** Needs feature level 2. Without a group the JSON lacks this member, as at level 1. */
   readonly group?: string | undefined;
@@ -22,27 +22,27 @@ export interface Definition
   readonly payload: Buffer;
 }
 
-/** As `nextAtMs`: a leader has yet to work out the next due time. */
+/** A value of `nextAtMs`: the leader has not yet computed the next due time. */
 export const unplanned = -1;
-/** As `nextAtMs`: no due time is left. */
+/** A value of `nextAtMs`: the schedule has no further due times. */
 export const finished = 0;
 
 export interface Schedule extends Definition {
-  /** Number of the last operation that changed it. */
+  /** The number of the last operation that changed the schedule. */
   readonly version: number;
   readonly paused: boolean;
-  /** Log time at which it was resumed or got its timing. Due times count from here. */
+  /** The log time of the last resume or change of timing. Due times are computed from this time. */
   readonly sinceMs: number;
   readonly nextAtMs: number;
   readonly lastAtMs: number;
   readonly firings: number;
-  /** Why the last attempt failed. Texts of errors change with versions, so none is stored. */
+  /** The last attempt's error code. Its message is not stored, since it may differ by version. */
   readonly error: ErrorCode | null;
   /** After an error: the wall time of the next attempt. */
   readonly retryAtMs: number;
 }
 
-/** The digest depends on this order. */
+/** The members of the stored JSON. The digest depends on their order. */
 const members: (keyof Schedule)[] = [
   "schedule",
   "queue",
@@ -69,13 +69,13 @@ export function keyOf(name: ScheduleName): Buffer {
   return Buffer.from(`${name.schedule} ${targetText(name)}`);
 }
 
-/** `queue reports` */
+/** Formats the target, for example `queue reports`. */
 export function targetText({ queue, kind, workflow }: ScheduleName): string {
   if (workflow !== undefined) return `workflow ${workflow}`;
   return queue === null ? `kind ${kind}` : `queue ${queue}`;
 }
 
-/** `schedule "nightly" of queue "reports"` */
+/** Formats a key for messages, for example `schedule "nightly" of queue "reports"`. */
 export function keyText(key: Buffer): string {
   const [schedule, type, target] = key.toString().split(" ");
   return `schedule "${schedule}" of ${type} "${target}"`;
@@ -95,7 +95,7 @@ export function decodeSchedule(bytes: Buffer): Definition | Schedule {
   return { ...parsed, payload: bytes.subarray(end) };
 }
 
-/** The payload of the firing for this due time. */
+/** Returns the payload with its placeholder replaced by the due time. */
 export function payloadAt(
   { payload, placeholder }: Pick<Definition, "payload" | "placeholder">,
   dueAtMs: number,

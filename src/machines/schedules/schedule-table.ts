@@ -20,7 +20,9 @@ export type FailingSchedule = ScheduleName & Pick<Schedule, "error">;
 
 export class ScheduleTable {
   readonly #table: Table;
-  /** (wall time, address). Addresses differ between copies, so applying must not use this order. */
+  /**
+   * Rows of (wall time, address). Addresses differ by replica, so apply must not use this order.
+   */
   readonly #steps = new SortedRows(2);
 
   readonly #failing = new Map<string, FailingSchedule>();
@@ -58,7 +60,7 @@ export class ScheduleTable {
     return this.#steps.first();
   }
 
-  /** Its payload is valid until the row changes. */
+  /** Looks up a schedule. Its payload is valid until the row changes. */
   get(key: Buffer): Schedule | undefined {
     const address = this.#table.find(key, 0, key.length);
     return address === 0 ? undefined : this.#at(address);
@@ -82,7 +84,7 @@ export class ScheduleTable {
     this.#steps.each(-Infinity, (atMs, address) => atMs <= wallMs && visit(this.#at(address)));
   }
 
-  /** Sorted. They are kept until a schedule is created or removed. */
+  /** The sorted keys of all schedules, cached until a schedule is created or removed. */
   get keys(): readonly string[] {
     if (this.#keys !== undefined) return this.#keys;
     const table = this.#table;

@@ -1,6 +1,7 @@
 /**
- * The machine of schedules. One operation, a step, adds the task, session or run and moves the
- * schedule on, so each due time fires once. Of several steps for one version the first counts.
+ * The schedule state machine. A single operation, the *step*, both adds the task, session or run
+ * and advances the schedule, so each due time fires once. If several steps are logged for the same
+ * version of a schedule, only the first takes effect.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -38,7 +39,7 @@ interface Targets {
 
 const noError = { error: null, retryAtMs: 0 } as const;
 
-/** Schedules go by the wall clock, not by log time: see partition/wall-duties.ts. */
+/** Schedules follow the wall clock, not log time. See partition/wall-duties.ts. */
 export class ScheduleMachine implements Machine {
   readonly codes = [
     operationCodes.scheduleCreate,
@@ -59,7 +60,7 @@ export class ScheduleMachine implements Machine {
     this.#targets = targets;
   }
 
-  /** The bodies are drawn in schedule-operation.ts. */
+  /** The body layouts are documented in schedule-operation.ts. */
   apply(operation: OperationReader, moment: Moment): Outcome {
     const { code } = operation;
     if (code === operationCodes.scheduleStep) return this.#step(operation, moment);
@@ -91,12 +92,12 @@ export class ScheduleMachine implements Machine {
         "TOOMANY",
         `the partition of ${keyText(key)} has ${this.table.count} schedules, which is the limit`,
       );
-    // A trial firing tells the caller now if the target would refuse every firing.
+    // Fire once and roll back, to report immediately if the target would reject every firing.
     this.#state.undo.begin();
     const trial = this.#fire(definition, moment.timestamp, moment);
     this.#state.undo.rollback();
     if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
-    // Programs create their schedules at each start, which must not drop a missed due time.
+    // Programs re-create their schedules at each start, and that must not drop a missed due time.
     const progress =
       known !== undefined && hasSameTiming(known, definition)
         ? known
@@ -113,7 +114,7 @@ export class ScheduleMachine implements Machine {
     const key = restOf(operation);
     const schedule = this.table.get(key);
     if (schedule === undefined || schedule.version !== version) return done;
-    // The step of a deposed leader is stamped by its successor, whose clock may not be there yet.
+    // A deposed leader's step is timestamped by its successor, whose clock may still be behind.
     if (dueAtMs > moment.timestamp) return done;
     let outcome: Outcome = done;
     if (nextAtMs === unplanned)
@@ -122,7 +123,7 @@ export class ScheduleMachine implements Machine {
     if (outcome.kind === "error") {
       const { code, text } = outcome;
       this.#put({ ...schedule, error: code, retryAtMs }, moment);
-      // The proposer logs an error, so it gets each only once.
+      // The proposer logs every error outcome, so return an error only when its code changes.
       return code === schedule.error ? done : errorOutcome(code, `${keyText(key)}: ${text}`);
     }
     const fired = dueAtMs > 0 ? { lastAtMs: dueAtMs, firings: schedule.firings + 1 } : {};

@@ -1,19 +1,20 @@
 /**
- * Session kinds as state, so that applying depends on the log and not on a node's configuration. A
- * node names its configured kinds: this adds and changes them, and *closes* omitted kinds that it
- * alone had named. Only a command closes a kind that another node has named. A closed kind takes no
- * new sessions; existing sessions are still delivered.
+ * Session kinds are replicated state, so that applying depends on the log and not on a node's
+ * configuration. A node *names* (declares) the kinds in its configuration. This adds or updates
+ * those kinds, and *closes* omitted kinds that no other node has named. A kind that another node
+ * has named can be closed only by a command. A closed kind accepts no new sessions, but its
+ * existing sessions are still delivered.
  *
- * A client may *create* a kind too. No node's start closes such a kind, but while a node names it,
- * it has that node's settings.
+ * A client may also *create* a kind. Starting a node never closes such a kind, but while a node
+ * names it, that node's settings apply.
  *
  *     key of a row     u32 number of the kind
- *     body of a row    f64 delay, f64 spread, f64 greatest number of repeats, f64 greatest bytes,
+ *     body of a row    f64 delay, f64 spread, f64 maximum repeats, f64 maximum bytes,
  *                      f64 silence, u8 flags (1 closed, 2 named, 4 created), [f64 node], name
  *
- * `node` is the only node that has named the kind, or {@link severalNodes}. Rows of released
- * versions have none: the first node that names kinds takes them over. Nor has a created kind that
- * no node names.
+ * `node` is the only node that has named the kind, or {@link severalNodes}. It is absent from a
+ * created kind that no node names. It is also absent from rows written by released versions; the
+ * first node that names its kinds adopts those rows.
  *
  * Two rows may share a name: after a renumbering, the closed old kind keeps its sessions.
  */
@@ -32,7 +33,7 @@ const tableId = 9;
 const keyBytes = 4;
 const flagsAt = 40;
 const flags = { closed: 1, named: 2, created: 4 } as const;
-/** In the place of a node's id, which is never 0. */
+/** Stored instead of a node id (never 0) when several nodes have named the kind. */
 const severalNodes = 0;
 
 export interface Kind extends KindSettings {
@@ -40,14 +41,14 @@ export interface Kind extends KindSettings {
 }
 
 interface KindRow extends Kind {
-  /** The only node that has named it, or {@link severalNodes}; `undefined` in released rows. */
+  /** The only node that has named the kind, {@link severalNodes}, or `undefined` if none has. */
   readonly node: number | undefined;
   readonly isCreated: boolean;
 }
 
 /**
- * Kinds in the body of an operation: u16 count, for each u32 number, f64 delay, f64 spread, f64
- * repeats, f64 bytes, f64 silence, u8 bytes of the name, name.
+ * Encodes kinds in an operation's body: u16 count, then for each kind u32 number, f64 delay, f64
+ * spread, f64 repeats, f64 bytes, f64 silence, u8 bytes of the name, name.
  */
 export function encodeKinds(writer: OperationWriter, kinds: readonly KindSettings[]): void {
   writer.u16(kinds.length);
@@ -84,7 +85,7 @@ export function decodeKinds(operation: OperationReader): KindSettings[] {
 export class KindRows {
   readonly #table: Table;
   readonly #byNumber = new Map<number, KindRow>();
-  /** Numbers of the kinds of a name, rising. */
+  /** Maps a name to the numbers of its kinds, in ascending order. */
   readonly #numbers = new Map<string, number[]>();
   readonly #key = Buffer.alloc(keyBytes);
 
@@ -104,9 +105,9 @@ export class KindRows {
     return inAllPartitions(this.#table);
   }
 
-  /** A kind that sessions have: it is there. */
+  /** Returns the kind with this number, which must exist. */
   of(number: number): Kind {
-    return must(this.#byNumber.get(number), "a session has a kind that is not there");
+    return must(this.#byNumber.get(number), "a session refers to an unknown kind");
   }
 
   /** Whether the sessions of this kind are the runs of a workflow. */
@@ -114,12 +115,12 @@ export class KindRows {
     return workflowOfKind(this.#byNumber.get(number)?.name ?? "") !== undefined;
   }
 
-  /** Numbers of the kinds of this name, rising; none if there is no such kind. */
+  /** Returns the numbers of the kinds with this name in ascending order, or an empty list. */
   numbersOf(name: string): readonly number[] {
     return this.#numbers.get(name) ?? [];
   }
 
-  /** The kind that new sessions of this name have, or else a closed one. */
+  /** Returns the open kind with this name, or a closed one if none is open. */
   forNew(name: string): KindRow | undefined {
     let found: KindRow | undefined;
     for (const number of this.numbersOf(name)) {
@@ -129,21 +130,21 @@ export class KindRows {
     return found;
   }
 
-  /** All, by number. */
+  /** Returns all kinds, sorted by number. */
   all(): KindRow[] {
     return [...this.#byNumber.values()].sort((a, b) => a.number - b.number);
   }
 
-  /** Whether {@link name} would change anything, apart from forgetting closed kinds. */
+  /** Whether {@link name} would change anything, apart from pruning closed kinds. */
   differ(node: number, configured: readonly KindSettings[]): boolean {
     const kinds = this.#nameable(configured);
     return (
-      this.#leftOut(node, kinds).length > 0 ||
+      this.#omitted(node, kinds).length > 0 ||
       kinds.some((kind) => !this.#has(this.#named(node, kind)))
     );
   }
 
-  /** A node names its kinds. Unused closed kinds are forgotten when there are too many. */
+  /** Applies a node's configured kinds. Prunes unused closed kinds when there are too many. */
   name(
     node: number,
     configured: readonly KindSettings[],
@@ -151,23 +152,30 @@ export class KindRows {
   ): void {
     const kinds = this.#nameable(configured);
     const named = kinds.map((kind) => this.#named(node, kind));
-    for (const row of this.#leftOut(node, kinds)) {
-      const heir = kinds.find(({ name }) => name === row.name);
+    for (const row of this.#omitted(node, kinds)) {
+      const successor = kinds.find(({ name }) => name === row.name);
       if (!row.isCreated) this.#put({ ...row, closed: true });
-      else if (heir === undefined) this.#put({ ...row, node: undefined });
-      // The configuration has another number, and its settings hold for the older sessions too.
-      else this.#put({ ...row, ...heir, number: row.number, closed: true, isCreated: false });
+      else if (successor === undefined) this.#put({ ...row, node: undefined });
+      // The configuration renumbers this kind. Its settings also apply to the older sessions.
+      else this.#put({ ...row, ...successor, number: row.number, closed: true, isCreated: false });
     }
     for (const row of named) if (!this.#has(row)) this.#put(row);
-    this.#forgetClosed(isUsed);
+    this.#pruneClosed(isUsed);
   }
 
-  /** A client creates a kind, or opens a closed one. The count is 1 unless it was open already. */
+  /**
+   * Creates a kind for a client, or reopens a closed one. The count is 0 if it was already open.
+   */
   create(kind: KindSettings, alters: boolean, isUsed: (number: number) => boolean): Outcome {
     const known = this.forNew(kind.name);
     if (known?.closed === false) {
-      const takes = alters && known.node === undefined;
-      const row = { ...known, ...(takes ? kind : {}), number: known.number, isCreated: true };
+      const appliesSettings = alters && known.node === undefined;
+      const row = {
+        ...known,
+        ...(appliesSettings ? kind : {}),
+        number: known.number,
+        isCreated: true,
+      };
       if (!this.#has(row)) this.#put(row);
       return { kind: "count", count: 0 };
     }
@@ -177,7 +185,7 @@ export class KindRows {
     if (this.all().filter(({ closed }) => !closed).length >= limits.kindsMaxCount)
       return tooManyKinds(kind.name);
     this.#put({ ...kind, number, closed: false, node: undefined, isCreated: true });
-    this.#forgetClosed(isUsed);
+    this.#pruneClosed(isUsed);
     return { kind: "count", count: 1 };
   }
 
@@ -193,7 +201,7 @@ export class KindRows {
     for (const kind of this.all()) this.#put({ ...kind, node: undefined });
   }
 
-  /** Sets these kinds and closes all others. For the logs of released versions. */
+  /** Sets these kinds and closes all others. Only used to replay logs of released versions. */
   set(kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
     const numbers = new Set(kinds.map(({ number }) => number));
     for (const kind of this.all())
@@ -202,16 +210,18 @@ export class KindRows {
       const row = { ...kind, closed: false, node: undefined, isCreated: false };
       if (!this.#has(row)) this.#put(row);
     }
-    this.#forgetClosed(isUsed);
+    this.#pruneClosed(isUsed);
   }
 
-  /** A configured kind with a workflow's number would rename that kind, and orphan its runs. */
+  /**
+   * Skips kinds that have a workflow's number, which would rename that kind and orphan its runs.
+   */
   #nameable(kinds: readonly KindSettings[]): KindSettings[] {
     return kinds.filter(({ number }) => !this.isWorkflow(number));
   }
 
   /** Open kinds missing from `kinds` that this node alone has named, or has now renumbered. */
-  #leftOut(node: number, kinds: readonly KindSettings[]): KindRow[] {
+  #omitted(node: number, kinds: readonly KindSettings[]): KindRow[] {
     return this.all().filter(
       (row) =>
         !row.closed &&
@@ -222,23 +232,23 @@ export class KindRows {
     );
   }
 
-  /** The row of a kind once this node has named it. */
+  /** Returns the row that a kind has after this node names it. */
   #named(node: number, kind: KindSettings): KindRow {
     const known = this.#byNumber.get(kind.number);
-    const isOthers =
+    const isNamedByOther =
       known !== undefined && !known.closed && known.node !== undefined && known.node !== node;
     const isCreated = known?.isCreated === true || this.forNew(kind.name)?.isCreated === true;
-    return { ...kind, closed: false, node: isOthers ? severalNodes : node, isCreated };
+    return { ...kind, closed: false, node: isNamedByOther ? severalNodes : node, isCreated };
   }
 
-  #forgetClosed(isUsed: (number: number) => boolean): void {
+  #pruneClosed(isUsed: (number: number) => boolean): void {
     const closed = this.all().filter((kind) => kind.closed);
-    let tooMany = closed.length - limits.kindsMaxCount;
+    let excess = closed.length - limits.kindsMaxCount;
     for (const { number } of closed) {
-      if (tooMany <= 0) break;
+      if (excess <= 0) break;
       if (isUsed(number)) continue;
       this.#table.remove(this.#keyOf(number), 0, keyBytes);
-      tooMany--;
+      excess--;
     }
   }
 

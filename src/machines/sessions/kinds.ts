@@ -1,24 +1,26 @@
-/** Session kinds as configured. A kind's number identifies it for ever; its name may change. */
+/**
+ * The settings of session kinds. A kind's number identifies it permanently; its name may change.
+ */
 import { checksum } from "../../base/checksum.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { isWorkflowName, workflowOfKind } from "../../protocol/workflow-names.ts";
 
-/** Greatest number of a kind: 32 bits, as a kind of mpy6a has. */
+/** The maximum kind number: 32 bits, as in mpy6a. */
 export const kindNumberMax = 0xffff_ffff;
 
 export interface KindSettings {
   /** 1 to 64 characters of printable ASCII (33 to 126) without commas. */
   readonly name: string;
-  /** 0 to 4,294,967,295; no other kind's. Sessions remember it. */
+  /** A unique number from 0 to 4,294,967,295. Sessions refer to their kind by this number. */
   readonly number: number;
   /** The default delay of a stored session, in ms. */
   readonly delayMs: number;
-  /** The most jitter added to it, in ms, so that sessions that failed together return apart. */
+  /** The maximum jitter added to the delay, in ms, to spread out sessions that failed together. */
   readonly spreadMs: number;
-  /** Deliveries after which a session that is put off again is dead; 0 = never. */
+  /** The number of deliveries after which storing a session makes it dead; 0 = unlimited. */
   readonly maxRepeats: number;
-  /** Bytes of all records of one session, at most. */
+  /** The maximum total size of one session's records, in bytes. */
   readonly maxBytes: number;
   /** How long its owner may be silent before an active session counts as hung, in ms. */
   readonly silenceMs: number;
@@ -33,27 +35,29 @@ export const kindDefaults = {
   silenceMs: limits.silenceDefaultMs,
 } as const satisfies Omit<KindSettings, "name" | "number">;
 
-/** A kind as a program defines it. Its default number is derived from its name. */
+/** Completes the settings of a client-defined kind. The default number is derived from the name. */
 export function kindOfClient(name: string, settings: Partial<KindSettings>): KindSettings {
   const number = settings.number ?? checksum(Buffer.from(name, "utf8"));
   return { ...kindDefaults, ...settings, name, number };
 }
 
-const nameForm = /^[\x21-\x2b\x2d-\x7e]+$/;
+const namePattern = /^[\x21-\x2b\x2d-\x7e]+$/;
 
-/** Whether a text can be the name of a kind. */
+/** Whether the value is a valid kind name. */
 export function isKindName(name: unknown): name is string {
-  return typeof name === "string" && name.length <= limits.kindNameMaxBytes && nameForm.test(name);
+  return (
+    typeof name === "string" && name.length <= limits.kindNameMaxBytes && namePattern.test(name)
+  );
 }
 
-/** Whether a take may name it: the worker of a workflow takes its runs as sessions. */
+/** Whether a take may use this name. Workflow kinds qualify: workers take runs as sessions. */
 export function isTakenKindName(name: unknown): name is string {
   return isKindName(name) || (typeof name === "string" && isWorkflowName(workflowOfKind(name)));
 }
 
 /** An error in a kind's settings. */
 export interface KindProblem {
-  /** Its name; "" where all kinds together are wrong. */
+  /** The kind's name, or "" if the problem concerns the whole list of kinds. */
   readonly kind: string;
   readonly field: keyof KindSettings | "";
   readonly text: string;
@@ -68,11 +72,11 @@ const ranges: readonly (readonly [keyof typeof kindDefaults | "number", number, 
   ["silenceMs", limits.silenceMinMs, limits.delayMaxMs],
 ];
 
-/** All problems of a configuration's kinds; none if it can be used. */
+/** Returns all problems with the configured kinds. An empty list means that they are valid. */
 export function checkKinds(kinds: readonly KindSettings[]): KindProblem[] {
   const problems: KindProblem[] = [];
   if (kinds.length > limits.kindsMaxCount) {
-    const text = `there are ${kinds.length} kinds of sessions; the limit is ${limits.kindsMaxCount}`;
+    const text = `there are ${kinds.length} session kinds; the limit is ${limits.kindsMaxCount}`;
     problems.push({ kind: "", field: "", text });
   }
   const byNumber = new Map<number, string>();
@@ -80,7 +84,7 @@ export function checkKinds(kinds: readonly KindSettings[]): KindProblem[] {
   for (const kind of kinds) {
     const { name, number } = kind;
     if (!isKindName(name)) {
-      const text = `the name of a kind is ${shown(name)}; it must be 1 to ${limits.kindNameMaxBytes} characters of printable ASCII without blanks and commas`;
+      const text = `the name of a kind is ${shown(name)}; it must be 1 to ${limits.kindNameMaxBytes} printable ASCII characters without spaces or commas`;
       problems.push({ kind: name, field: "name", text });
     }
     if (names.has(name))

@@ -1,20 +1,20 @@
 /**
- * The due time of a stored session: an absolute log time, computed from the batch's time and seed.
- * So a replay of the log gives the same times, on any node and however late.
+ * Computes the due time of a stored session as an absolute log time, from the batch's time and
+ * seed. Replaying the log therefore produces the same times on any node, at any later time.
  */
 import type { Moment } from "../machine.ts";
 import type { Kind } from "./kind-rows.ts";
 
-/** Due times are whole seconds, so sessions of one second return in the order of storing. */
+/** Due times are whole seconds, so sessions due in the same second return in the order stored. */
 const roundMs = 1_000;
 
-/** The log time `afterMs` after the moment, rounded up to a second; 0 = the moment itself. */
+/** Returns the log time `afterMs` after `moment`, rounded up to a second unless `afterMs` is 0. */
 export function dueAfter(moment: Moment, afterMs: number): number {
   if (afterMs === 0) return moment.timestamp;
   return Math.ceil((moment.timestamp + afterMs) / roundMs) * roundMs;
 }
 
-/** The kind's delay with its spread, for the session of this number. */
+/** Returns the kind's delay plus deterministic jitter for the given session. */
 export function kindDelayMs(kind: Kind, moment: Moment, session: number): number {
   if (kind.spreadMs === 0) return kind.delayMs;
   const part = mixed(moment.seed, moment.number, session) / 0x1_0000_0000;
@@ -33,8 +33,8 @@ function mixed(seed: number, number: number, session: number): number {
   return hash >>> 0;
 }
 
-/** As the time of a store: after the delay of the kind. */
+/** A special delay for a store: use the kind's default delay. */
 export const asKindSays = -1;
 
-/** As the time of a store: at once, and the delivery does not count. */
+/** A special delay for a store: the session is due immediately, and the delivery does not count. */
 export const notHandled = -2;

@@ -9,13 +9,13 @@ import { slotOf } from "../../placement/slots.ts";
 
 const digits = 16;
 /** The characters allowed in a tag; its length in bytes is checked separately. */
-const tagForm = /^[^}\p{Cc}]+$/u;
-const numberForm = /^[0-9a-f]{16}$/;
+const tagPattern = /^[^}\p{Cc}]+$/u;
+const numberPattern = /^[0-9a-f]{16}$/;
 
 export interface SessionId {
-  /** Number of the operation that opened it. */
+  /** The number of the operation that opened the session. */
   readonly number: number;
-  /** Without the braces. */
+  /** The tag, without its braces. */
   readonly tag: Buffer;
 }
 
@@ -26,11 +26,11 @@ export function sessionIdText(number: number, tag: string): string {
 /** Throws TrubaError BADSESSION. */
 export function parseSessionId(text: string): SessionId {
   if (typeof text !== "string")
-    throw new TrubaError("BADSESSION", `a session's id is a text, not ${typeof text}`);
+    throw new TrubaError("BADSESSION", `a session id must be a string, not ${typeof text}`);
   const numberStart = text.length - digits;
   const numberText = text.slice(Math.max(0, numberStart));
   const tag = tagBytes(text.slice(1, Math.max(1, numberStart - 1)));
-  const number = numberForm.test(numberText) ? Number.parseInt(numberText, 16) : -1;
+  const number = numberPattern.test(numberText) ? Number.parseInt(numberText, 16) : -1;
   if (
     tag === undefined ||
     text[0] !== "{" ||
@@ -40,7 +40,7 @@ export function parseSessionId(text: string): SessionId {
   )
     throw new TrubaError(
       "BADSESSION",
-      `${shown(text)} is not the id of a session: {tag} and ${digits} small hexadecimal digits`,
+      `${shown(text)} is not a session id; expected {tag} followed by ${digits} lower-case hexadecimal digits`,
     );
   return { number, tag };
 }
@@ -50,7 +50,7 @@ export function sessionSlot(text: string): number {
   return slotOf(parseSessionId(text).tag);
 }
 
-/** Bytes of a tag that a request names. Throws TrubaError BADVALUE. */
+/** Validates a request's tag and returns its bytes. Throws TrubaError BADVALUE. */
 export function checkedTag(tag: string): Buffer {
   const bytes = typeof tag === "string" ? tagBytes(tag) : undefined;
   if (bytes !== undefined) return bytes;
@@ -60,9 +60,9 @@ export function checkedTag(tag: string): Buffer {
   );
 }
 
-/** `undefined` if the text cannot be a tag, or cannot be encoded as UTF-8. */
+/** Returns the tag as UTF-8, or `undefined` if it is not a valid tag or not valid Unicode. */
 function tagBytes(tag: string): Buffer | undefined {
-  if (tag.length > limits.tagMaxBytes || !tagForm.test(tag)) return undefined;
+  if (tag.length > limits.tagMaxBytes || !tagPattern.test(tag)) return undefined;
   const bytes = Buffer.from(tag, "utf8");
   return bytes.length > limits.tagMaxBytes || bytes.toString("utf8") !== tag ? undefined : bytes;
 }

@@ -19,7 +19,7 @@ const noSessions: SessionTotals = { active: 0, stored: 0, dead: 0 };
 const states: readonly SessionState[] = ["active", "stored", "dead"];
 
 /** Sessions of one kind. */
-interface OfKind {
+interface KindIndex {
   readonly active: NumberSet;
   readonly stored: NumberSet;
   readonly dead: NumberSet;
@@ -29,13 +29,13 @@ interface OfKind {
 
 export class SessionIndex {
   readonly #rows: SessionRows;
-  /** When active ones count as hung, with their numbers. */
+  /** Rows of (silence deadline, session number) for active sessions. */
   readonly silences = new SortedRows(2);
   readonly holdings = new Holdings();
   readonly totals = { active: 0, stored: 0, dead: 0 };
-  /** Kinds that have any. */
-  readonly #kinds = new Map<number, OfKind>();
-  /** A session was stored, or is stored for another time. */
+  /** Has an entry only for kinds that have sessions. */
+  readonly #kinds = new Map<number, KindIndex>();
+  /** Called when a session is stored, or when a stored session's due time changes. */
   onStored: (() => void) | undefined;
 
   constructor(rows: SessionRows) {
@@ -47,7 +47,7 @@ export class SessionIndex {
     this.#rows.each((address) => this.#change(0, address));
   }
 
-  /** Stored sessions of a kind by due time, epoch and number; `undefined`: there are none. */
+  /** Returns a kind's stored sessions by due time, epoch and number, or `undefined` if none. */
   storedOf(kind: number): SortedRows | undefined {
     const order = this.#kinds.get(kind)?.order;
     return order === undefined || order.size === 0 ? undefined : order;
@@ -57,7 +57,7 @@ export class SessionIndex {
     return this.#kinds.has(kind);
   }
 
-  /** Sessions of a kind, by state. */
+  /** Counts a kind's sessions by state. */
   totalsOf(kind: number): SessionTotals {
     const found = this.#kinds.get(kind);
     if (found === undefined) return noSessions;
@@ -89,7 +89,7 @@ export class SessionIndex {
 
   #change(before: number, after: number): void {
     const rows = this.#rows;
-    // An active one stays in the same hands within an epoch.
+    // An active session keeps its owner as long as its epoch does not change.
     const stays =
       before !== 0 &&
       after !== 0 &&
@@ -135,7 +135,7 @@ export class SessionIndex {
     if (!isDetached(owner)) this.holdings.add(owner, number);
   }
 
-  #ofKind(kind: number): OfKind {
+  #ofKind(kind: number): KindIndex {
     const known = this.#kinds.get(kind);
     if (known !== undefined) return known;
     const made = {
@@ -154,7 +154,7 @@ export class SessionIndex {
   }
 }
 
-/** The order whose first session goes first; `undefined` if all are empty. */
+/** Returns the index whose first session is due earliest, or `undefined` if all are empty. */
 export function firstOf(orders: readonly SortedRows[]): SortedRows | undefined {
   let first: SortedRows | undefined;
   for (const order of orders)

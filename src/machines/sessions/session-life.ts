@@ -1,4 +1,4 @@
-/** The changes in the life of one session. `sessions.ts` reads operations and checks the epoch. */
+/** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
@@ -22,21 +22,21 @@ export interface Opening {
   readonly kind: string;
   readonly tag: string;
   readonly data?: Buffer | undefined;
-  /** Default: nobody. */
+  /** By default the session is detached. */
   readonly owner?: Owner;
-  /** With it the session begins stored, and is due after this time. */
+  /** If set, the session starts in the stored state, and is due after this delay. */
   readonly afterMs?: number | undefined;
   readonly traceparent?: string;
 }
 
-/** The body of the operation `turn`. */
+/** The body of a `turn` operation. */
 export interface Turn {
   readonly records: readonly Buffer[];
   readonly replaces: boolean;
   readonly next: NonNullable<RequestOf<"session.turn">["next"]>;
   readonly afterMs: number;
   readonly reason: string;
-  /** Signals that the owner has seen; Infinity if it does not say. */
+  /** The number of signals that the owner has seen, or Infinity if it did not specify one. */
   readonly seen: number;
 }
 
@@ -79,12 +79,12 @@ export class SessionLife {
   append(session: SessionRow, record: Buffer, moment: Moment): Result {
     return (
       this.#overflow(session, session, [record]) ??
-      this.#put("appended", this.#withRecord(this.#alive(session, moment), record))
+      this.#put("appended", this.#withRecord(this.#touched(session, moment), record))
     );
   }
 
   replace(session: SessionRow, record: Buffer, moment: Moment): Result {
-    const emptied = { ...this.#alive(session, moment), recordsCount: 0, bytes: 0 };
+    const emptied = { ...this.#touched(session, moment), recordsCount: 0, bytes: 0 };
     const refusal = this.#overflow(session, emptied, [record]);
     if (refusal !== undefined) return refusal;
     this.#tables.records.drop(session.number, 1, session.recordsCount);
@@ -92,16 +92,16 @@ export class SessionLife {
   }
 
   touch(session: SessionRow, moment: Moment): SessionOutcome {
-    return this.#put("touched", this.#alive(session, moment));
+    return this.#put("touched", this.#touched(session, moment));
   }
 
-  /** Its owner has done its work. */
+  /** Deletes a session that its owner has completed. */
   finish(session: SessionRow): SessionOutcome {
     this.#count("done", session.kind);
     return this.delete(session);
   }
 
-  /** With `keepsRecords` the caller takes the records over, and must drop them later. */
+  /** With `keepsRecords`, the records remain, and the caller must drop them later. */
   delete(session: SessionRow, { keepsRecords = false } = {}): SessionOutcome {
     const { records, notes, rows } = this.#tables;
     if (!keepsRecords) records.drop(session.number, 0, session.recordsCount);
@@ -110,7 +110,7 @@ export class SessionLife {
     return outcomeOf("deleted", { ...session, dueAtMs: 0, recordsCount: 0, bytes: 0 });
   }
 
-  /** Anybody removes it. */
+  /** Removes a session at the request of any client, and notifies its owner. */
   remove(session: SessionRow): void {
     const { owner, epoch } = session;
     this.#tables.context.notices.add(owner, { type: "removed", session: idOf(session), epoch });
@@ -128,31 +128,32 @@ export class SessionLife {
     if (turn.records.length > 0) {
       const refusal = this.#overflow(session, written, turn.records);
       if (refusal !== undefined) return refusal;
-      // Progress: of all its deliveries, only the present one still counts.
+      // The session made progress, so only the current delivery counts towards its repeat limit.
       written = { ...written, repeats: Math.min(session.repeats, 1) };
       notes.setFailures(number, 0);
     }
     if (turn.replaces) records.drop(number, 0, session.recordsCount);
     written = this.#withRecords(written, turn.records);
-    if (turn.next === "hold") return this.#put("appended", this.#alive(written, moment));
+    if (turn.next === "hold") return this.#put("appended", this.#touched(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
     if (turn.next !== "sleep") this.#count("failed", session.kind);
     notes.setText(number, "reason", turn.reason);
     notes.setFailures(number, turn.next === "retry" ? notes.failures(number) + 1 : 0);
     const dueAtMs = moment.timestamp + turn.afterMs;
-    if (turn.next === "retry") return this.#leave(written, dueAtMs, moment);
-    if (turn.next === "sleep") return this.#leave({ ...written, repeats: 0 }, dueAtMs, moment);
+    if (turn.next === "retry") return this.#endDelivery(written, dueAtMs, moment);
+    if (turn.next === "sleep")
+      return this.#endDelivery({ ...written, repeats: 0 }, dueAtMs, moment);
     const dead = this.#withRecords(written, notes.takeSignals(number) ?? []);
     return this.#die({ ...dead, epoch: moment.number, owner: detached });
   }
 
-  /** It is stored, and its delivery does not count. */
+  /** Stores the session without counting its delivery. */
   release(session: SessionRow, moment: Moment, afterMs = 0): SessionOutcome {
     const repeats = Math.max(0, session.repeats - 1);
-    return this.#leave({ ...session, repeats }, moment.timestamp + afterMs, moment);
+    return this.#endDelivery({ ...session, repeats }, moment.timestamp + afterMs, moment);
   }
 
-  /** Its owner puts it off. `reason` replaces the last one; it is empty if nothing failed. */
+  /** Stores a session for its owner. `reason` replaces the last error; empty if nothing failed. */
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
     if (afterMs === notHandled) return this.release(session, moment);
     this.#tables.notes.setText(session.number, "reason", reason);
@@ -161,20 +162,21 @@ export class SessionLife {
     return this.putOff(session, afterMs, moment);
   }
 
-  /** Out of its owner's hands for `afterMs`, which may be {@link asKindSays}; or it is dead. */
+  /** Postpones the session by `afterMs` (or {@link asKindSays}). It dies at its repeat limit. */
   putOff(session: SessionRow, afterMs: number, moment: Moment, cause?: string): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
     const delayMs = afterMs === asKindSays ? kindDelayMs(kind, moment, session.number) : afterMs;
     if (cause !== undefined) this.#count("failed", session.kind);
-    const outcome = this.#leave(session, dueAfter(moment, delayMs), moment, cause);
+    const outcome = this.#endDelivery(session, dueAfter(moment, delayMs), moment, cause);
     if (outcome.status === "dead" && this.#tables.kinds.isWorkflow(session.kind))
       this.#tables.runs().died(session.number, moment);
     return outcome;
   }
 
   /**
-   * Wakes a stored session. An active one keeps the signal until it is put off, so that its owner
-   * can neither sleep through the signal nor replace a record that it has not seen.
+   * Wakes a stored session. For an active session, the signal stays pending until the session is
+   * stored. The owner can therefore neither sleep through a signal nor replace a record it has not
+   * seen.
    */
   signal(session: SessionRow, record: Buffer | undefined, moment: Moment): Result {
     const refusal = record && this.#overflow(session, session, [record]);
@@ -223,35 +225,40 @@ export class SessionLife {
     };
   }
 
-  /** Ends a delivery. A waiting signal wakes the session; at its repeat limit it dies instead. */
-  #leave(session: SessionRow, dueAtMs: number, moment: Moment, cause?: string): SessionOutcome {
+  /** Ends a delivery. A pending signal wakes the session; otherwise it dies at its repeat limit. */
+  #endDelivery(
+    session: SessionRow,
+    dueAtMs: number,
+    moment: Moment,
+    cause?: string,
+  ): SessionOutcome {
     const { maxRepeats } = this.#tables.kinds.of(session.kind);
-    const away = { ...session, epoch: moment.number, owner: detached };
+    const unowned = { ...session, epoch: moment.number, owner: detached };
     const signals = this.#tables.notes.takeSignals(session.number);
-    if (signals !== undefined) return this.#wake(away, signals, moment.timestamp);
-    if (maxRepeats > 0 && session.repeats >= maxRepeats) return this.#die(away, cause);
-    return this.#put("stored", { ...away, state: "stored", dueAtMs });
+    if (signals !== undefined) return this.#wake(unowned, signals, moment.timestamp);
+    if (maxRepeats > 0 && session.repeats >= maxRepeats) return this.#die(unowned, cause);
+    return this.#put("stored", { ...unowned, state: "stored", dueAtMs });
   }
 
   /** From feature level 2 on, a dead session always has a last error. */
   #die(session: SessionRow, cause?: string): SessionOutcome {
     const { notes, context } = this.#tables;
     if (context.level() >= 2) {
-      const otherwise = `it was given up after ${session.repeats} deliveries`;
-      const reason = cause ?? notes.text(session.number, "reason") ?? otherwise;
+      const defaultReason = `it was given up after ${session.repeats} deliveries`;
+      const reason = cause ?? notes.text(session.number, "reason") ?? defaultReason;
       notes.setText(session.number, "reason", reason);
     }
     return this.#put("dead", { ...session, state: "dead", dueAtMs: 0 });
   }
 
-  /** Stored with more records, and with its repeats counted anew. */
+  /** Appends the records, stores the session, and resets its repeat and failure counts. */
   #wake(session: SessionRow, records: readonly Buffer[], dueAtMs: number): SessionOutcome {
     const longer = this.#withRecords(session, records);
     this.#tables.notes.setFailures(session.number, 0);
     return this.#put("stored", { ...longer, state: "stored", dueAtMs, repeats: 0 });
   }
 
-  /** The refusal if records have no room beside those that are `kept` and those of signals. */
+  /** Returns an error if `added`, `kept` and the pending signals together exceed a limit. */
   #overflow(
     session: SessionRow,
     kept: RecordsSize,
@@ -279,8 +286,8 @@ export class SessionLife {
     return { ...session, recordsCount: recordsCount + 1, bytes: bytes + record.length };
   }
 
-  /** Its silence begins anew. */
-  #alive(session: SessionRow, moment: Moment): SessionRow {
+  /** Restarts the session's silence timeout. */
+  #touched(session: SessionRow, moment: Moment): SessionRow {
     const { silenceMs } = this.#tables.kinds.of(session.kind);
     return { ...session, dueAtMs: moment.timestamp + silenceMs };
   }

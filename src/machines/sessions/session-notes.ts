@@ -1,12 +1,12 @@
 /**
- * Notes beside a session, in rows of their own: a session without them costs nothing more.
+ * Optional session data, kept in separate rows so that it costs nothing when absent.
  *
  *     key of a row     f64 number of the session, u32 place
- *     place 0          its traceparent, as text
- *           1          the reason of its last failure, as text
- *           2          it was signalled while active: u32 records that wait, u32 their bytes
+ *     place 0          the traceparent, as text
+ *           1          the reason for the last failure, as text
+ *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records
- *           65,535     f64 deliveries in a row that ended with a retry (feature level 2)
+ *           65,535     f64 consecutive deliveries that ended with a retry (feature level 2)
  *           65,536 …   f64 log time of each of those signals (feature level 2)
  */
 import { must } from "../../base/assert.ts";
@@ -32,7 +32,7 @@ export interface RecordsSize {
   readonly bytes: number;
 }
 
-const nothing: RecordsSize = { recordsCount: 0, bytes: 0 };
+const noRecords: RecordsSize = { recordsCount: 0, bytes: 0 };
 
 export class SessionNotes {
   readonly #rows: SessionRecords;
@@ -55,10 +55,10 @@ export class SessionNotes {
     else this.#rows.put(session, places[note], Buffer.from(text));
   }
 
-  /** Records of signals that wait for the session to leave its owner's hands. */
+  /** Returns the count and size of the signal records that are pending until the delivery ends. */
   waiting(session: number): RecordsSize {
     const row = this.#rows.get(session, places.signals);
-    if (row === undefined) return nothing;
+    if (row === undefined) return noRecords;
     return { recordsCount: row.readUInt32LE(0), bytes: row.readUInt32LE(4) };
   }
 
@@ -71,11 +71,11 @@ export class SessionNotes {
     else this.#putNumber(session, places.failures, count);
   }
 
-  /** Copies of the waiting signals. Those stored at feature level 1 have the time `otherwiseMs`. */
-  signals(session: number, otherwiseMs: number): WaitingSignal[] {
+  /** Copies the pending signals. Those stored at feature level 1 get the time `defaultMs`. */
+  signals(session: number, defaultMs: number): WaitingSignal[] {
     return Array.from({ length: this.waiting(session).recordsCount }, (_, i) => ({
       record: must(this.#rows.get(session, places.firstRecord + i)),
-      atMs: this.#number(session, places.firstTime + i) ?? otherwiseMs,
+      atMs: this.#number(session, places.firstTime + i) ?? defaultMs,
     }));
   }
 
@@ -91,7 +91,7 @@ export class SessionNotes {
     this.#rows.put(session, places.signals, row);
   }
 
-  /** Removes the signals and returns their records; `undefined`: there was no signal. */
+  /** Removes the signals and returns their records, or `undefined` if there was no signal. */
   takeSignals(session: number): Buffer[] | undefined {
     const { recordsCount } = this.waiting(session);
     if (!this.#rows.maybeRemove(session, places.signals)) return undefined;

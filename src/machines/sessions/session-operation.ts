@@ -1,15 +1,15 @@
 /**
- * Requests for sessions as operations, checked completely, with the bytes of their bodies.
+ * Validates session requests and converts them to operations. The bodies are:
  *
  *     id               u8 bytes of the tag, tag, f64 number
  *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag,
  *                      u8 bytes of the kind, kind, [data]
- *     open             as new, with u8 bytes and a traceparent behind the owner;
- *                      with flag 4 it begins stored, and f64 after ms stands before the data
+ *     open             as new, with u8 bytes and a traceparent after the owner;
+ *                      with flag 4 it starts stored, and f64 after ms precedes the data
  *     append, replace  id, f64 epoch, data
  *     touch, delete    id, f64 epoch
  *     store            id, f64 epoch, f64 after ms
- *                      (-1 = as the kind says, -2 = at once, not handled), [reason]
+ *                      (-1 = the kind's delay, -2 = immediately and uncounted), [reason]
  *     signal           id, u8 flags (1 data), [data]
  *     signal of kind   u8 bytes of the kind, kind, then as signal
  *     remove           u8 bytes of the kind (0 = any), kind, id
@@ -20,7 +20,7 @@
  *     name kinds       f64 node, kinds: see kind-rows.ts
  *     close kind       u8 bytes of the kind, kind
  *
- * The owner comes first in `new`, where `once` skips it: a repeat may use another connection.
+ * The owner comes first in `new`, where `once` skips it: a retry may use another connection.
  */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
@@ -49,16 +49,16 @@ import { checkedTurn, writeTurn } from "./turn-operation.ts";
 
 export type SessionVerb = Extract<Verb, `session.${string}`>;
 
-/** Of {@link NewSession}: it has a first record. */
+/** A flag of {@link NewSession}: the operation includes a first record. */
 export const flagData = 1;
-/** Of {@link NewSession}: it belongs to nobody, whatever owner stands before. */
+/** A flag of {@link NewSession}: the session has no owner, regardless of the owner field. */
 export const flagDetached = 2;
-/** Of {@link NewSession}: it begins stored. */
+/** A flag of {@link NewSession}: the session starts in the stored state. */
 export const flagStored = 4;
 
 /**
- * The operation of a write, take or admin verb. `tag` is the default for a new session. Throws
- * TrubaError BADVALUE, BADSESSION or TOOLARGE; NOTSUPPORTED for a read.
+ * Builds the operation for a write, take or admin verb. `tag` is the default tag for a new session.
+ * Throws TrubaError BADVALUE, BADSESSION or TOOLARGE, or NOTSUPPORTED for a read.
  */
 export function sessionOperation<V extends SessionVerb>(
   verb: V,
@@ -96,15 +96,15 @@ export function sessionOperation<V extends SessionVerb>(
     case "session.get":
     case "session.list":
     case "session.kinds":
-      throw new TrubaError("NOTSUPPORTED", `${verb} reads; it is no operation of the log`);
+      throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
     default:
       return asked satisfies never;
   }
 }
 
 /**
- * Gives back a session that nobody has seen: it is due at once, as if it had never been taken.
- * Throws TrubaError as {@link sessionOperation}.
+ * Releases a session that no handler has seen. It becomes due immediately, as if it had never been
+ * taken. Throws the same errors as {@link sessionOperation}.
  */
 export function giveBackOperation(handle: SessionHandle): Operation {
   return new StoreOperation(handle, notHandled);
@@ -144,7 +144,7 @@ function removeOperation(request: RequestOf<"session.remove">): Operation {
   return { code: operationCodes.sessionRemove, slot: slotOf(id.tag), encode };
 }
 
-/** Every partition has the kinds, so each must have the operation. */
+/** Each partition stores all kinds, so the operation must be sent to every partition. */
 function createKindOperation(request: RequestOf<"session.createkind">): Operation {
   const { kind: name, alter, ...settings } = request;
   checkedKind("kind", name);
@@ -158,9 +158,9 @@ function createKindOperation(request: RequestOf<"session.createkind">): Operatio
   return { code: operationCodes.sessionCreateKind, slot: 0, encode };
 }
 
-/** A node names its kinds (see `kind-rows.ts`). They must have passed {@link checkKinds}. */
+/** Declares a node's kinds (see `kind-rows.ts`). They must have passed {@link checkKinds}. */
 export function kindsOperation(kinds: readonly KindSettings[], node: number): Operation {
-  assert(checkKinds(kinds).length === 0, "the kinds of sessions were not checked");
+  assert(checkKinds(kinds).length === 0, "the session kinds were not validated");
   const encode = (writer: OperationWriter): void => {
     writer.f64(node);
     encodeKinds(writer, kinds);
@@ -168,7 +168,7 @@ export function kindsOperation(kinds: readonly KindSettings[], node: number): Op
   return { code: operationCodes.sessionNameKinds, slot: 0, encode };
 }
 
-/** For every partition, too. */
+/** Like a create, this operation must be sent to every partition. */
 function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation {
   const name = checkedKind("kind", kind);
   const encode = (writer: OperationWriter): void => writer.short(name);
@@ -288,7 +288,7 @@ class TurnOperation extends HeldOperation {
 
 class TakeOperation implements Operation {
   readonly code = operationCodes.sessionTake;
-  /** It asks each partition that it is sent to. */
+  /** Unused for routing: a take applies to whichever partition it is sent to. */
   readonly slot = 0;
   readonly #owner: Owner;
   readonly #count: number;
@@ -300,7 +300,7 @@ class TakeOperation implements Operation {
     if (!Array.isArray(kinds) || kinds.length < 1 || kinds.length > limits.kindsMaxCount)
       throw new TrubaError(
         "BADVALUE",
-        `kinds must be a list of 1 to ${limits.kindsMaxCount} names of kinds`,
+        `kinds must be a list of 1 to ${limits.kindsMaxCount} kind names`,
       );
     this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind, isTakenKindName));
   }
@@ -328,7 +328,7 @@ function checkedKind(field: string, kind: unknown, isName = isKindName): Buffer 
   if (isName(kind)) return Buffer.from(kind, "latin1");
   throw new TrubaError(
     "BADVALUE",
-    `${field} has ${shown(kind)}; the name of a kind is 1 to ${limits.kindNameMaxBytes} characters of printable ASCII without blanks and commas`,
+    `invalid name ${shown(kind)} in ${field}; a kind name must be 1 to ${limits.kindNameMaxBytes} printable ASCII characters without spaces or commas`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** Reads of sessions, from the state as it is now. */
+/** Session reads, served from the current state. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -19,7 +19,7 @@ import type { SessionRow, SessionRows } from "./session-row.ts";
 
 export type SessionReadVerb = "session.get" | "session.list" | "session.kinds";
 
-/** The tables of the machine, and their index. */
+/** The session machine's tables and their index. */
 export interface SessionTables {
   readonly kinds: KindRows;
   readonly rows: SessionRows;
@@ -30,14 +30,14 @@ export interface SessionTables {
   readonly runs: () => RunLayer;
 }
 
-/** What the sessions machine needs of the layer above it, for the sessions that are runs. */
+/** The calls that the session machine makes to the workflow layer, for sessions that are runs. */
 export interface RunLayer {
-  /** Bytes that a delivery has beside the records. */
+  /** Returns the bytes that a delivery carries in addition to the session's records. */
   inboxBytes(number: number): number;
   delivered(number: number, moment: Moment): DeliveredRun;
-  /** The session has died because its owners were lost. */
+  /** Called when the session has died because it lost its owner too many times. */
   died(number: number, moment: Moment): void;
-  /** Also of a finished run, whose records outlive its session. */
+  /** Returns a run's slot. Also works for a finished run, whose records outlive its session. */
   slotOf(number: number): number;
 }
 
@@ -62,22 +62,22 @@ export function getSession(
   };
 }
 
-/** By number, behind that of `after`. Throws TrubaError BADVALUE, BADSESSION, NOKIND. */
+/** Lists sessions by number, starting after `after`. Throws BADVALUE, BADSESSION or NOKIND. */
 export function listSessions(
   { rows, kinds, index, notes }: SessionTables,
   { state, kind, tag, failed, createdBeforeMs = Infinity, after, count }: RequestOf<"session.list">,
 ): ResponseOf<"session.list"> {
   if (state !== undefined && !states.includes(state))
     throw new TrubaError("BADVALUE", `state is ${shown(state)}; it must be active, stored or dead`);
-  const most = checkedCount("count", count ?? listDefaultCount, 1, limits.listMaxCount);
-  const behind = after === undefined ? 0 : parseSessionId(after).number;
+  const maxCount = checkedCount("count", count ?? listDefaultCount, 1, limits.listMaxCount);
+  const afterNumber = after === undefined ? 0 : parseSessionId(after).number;
   const numbers =
     kind === undefined
       ? ordinaryKinds(kinds).map(({ number }) => number)
       : kindNumbers(kinds, kind);
   const tagBytes = tag === undefined ? undefined : checkedTag(tag);
   const sessions: SessionInfo[] = [];
-  index.each({ state, kinds: numbers }, behind, (number) => {
+  index.each({ state, kinds: numbers }, afterNumber, (number) => {
     if (failed === true && notes.text(number, "reason") === undefined) return true;
     const address = rows.find(number);
     if (tagBytes !== undefined && !rows.hasTag(address, tagBytes)) return true;
@@ -85,7 +85,7 @@ export function listSessions(
     // Numbers rise with log time, so no later session is older.
     if (session.openedAtMs >= createdBeforeMs) return false;
     sessions.push(infoOf(session, kinds, notes));
-    return sessions.length < most;
+    return sessions.length < maxCount;
   });
   return { sessions };
 }
@@ -106,7 +106,7 @@ export function kindNumbers(kinds: KindRows, name: string): readonly number[] {
   throw errorOf(noKind(shown(name)));
 }
 
-/** The verbs of sessions do not show the runs of workflows. */
+/** Excludes workflow kinds, because the session verbs do not show workflow runs. */
 function ordinaryKinds(kinds: KindRows): ReturnType<KindRows["all"]> {
   return kinds.all().filter(({ number }) => !kinds.isWorkflow(number));
 }

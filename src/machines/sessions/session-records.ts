@@ -1,5 +1,5 @@
 /**
- * Records of sessions: each a row of its own, so that adding one costs its own bytes only.
+ * Session records. Each is a separate row, so appending one does not rewrite the others.
  *
  *     key of a row     f64 number of the session, u32 place of the record in it, from 0
  *     body of a row    the record
@@ -16,12 +16,12 @@ export class SessionRecords {
   readonly #table: Table;
   readonly #key = Buffer.alloc(keyBytes);
 
-  /** `session-notes.ts` keeps another table of this form. */
+  /** `session-notes.ts` passes its own `tableId` for a second table with the same layout. */
   constructor(state: State, tableId = recordsTableId) {
     this.#table = state.addMovableTable(tableId);
   }
 
-  /** Records of all sessions. */
+  /** The number of records across all sessions. */
   get count(): number {
     return this.#table.count;
   }

@@ -1,4 +1,7 @@
-/** Errors of session operations. `once` stores the texts, so they depend on the state alone. */
+/**
+ * Errors of session operations. Their texts are stored under request ids and affect the digest, so
+ * they must depend only on the state and must never be reworded.
+ */
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
 import type { KindSettings } from "./kinds.ts";

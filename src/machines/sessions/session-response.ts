@@ -1,4 +1,4 @@
-/** Outcomes of operations on sessions as the responses of their verbs. */
+/** Converts the outcomes of session operations to responses. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
@@ -6,7 +6,7 @@ import type { ResponseOf } from "../../protocol/requests.ts";
 import type { Outcome, SessionOutcome } from "../outcome.ts";
 import type { SessionVerb } from "./session-operation.ts";
 
-/** `outcome` is that of an operation of the verb, and not an error. */
+/** `outcome` must come from an operation of this verb, and must not be an error. */
 export function sessionResponse<V extends SessionVerb>(verb: V, outcome: Outcome): ResponseOf<V>;
 export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
   switch (verb) {
@@ -58,7 +58,7 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
     case "session.get":
     case "session.list":
     case "session.kinds":
-      throw new TrubaError("NOTSUPPORTED", `${verb} reads; it has no outcome`);
+      throw new TrubaError("NOTSUPPORTED", `${verb} is a read and has no outcome`);
     default:
       return verb satisfies never;
   }
@@ -69,8 +69,5 @@ function hasChanged(outcome: Outcome): boolean {
 }
 
 function sessionOutcome(outcome: Outcome): SessionOutcome {
-  return must(
-    outcome.kind === "session" ? outcome : undefined,
-    "an operation on a session has the outcome of another",
-  );
+  return must(outcome.kind === "session" ? outcome : undefined, "expected a session outcome");
 }

@@ -1,5 +1,5 @@
 /**
- * Sessions as rows, without their records.
+ * The table of sessions. Their records are in a separate table.
  *
  *     key of a row     f64 number of the operation that opened the session
  *     body of a row    0  f64 epoch                  28  u32 repeats
@@ -10,7 +10,7 @@
  *                     42      tag, then the owner if it is active and not detached:
  *                             f64 node, f64 run, f64 connection
  *
- * `due` is log time in ms: when an active session counts as hung, or a stored session comes back.
+ * `due` is log time in ms: when an active session counts as hung, or a stored session is due.
  * It is 0 for a dead session.
  */
 import { must } from "../../base/assert.ts";
@@ -25,25 +25,25 @@ const tableId = 7;
 const keyBytes = 8;
 const tagStart = 42;
 
-/** In the order of their bytes. */
+/** A state is stored as its index in this list, so the order must not change. */
 const states = ["active", "stored", "dead"] as const satisfies readonly SessionState[];
 
 export interface SessionRow {
   readonly number: number;
-  /** Number of the operation that gave it to its owner, or that put it off. */
+  /** The number of the operation that last assigned the session to an owner or stored it. */
   readonly epoch: number;
   readonly dueAtMs: number;
   readonly openedAtMs: number;
-  /** Number of its kind. */
+  /** The number of the session's kind. */
   readonly kind: number;
-  /** How often it was taken. */
+  /** The number of deliveries that count towards the repeat limit. */
   readonly repeats: number;
   readonly recordsCount: number;
   readonly bytes: number;
   readonly state: SessionState;
-  /** Without the braces. */
+  /** The tag, without its braces. */
   readonly tag: string;
-  /** {@link detached} unless it is active and belongs to a connection. */
+  /** {@link detached} unless the session is active and belongs to a connection. */
   readonly owner: Owner;
 }
 
@@ -55,7 +55,7 @@ export class SessionRows {
     this.#table = state.addMovableTable(tableId);
   }
 
-  /** Told of every change, as `Table.onChange`. */
+  /** Called for every change. See `Table.onChange`. */
   set onChange(hook: ChangeHook) {
     this.#table.onChange = hook;
   }
@@ -68,12 +68,12 @@ export class SessionRows {
     this.#table.each(visit);
   }
 
-  /** Address of the row, or 0; good until the next change of the state. */
+  /** Returns the address of the row, or 0. It is valid until the state next changes. */
   find(number: number): number {
     return this.#table.find(this.#keyOf(number), 0, keyBytes);
   }
 
-  /** Whether the row has this tag: the id that names it is right. */
+  /** Whether the row has this tag. A session id must match both the number and the tag. */
   hasTag(address: number, tag: Buffer): boolean {
     const start = this.#body(address) + tagStart;
     const end = start + must(this.#buffer(address)[start - 1]);
@@ -145,7 +145,7 @@ export class SessionRows {
     };
   }
 
-  /** Puts the row in the place of the one with its number, if any. */
+  /** Inserts the session, or replaces the row with the same number. */
   put(session: SessionRow): void {
     const tag = Buffer.from(session.tag, "utf8");
     const owned = session.state === "active" && !isDetached(session.owner);

@@ -1,9 +1,9 @@
 /**
- * The sessions machine. A session collects records under one owner at a time, and is redelivered
- * until it is deleted (P4). It is
+ * The session state machine. A session collects records under one owner at a time, and is
+ * redelivered until it is deleted (P4). Its states are:
  *
- *     active   in the hands of an owner, until it deletes or stores it, falls silent, or is gone
- *     stored   until its due time, and then until somebody takes it
+ *     active   held until its owner deletes or stores it, falls silent or disconnects
+ *     stored   waiting for its due time, and then for a client to take it
  *     dead     kept after the repeat limit of its kind, until it is revived
  *
  * Each change of owner sets a new *epoch*, the operation's number, so the former owner is FENCED.
@@ -43,7 +43,7 @@ import { type SessionRow, SessionRows } from "./session-row.ts";
 import { readTurn } from "./turn-operation.ts";
 import { asKindSays } from "./repeat-time.ts";
 
-/** The holder of a run may keep it alive. A store or a turn only gives it back, uncounted. */
+/** The session operations allowed on a run. A store or turn only releases it, uncounted. */
 const codesForRuns: ReadonlySet<number> = new Set([
   operationCodes.sessionTouch,
   operationCodes.sessionStore,
@@ -70,7 +70,7 @@ export class SessionMachine implements TimedMachine, Holder {
     operationCodes.sessionSignalOfKind,
     operationCodes.sessionCreateKind,
   ];
-  /** A session was stored, revived or rescheduled. Runs during apply: only take a note. */
+  /** Called when a session is stored or rescheduled. Runs during apply, so it must defer work. */
   onReady: (() => void) | undefined;
   readonly #kinds: KindRows;
   readonly #rows: SessionRows;
@@ -91,23 +91,23 @@ export class SessionMachine implements TimedMachine, Holder {
       notes: new SessionNotes(state),
       index: this.#index,
       context,
-      runs: () => must(this.#runs, "the sessions machine has no layer for runs"),
+      runs: () => must(this.#runs, "the session machine has no workflow layer"),
     };
     this.#life = new SessionLife(this.#tables);
   }
 
-  /** The layer changes the sessions of workflows directly; the operations here refuse them. */
+  /** Attaches the workflow layer, which changes its own sessions directly, not by operations. */
   addLayer(runs: RunLayer): { readonly tables: SessionTables; readonly life: SessionLife } {
     this.#runs = runs;
     return { tables: this.#tables, life: this.#life };
   }
 
-  /** Sessions by state. */
+  /** Session counts by state. */
   get totals(): SessionTotals {
     return this.#index.totals;
   }
 
-  /** Sessions of the kinds of this name, by state. */
+  /** Counts the sessions of all kinds with this name, by state. */
   totalsOf(kind: string): SessionTotals {
     const sum = { active: 0, stored: 0, dead: 0 };
     for (const number of this.#kinds.numbersOf(kind)) {
@@ -130,7 +130,7 @@ export class SessionMachine implements TimedMachine, Holder {
     return next;
   }
 
-  /** Stored sessions of the kinds of this name that are due now; it may stop at `enough`. */
+  /** Counts the due sessions of all kinds with this name. Counting may stop at `enough`. */
   dueCount(kind: string, nowMs: number, enough?: number): number {
     let count = 0;
     for (const number of this.#kinds.numbersOf(kind))
@@ -138,19 +138,19 @@ export class SessionMachine implements TimedMachine, Holder {
     return count;
   }
 
-  /** Opens a session that is stored and due at once. Its number is that of the moment. */
+  /** Opens a session that is stored and due immediately. Its number is `moment.number`. */
   start(opening: Pick<Opening, "kind" | "tag" | "data">, moment: Moment): Outcome {
     return this.#life.open({ ...opening, afterMs: 0 }, moment);
   }
 
-  /** The outcome of a write by a session's owner, with the signals that wait for that owner. */
+  /** Adds the owner's pending signals to the outcome of its write. */
   withSignals(outcome: SessionOutcome): SessionOutcome {
     const address = this.#rows.find(parseSessionId(outcome.session).number);
     if (address === 0 || this.#rows.epoch(address) !== outcome.epoch) return outcome;
     return this.#withSignals(outcome, this.#rows.read(address));
   }
 
-  /** Whether the kinds change when this node names these. */
+  /** Whether declaring these kinds for this node would change the stored kinds. */
   kindsDiffer(kinds: readonly KindSettings[], node: number): boolean {
     return this.#kinds.differ(node, kinds);
   }
@@ -195,7 +195,7 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#index.silences.first();
   }
 
-  /** Sessions whose owner is silent for too long are stored for repeat. */
+  /** Stores the sessions whose owner has been silent for too long, so they are delivered again. */
   handleDue(moment: Moment, maxRows: number): number {
     const { silences } = this.#index;
     let rows = 0;
@@ -233,7 +233,7 @@ export class SessionMachine implements TimedMachine, Holder {
       this.#life.release(this.#rows.read(this.#rows.find(silences.first(1))), moment);
   }
 
-  /** The first node that names its kinds takes the existing ones over. */
+  /** Clears which node named each kind. The next node to name its kinds adopts them all. */
   forgetNodes(): void {
     this.#kinds.forgetNodes();
   }
@@ -269,12 +269,12 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   #open(operation: OperationReader, moment: Moment): Outcome {
-    const asker = readOwner(operation);
+    const requester = readOwner(operation);
     const traceparent =
       operation.code === operationCodes.sessionOpen ? text(operation, "latin1") : "";
     const flags = operation.u8();
     const hasData = (flags & flagData) !== 0;
-    const owner = (flags & flagDetached) === 0 ? asker : detached;
+    const owner = (flags & flagDetached) === 0 ? requester : detached;
     const tag = text(operation, "utf8");
     const kind = text(operation, "latin1");
     const afterMs = (flags & flagStored) === 0 ? undefined : operation.f64();
@@ -282,7 +282,7 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#life.open({ kind, tag, data, owner, afterMs, traceparent }, moment);
   }
 
-  /** Operations that name a session. Only those of its owner name an epoch too. */
+  /** Applies an operation on one session. Only operations by its owner also carry an epoch. */
   #applyToOne(operation: OperationReader, moment: Moment): Outcome {
     const { code } = operation;
     const removes = code === operationCodes.sessionRemove;

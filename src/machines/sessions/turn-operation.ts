@@ -1,8 +1,8 @@
 /**
- * The part of the operation `turn` that follows the session's id and epoch.
+ * Encodes the part of a `turn` operation that follows the session's id and epoch.
  *
- *     u8 what comes next (see `turnEnds`), u8 1 to replace the records, f64 after ms,
- *     f64 signals seen (Infinity = not said), u16 bytes, reason, u16 records, each u32 bytes, record
+ *     u8 next state (see `turnEnds`), u8 1 to replace the records, f64 after ms,
+ *     f64 signals seen (Infinity = not set), u16 bytes, reason, u16 records, each u32 bytes, record
  */
 import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
@@ -16,7 +16,7 @@ import type { OperationReader, OperationWriter } from "../operation.ts";
 import { checkRequest } from "../request-check.ts";
 import type { Turn } from "./session-life.ts";
 
-/** The ends that each option goes with. */
+/** The values of `next` with which each option is allowed. */
 const optionEnds: Readonly<Record<"afterMs" | "reason", readonly Turn["next"][]>> = {
   afterMs: ["sleep", "retry", "release"],
   reason: ["retry", "dead"],
@@ -28,7 +28,7 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   const { records = [], next = "hold", afterMs = 0, reason = "", seen = Infinity } = request;
   for (const name of ["afterMs", "reason"] as const) {
     if (request[name] === undefined || optionEnds[name].includes(next)) continue;
-    const text = `${name} goes with ${optionEnds[name].join(", ")}; next is ${next}`;
+    const text = `${name} requires next to be one of ${optionEnds[name].join(", ")}; got ${next}`;
     throw new TrubaError("BADVALUE", text);
   }
   const replaces = request.replace === true;
@@ -37,7 +37,7 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   return { ...checked, replaces, next, afterMs, seen };
 }
 
-/** The records of one turn. Throws TrubaError BADVALUE or TOOLARGE. */
+/** Validates the records of one turn. Throws TrubaError BADVALUE or TOOLARGE. */
 export function checkedRecords(records: readonly Uint8Array[]): Buffer[] {
   checkedCount("the number of records", records.length, 0, limits.sessionRecordsMaxCount);
   for (const { length } of records)

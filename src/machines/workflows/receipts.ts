@@ -1,15 +1,17 @@
 /**
- * Receipts make a run's atomic group happen once on a partition other than the run's own.
+ * Receipts ensure that a run's atomic group is applied only once on a partition other than the
+ * run's own.
  *
  *     key of a row     the receipt's text
  *     body of a row    f64 slot, f64 expiry (0 = none), f64 number of the operation, f64 1 = fence
  *
  * A worker sends the group with a deadline: a log time at which it held the run, plus a window.
- * Once the call is in the history, the receipt expires after that window too. So by the time it is
- * gone, every group that a stalled former worker may still send is past its deadline.
+ * Once the call is recorded in the history, the receipt is set to expire after the same window. By
+ * then, any group that a stalled former worker might still send is past its deadline.
  *
- * A worker that takes over an open call first sets a fence in the receipt's place, which refuses
- * groups with an earlier deadline. It can then record a failure or a cancel, and that stays true.
+ * A worker that takes over an unfinished call first writes a fence in place of the receipt. The
+ * fence rejects groups with an earlier deadline. The worker can then safely record a failure or a
+ * cancellation, because the former worker's group can no longer be applied.
  */
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
@@ -20,7 +22,7 @@ import type { TableSlots } from "../row-slots.ts";
 
 const tableId = 37;
 
-/** The index is the byte in the operation. */
+/** An action is encoded as its index in this list. */
 export const receiptActions = ["create", "expire", "fence"] as const;
 
 export interface Receipt {
@@ -32,7 +34,7 @@ export interface Receipt {
 
 export class Receipts {
   readonly #table: Table;
-  /** (expiry, number) → row address. */
+  /** Maps (expiry, operation number) to the row address. */
   readonly #expiries = new OrderedMap();
 
   constructor(state: State) {

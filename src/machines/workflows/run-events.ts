@@ -1,4 +1,4 @@
-/** Reports the starts and ends of runs, for metrics. They are not part of the state. */
+/** Reports the starts and ends of runs for metrics. These events are not replicated state. */
 import type { UndoList } from "../../state/undo-list.ts";
 
 export const runEnds = ["done", "failed", "cancelled"] as const;

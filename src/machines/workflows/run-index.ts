@@ -7,7 +7,7 @@ import type { IndexedRun } from "./run-row.ts";
 /** The runs of one workflow. */
 export interface RunsOfKind {
   readonly byState: Readonly<Record<RunState, NumberSet>>;
-  /** Finished runs that still have their history, by end and number. */
+  /** Finished runs that still have their history, sorted by end time and number. */
   readonly histories: SortedRows;
   historiesBytes: number;
 }

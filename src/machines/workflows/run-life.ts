@@ -1,9 +1,9 @@
 /**
- * The changes in the life of one run. Its session does the delivery:
+ * The state transitions of a workflow run. Each run is delivered to workers through a session:
  *
  *     running, waiting, blocked    the session is active or stored
  *     failed                       the session is dead
- *     done, cancelled              the session is gone; the run's row keeps the records for a time
+ *     done, cancelled              the session is deleted; its records stay until the run expires
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -48,16 +48,16 @@ export interface RunTables {
   readonly events: RunEvents;
 }
 
-/** The body of the operation `start`. */
+/** The body of a `start` operation. */
 export interface Start {
   readonly workflow: string;
-  /** Without one, the run gets the id of its session, which has this `tag`. */
+  /** If omitted, the run gets the id of its session, which is built from `tag`. */
   readonly id: string | undefined;
   readonly tag: string;
   /** JSON text. */
   readonly input: string | undefined;
   readonly inputChecksum: number;
-  /** 0 = the workflow's. */
+  /** 0 means the workflow's current version. */
   readonly version: number;
   readonly creates: boolean;
   /** The number of the parent run, or 0. */
@@ -65,7 +65,7 @@ export interface Start {
   readonly traceparent: string;
 }
 
-/** The body of the operation `turn`. */
+/** The body of a `turn` operation. */
 export interface RunTurn {
   readonly seen: number;
   readonly records: readonly Buffer[];
@@ -74,14 +74,14 @@ export interface RunTurn {
   readonly untilMs: number;
   /** JSON text. */
   readonly data: string | undefined;
-  /** 0 = as before. */
+  /** 0 keeps the current version. */
   readonly version: number;
   readonly isFinal: boolean;
 }
 
 type Result = RunOutcome | ErrorOutcome;
 
-/** What happens to the session at each end of a turn. A finished run's session is then deleted. */
+/** Maps each way to end a run's turn to its session's. A finished run's session is then deleted. */
 const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
   hold: "hold",
   release: "release",
@@ -97,7 +97,7 @@ const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
 const expiryRoundMs = 1_000;
 
 export class RunLife {
-  /** A run has failed, finished or gone. Runs during apply: only take a note. */
+  /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
   onEnd: ((name: RunName) => void) | undefined;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLife;
@@ -134,7 +134,7 @@ export class RunLife {
     return outcomeOf(this.#send(run, signal, moment), true);
   }
 
-  /** Only a worker knows what to undo, so the run gets a request. The inbox's limits exempt it. */
+  /** Requests cancellation, since only a worker knows what to undo. Ignores the inbox limits. */
   cancel(run: RunRow, moment: Moment): Result {
     if (isFinished(run) || run.cancelRequested) return outcomeOf(run, false);
     const open = run.state === "failed" ? this.#revive(run, moment) : run;
@@ -149,7 +149,7 @@ export class RunLife {
     return outcomeOf(this.#revive(run, moment), true);
   }
 
-  /** Returns how many rows went. */
+  /** Removes a run, and returns the number of rows removed. */
   remove(run: RunRow, moment: Moment): number {
     const { sessions, runs, notes } = this.#tables;
     if (isFinished(run)) sessions.records.drop(run.number, 0, run.recordsCount);
@@ -168,11 +168,11 @@ export class RunLife {
     const { runs, notes } = this.#tables;
     const before = must(runs.get(session.number));
     const { next } = turn;
-    const hasNews = before.sent > turn.seen;
+    const hasUnseenSignals = before.sent > turn.seen;
     const ends = next === "failed" || next === "done" || next === "cancelled" || next === "restart";
     // An unseen signal may be a cancel, which was acknowledged and must therefore take effect.
-    if (ends && hasNews) return signalled(session, before.sent, turn.seen);
-    const wakes = next === "restart" || (next === "waiting" && hasNews);
+    if (ends && hasUnseenSignals) return signalled(session, before.sent, turn.seen);
+    const wakes = next === "restart" || (next === "waiting" && hasUnseenSignals);
     const delayMs = Math.min(Math.max(0, turn.untilMs - moment.timestamp), limits.delayMaxMs);
     const failures = next === "blocked" ? this.#tables.sessions.notes.failures(session.number) : 0;
     const written = this.#sessionLife.turn(
@@ -196,7 +196,7 @@ export class RunLife {
     return { kind: "inbox", ...this.inbox(after, next === "hold" ? turn.seen : Infinity, moment) };
   }
 
-  /** Its session has died: too many workers in a row crashed or hung while they held it. */
+  /** Fails a run whose session died because too many consecutive workers crashed or hung on it. */
   died(number: number, moment: Moment): void {
     const { runs, sessions } = this.#tables;
     const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}`;
@@ -212,7 +212,7 @@ export class RunLife {
     return { workflow: this.#tables.workflows.nameOf(kind), id };
   }
 
-  /** Of a run that is not finished. */
+  /** Returns the session of an unfinished run. */
   sessionOf({ number }: RunRow): SessionRow {
     const { rows } = this.#tables.sessions;
     return rows.read(must(rows.find(number) || undefined, "an open run has no session"));
@@ -258,7 +258,7 @@ export class RunLife {
     return outcomeOf(run, true);
   }
 
-  /** A parent starts a child again only after its own retry, and then needs a new end from it. */
+  /** A parent restarts a child only after its own retry, and then needs the child's end again. */
   #startChildAgain(child: RunRow, start: Start, moment: Moment): Result {
     if (child.state === "cancelled") {
       this.remove(child, moment);
@@ -271,7 +271,7 @@ export class RunLife {
     return outcomeOf(child, false);
   }
 
-  /** The run as the turn leaves it; the caller stores it. */
+  /** Returns the run's row after the turn. The caller stores it. */
   #afterTurn(run: RunRow, turn: RunTurn, how: { wakes: boolean; moment: Moment }): RunRow {
     const { next, data } = turn;
     if (next === "release") return run;
@@ -316,7 +316,10 @@ export class RunLife {
     return { ...notes.clearSignals(run), state, endedAtMs, expiresAtMs, recordsCount, bytes };
   }
 
-  /** Each finished run drops a slice beyond its own records, so a lowered budget is reached too. */
+  /**
+   * Drops the oldest histories beyond `keepBytes`. Each call may drop more records than the
+   * finished run added, so that a lowered limit is eventually reached too.
+   */
   #dropOldHistories(finished: RunRow): void {
     const { sessions, workflows, runs, index } = this.#tables;
     const { keepBytes } = workflows.settings(finished.kind);
@@ -330,7 +333,7 @@ export class RunLife {
     }
   }
 
-  /** Tells the readers that wait for the run, and its parent unless that is gone. */
+  /** Notifies the clients that are waiting for the run, and its parent if that is still open. */
   #reportEnd(run: RunRow, end: "failed" | "done" | "cancelled" | "removed", moment: Moment): void {
     const { runs, notes, workflows } = this.#tables;
     this.onEnd?.(this.nameOf(run));
@@ -339,17 +342,20 @@ export class RunLife {
       return;
     const data = end === "done" || end === "failed" ? notes.outcome(run) : undefined;
     const report = { name: run.id, atMs: moment.timestamp };
-    const whole = { ...report, type: end, ...present({ data }) };
-    // The parent must record each end, so more than its history holds would be kept in vain.
-    const fits = parent.endsBytes + dataBytes(whole) <= workflows.settings(parent.kind).maxBytes;
-    this.#send(parent, fits ? whole : { ...report, type: "oversized" }, moment);
+    const fullReport = { ...report, type: end, ...present({ data }) };
+    // The parent must record each result, so results beyond its history limit would be useless.
+    const fits =
+      parent.endsBytes + dataBytes(fullReport) <= workflows.settings(parent.kind).maxBytes;
+    this.#send(parent, fits ? fullReport : { ...report, type: "oversized" }, moment);
   }
 
   #send(run: RunRow, signal: NewSignal, moment: Moment): RunRow {
     return this.#wake(this.#tables.notes.addSignal(run, signal), moment);
   }
 
-  /** Stores the run. A stored session is due now, and the holder of an active one gets a notice. */
+  /**
+   * Stores the run and wakes it: a stored session becomes due, an active one's holder is notified.
+   */
   #wake(run: RunRow, moment: Moment): RunRow {
     const session = this.sessionOf(run);
     if (session.state === "stored") this.#sessionLife.signal(session, undefined, moment);

@@ -1,6 +1,6 @@
 /**
- * The outcome and the inbox of a run. A signal stays here until a turn uses it, so its log time is
- * kept, and a full history cannot keep a cancel out.
+ * The outcome and the inbox of a run. A signal stays here until a turn consumes it. This keeps its
+ * log time, and lets a run with a full history still receive a cancel.
  *
  *     key of a row     f64 number of the run, u32 place
  *     place 0          its result or its error, as JSON
@@ -39,7 +39,7 @@ export class RunNotes {
     else this.#rows.put(number, 0, Buffer.from(json));
   }
 
-  /** Unused signals from this index on, oldest first. */
+  /** Returns the unconsumed signals starting at index `from`, oldest first. */
   signals(run: RunRow, from = 0): RunSignal[] {
     const signals: RunSignal[] = [];
     for (let index = from; index < run.sent; index++) {
@@ -59,7 +59,7 @@ export class RunNotes {
     return counted({ ...run, sent: run.sent + 1 }, signal, 1);
   }
 
-  /** An index without a signal is skipped. */
+  /** Does nothing if there is no signal at this index. */
   removeSignal(run: RunRow, index: number): RunRow {
     const signal = index < run.sent ? this.#signal(run, index) : undefined;
     if (signal === undefined) return run;
@@ -67,7 +67,7 @@ export class RunNotes {
     return counted(run, signal, -1);
   }
 
-  /** The next signal gets index 0 again. */
+  /** Removes all signals. The next signal gets index 0 again. */
   clearSignals(run: RunRow): RunRow {
     for (let index = 0; index < run.sent; index++) this.#rows.maybeRemove(run.number, 1 + index);
     return { ...run, sent: 0, signalsCount: 0, signalsBytes: 0, endsBytes: 0 };

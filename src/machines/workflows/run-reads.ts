@@ -1,4 +1,4 @@
-/** Reads of workflows and runs, from the state as it is now. */
+/** Workflow and run reads, served from the current state. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -38,7 +38,7 @@ export function slotOfWorkflowRead(asked: WorkflowRead): number | "all" {
   return "all";
 }
 
-/** The answer of `workflow.definitions` from those of all partitions. */
+/** Merges the `workflow.definitions` responses of all partitions. */
 export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo[] {
   const byName = new Map<string, WorkflowInfo>();
   for (const info of workflows) {
@@ -141,7 +141,8 @@ export class RunReads {
     const below = (number: number) => runs.get(index.below(kind, states, number));
     let run = below(Infinity);
     if (run !== undefined && after !== undefined) {
-      // The cursor may come from any partition. Here cursors rise with numbers, so bisect those.
+      // The cursor may come from any partition. Within this partition, cursors increase with run
+      // numbers, so a binary search over the numbers finds the position.
       let [low, high] = [0, run.number + 1];
       while (low < high) {
         const middle = low + Math.ceil((high - low) / 2);
@@ -206,14 +207,14 @@ function numberOfCursor(after: string | undefined): number {
   }
 }
 
-/** The cursor with `newest`. Its text sorts the runs of all partitions by their start. */
+/** Returns the cursor for `newest` lists. It sorts the runs of all partitions by start time. */
 function timeCursor({ createdAtMs, number, id }: RunRow): string {
   const [time, place] = [createdAtMs, number].map((each) => String(each).padStart(16, "0"));
   return `${time}-${place}-${tagOfRun(id)}`;
 }
 
 function badCursor(after: string | undefined, cause?: unknown): TrubaError {
-  const text = `after is ${shown(after)}; it must be the cursor of a run in an earlier list in the same order`;
+  const text = `after is ${shown(after)}; it must be a run's cursor from a previous list with the same sort order`;
   return new TrubaError("BADVALUE", text, { cause });
 }
 

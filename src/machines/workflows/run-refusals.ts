@@ -1,4 +1,7 @@
-/** Errors of operations on runs. `once` stores the texts, so they depend on the state alone. */
+/**
+ * Errors of operations on runs. Their texts are stored under request ids and affect the digest, so
+ * they must depend only on the state and must never be reworded.
+ */
 import { limits } from "../../base/limits.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { RunState } from "../../protocol/workflow-verbs.ts";

@@ -1,5 +1,5 @@
 /**
- * Runs as rows. A run's row has the number of its session, and outlives that session.
+ * The table of runs. A run's row is keyed by its session's number, and outlives that session.
  *
  *     key of a run     f64 number of its session
  *     body of a run     0  f64 created at             48  u32 signals sent
@@ -36,7 +36,7 @@ export interface RunRow {
   readonly endedAtMs: number;
   readonly expiresAtMs: number;
   readonly parent: number;
-  /** The parent gets this run's end only while it has not restarted. */
+  /** The parent's restart count when this run started. A restarted parent is not notified. */
   readonly parentRestarts: number;
   readonly kind: number;
   readonly version: number;
@@ -45,13 +45,13 @@ export interface RunRow {
   readonly signalsCount: number;
   readonly signalsBytes: number;
   readonly endsBytes: number;
-  /** Of a finished run whose history is kept. The session counts those of any other run. */
+  /** The history length of a finished run. For an unfinished run, the session holds the counts. */
   readonly recordsCount: number;
   readonly bytes: number;
   readonly inputChecksum: number;
   readonly state: RunState;
   readonly cancelRequested: boolean;
-  /** It has failed, and cannot be retried. */
+  /** The run has failed and cannot be retried. */
   readonly isFinal: boolean;
   readonly id: string;
 }
@@ -101,7 +101,7 @@ export class RunRows {
   }
 
   slotOf(number: number): number {
-    return slotOfRun(must(this.get(number), "a row has no run").id);
+    return slotOfRun(must(this.get(number), "a row refers to an unknown run").id);
   }
 
   add(run: RunRow): void {

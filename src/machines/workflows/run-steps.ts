@@ -1,4 +1,4 @@
-/** A history as people read it: one row for each call, in the order of their first records. */
+/** Summarizes a run's history for display: one step per call, in order of first appearance. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import {
@@ -25,7 +25,7 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
         steps.set(key, checked(withEvent(steps.get(key) ?? begun(event), event)));
       }
     } catch (cause) {
-      // Any client may write a turn, so a record can be anything.
+      // Any client may write a turn, so a record may contain arbitrary data.
       const text = `record ${index + 1} of the history is not an event`;
       throw new TrubaError("DATAVERSION", text, { cause });
     }

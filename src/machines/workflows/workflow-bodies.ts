@@ -3,7 +3,7 @@
  * of the body, and is empty if there is no value.
  *
  *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
- *                      f64 greatest bytes, f64 silence ms
+ *                      f64 maximum bytes, f64 silence ms
  *     start            text traceparent, text workflow, text id (empty = none), text tag,
  *                      u8 1 to create, u32 version, u32 checksum of the input, f64 parent, JSON
  *     cancel, retry, remove    text workflow, text id
@@ -13,7 +13,7 @@
  *                      u16 records, each u32 bytes and record, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
- * The traceparent comes first in `start`, where `once` skips it: a repeat may have another trace.
+ * The traceparent comes first in `start`, where `once` skips it: a retry may have another trace.
  */
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
@@ -92,7 +92,7 @@ export function readRunName(operation: OperationReader): RunName {
   return { workflow: text(operation), id: text(operation) };
 }
 
-/** After the run's name. */
+/** Writes the part of a signal operation that follows the run's name. */
 export function writeSignal(
   writer: OperationWriter,
   signal: Pick<NewSignal, "name" | "data">,
@@ -138,8 +138,8 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       isFinal: operation.u8() === 1,
       version: operation.u32(),
       untilMs: operation.f64(),
-      used: several(operation, () => operation.f64()),
-      records: several(operation, () => bytes(operation, operation.u32())),
+      used: readList(operation, () => operation.f64()),
+      records: readList(operation, () => bytes(operation, operation.u32())),
       data: json(operation),
     },
   };
@@ -165,7 +165,7 @@ function writeJson(writer: OperationWriter, value: string | undefined): void {
   if (value !== undefined) writer.bytesOf(Buffer.from(value));
 }
 
-function several<Item>(operation: OperationReader, read: () => Item): Item[] {
+function readList<Item>(operation: OperationReader, read: () => Item): Item[] {
   const items: Item[] = [];
   for (let left = operation.u16(); left > 0; left--) items.push(read());
   return items;

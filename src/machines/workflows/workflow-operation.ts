@@ -1,4 +1,4 @@
-/** Requests for workflows as checked operations, and their outcomes as responses. */
+/** Converts workflow requests to validated operations, and their outcomes to responses. */
 import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -43,7 +43,7 @@ const namedCodes = {
   "workflow.remove": operationCodes.workflowRemove,
 } as const;
 
-/** `tag`: for a run without an id. Throws TrubaError for a bad request, and for a read. */
+/** `tag` is used for a run without an id. Throws TrubaError for an invalid request or a read. */
 export function workflowOperation(
   asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
   context: { readonly tag: string },
@@ -75,13 +75,16 @@ export function workflowOperation(
     case "workflow.list":
     case "workflow.history":
     case "workflow.definitions":
-      throw new TrubaError("NOTSUPPORTED", `${asked.verb} reads; it is no operation of the log`);
+      throw new TrubaError(
+        "NOTSUPPORTED",
+        `${asked.verb} is a read and cannot be written to the log`,
+      );
     default:
       return asked satisfies never;
   }
 }
 
-/** `outcome` is that of an operation of the verb, and not an error. */
+/** `outcome` must come from an operation of this verb, and must not be an error. */
 export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): ResponseOf<WorkflowVerb> {
   if (outcome.kind === "inbox") {
     const { atMs, sent, signals } = outcome;
@@ -106,9 +109,9 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
   const { input, version = 0, traceparent } = request;
   const id = request.id === undefined ? undefined : checkedRunId(request.id);
   const parent = request.parent === undefined ? undefined : parseSessionId(request.parent);
-  // A child's end changes its parent in the same operation, even after a split of the partition.
+  // A child's end updates its parent in the same operation, so both must always share a partition.
   if (parent !== undefined && (id === undefined || tagOfRun(id) !== parent.tag.toString()))
-    throw new TrubaError("BADVALUE", "the id of a child must have the tag of its parent");
+    throw new TrubaError("BADVALUE", "a child run's id must have the same {tag} as its parent");
   const value = checkedJson("input", input);
   return {
     workflow: checkedWorkflowName(request.workflow),
@@ -140,7 +143,7 @@ function turnOperation(request: RequestOf<"workflow.turn">): Operation {
   const records = checkedRecords(request.records ?? []);
   const value = checkedJson("data", data);
   if ((next === "failed" || next === "blocked") && !isRecordedError(value))
-    throw new TrubaError("BADVALUE", `with ${next}, data must have a name and a message`);
+    throw new TrubaError("BADVALUE", `when next is ${next}, data must have a name and a message`);
   const turn: RunTurn = {
     seen,
     records,
@@ -167,7 +170,7 @@ function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
   return { code: operationCodes.workflowReceipt, slot, encode: (to) => writeReceipt(to, receipt) };
 }
 
-/** Every partition has the workflows, so each must have the operation. */
+/** Each partition stores all workflows, so the operation must be sent to every partition. */
 function defineOperation(request: RequestOf<"workflow.define">): Operation {
   const { workflow, alter, ...given } = request;
   const definition = {

@@ -1,5 +1,5 @@
 /**
- * Workflows: a kind of sessions each, and a row for the settings that kinds do not have.
+ * Workflow definitions. Each is a session kind, plus a row for the settings that kinds lack.
  *
  *     key of a row     u32 number of the kind
  *     body of a row    f64 version, f64 keep ms, f64 keep bytes
@@ -32,13 +32,13 @@ export class WorkflowRows {
     return inAllPartitions(this.#table);
   }
 
-  /** The numbers of the kinds of all workflows. */
+  /** The kind numbers of all workflows. */
   get kinds(): number[] {
     const all = this.#sessions.kinds.all();
     return all.filter(({ name }) => workflowOfKind(name) !== undefined).map(({ number }) => number);
   }
 
-  /** The number of its kind, if the workflow is defined. */
+  /** Returns the workflow's kind number, or `undefined` if the workflow is not defined. */
   kindOf(workflow: string): number | undefined {
     return this.#sessions.kinds.numbersOf(kindOfWorkflow(workflow))[0];
   }
@@ -59,14 +59,14 @@ export class WorkflowRows {
     };
   }
 
-  /** The count is 1 if the workflow is new. */
+  /** Defines or alters a workflow. The outcome's count is 1 if the workflow is new. */
   define(workflow: string, settings: WorkflowSettings, alters: boolean): Outcome {
     if (!alters && this.kindOf(workflow) !== undefined) return { kind: "count", count: 0 };
     const { kinds, index } = this.#sessions;
     const kind = kindOfClient(kindOfWorkflow(workflow), {
       delayMs: 0,
       spreadMs: 0,
-      // Workers stop at `maxBytes`, so the reserve is left for a failure, a cancel and its undos.
+      // Workers stop at `maxBytes`. The reserve holds a final failure, or a cancel and its undos.
       maxBytes: settings.maxBytes + limits.historyReserveBytes,
       silenceMs: settings.silenceMs,
     });

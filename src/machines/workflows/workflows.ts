@@ -1,7 +1,8 @@
 /**
- * Workflows, as a layer on sessions. A run is a session of its workflow's kind, and its history is
- * that session's records. This layer adds ids, an inbox, children and the time after the end.
- * `run-life.ts` has the rules, and `workflow-operation.ts` the bytes of the operations.
+ * Workflows, as a layer on top of sessions. A run is a session of its workflow's kind, and its
+ * history is that session's records. This layer adds run ids, an inbox, child runs and the
+ * retention of finished runs. The rules are in `run-life.ts`, and the operation layouts in
+ * `workflow-bodies.ts`.
  */
 import { must } from "../../base/assert.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
@@ -65,7 +66,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.receipts = new Receipts(state);
   }
 
-  /** An estimate of the indexes, which are on the heap. */
+  /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
     const { runs, index } = this.#tables;
     return sortedEntryBytes * (runs.count + 2 * index.expiries.size + this.receipts.count);
@@ -76,7 +77,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.#life.onEnd = listener;
   }
 
-  /** The run gets the number of the moment. */
+  /** Starts a run, whose number is `moment.number`. */
   start(start: Start, moment: Moment): Outcome {
     return this.#life.start(start, moment);
   }
@@ -129,7 +130,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   delivered(number: number, moment: Moment): DeliveredRun {
     const run = must(this.#tables.runs.get(number));
-    // A blocked run stays so until its replay has succeeded.
+    // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
     const { id, version, restarts } = run;
