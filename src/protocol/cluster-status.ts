@@ -1,17 +1,17 @@
-/** Parts of the status: what a cluster holds, and where. None of them needs a majority. */
+/** The status of a cluster's partitions and replicas. Reporting it does not require a quorum. */
 import type { RunState } from "./workflow-verbs.ts";
 
 export interface ReplicaStatus {
-  /** The name of its member. */
+  /** The name of the member that holds the replica. */
   readonly name: string;
-  /** The id of its member. */
+  /** The id of the member that holds the replica. */
   readonly id: number;
   readonly role: "leader" | "voter" | "learner";
-  /** Whether the answering node hears its member. */
+  /** Whether the responding node is in contact with that member. */
   readonly up: boolean;
   /** Set while the replica is being built, or being removed. */
   readonly move?: "arriving" | "draining" | undefined;
-  /** How much of the partition an arriving replica has. */
+  /** The percentage of the partition that an arriving replica has received. */
   readonly percent?: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export type PartitionState = (typeof partitionStates)[number];
 export interface PlacedPartition {
   readonly partition: number;
   readonly state: PartitionState;
-  /** The leader first. */
+  /** The partition's replicas, with the leader first. */
   readonly replicas: readonly ReplicaStatus[];
 }
 
@@ -38,16 +38,16 @@ export interface MemberShare {
   readonly id: number;
   readonly replicas: number;
   readonly leaders: number;
-  /** The memory of its replicas, as it last reported it. */
+  /** The memory used by the member's replicas, as last reported. */
   readonly bytes: number;
 }
 
 export interface PlacementStatus {
   readonly mode: "full" | "spread";
-  /** In the order of joining. */
+  /** The members, in the order in which they joined. */
   readonly nodes: readonly MemberShare[];
   readonly partitions: readonly PlacedPartition[];
-  /** About partitions that are not healthy, the worst first. */
+  /** Warnings about unhealthy partitions, the most severe first. */
   readonly warnings: readonly string[];
 }
 
@@ -58,9 +58,9 @@ export interface KindStatus {
   readonly active: number;
   readonly stored: number;
   readonly dead: number;
-  /** Stored sessions whose time has come, and that nobody has taken. */
+  /** The number of stored sessions that are due and have not been taken. */
   readonly due: number;
-  /** How long the oldest of those has waited. */
+  /** How long the oldest due session has been waiting. */
   readonly overdueMs: number;
 }
 

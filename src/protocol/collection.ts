@@ -3,19 +3,19 @@
  * a bounded number of times and memory is proportional to the bytes received.
  */
 
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
-/** The first size. */
+/** The initial buffer size. */
 const minBytes = 256;
 
 export class Collection {
   /** Only the first `length` bytes are valid. */
-  buffer: Buffer = nothing;
+  buffer: Buffer = emptyBuffer;
   length = 0;
-  /** Bytes copied since the start: a measure for tests, linear in the bytes added. */
+  /** The total bytes copied. Tests check that this is linear in the bytes added. */
   workBytes = 0;
 
-  /** Memory held. */
+  /** The size of the allocated buffer. */
   get heldBytes(): number {
     return this.buffer.length;
   }
@@ -23,7 +23,7 @@ export class Collection {
   add(source: Buffer, start: number, end: number): void {
     const needed = this.length + end - start;
     if (needed > this.buffer.length) {
-      // Not from Node's pool: a small buffer there would hold the whole pool.
+      // Avoid Node's buffer pool: a small pooled buffer would keep the whole pool alive.
       const larger = Buffer.allocUnsafeSlow(Math.max(minBytes, needed, this.length * 2));
       this.buffer.copy(larger, 0, 0, this.length);
       this.workBytes += this.length;
@@ -36,7 +36,7 @@ export class Collection {
 
   /** Releases the buffer without reusing it, so a caller may keep it. */
   clear(): void {
-    this.buffer = nothing;
+    this.buffer = emptyBuffer;
     this.length = 0;
   }
 }

@@ -9,10 +9,10 @@ import { limits } from "../base/limits.ts";
  * - `resp`: RESP commands as arrays.
  * - `inline`: RESP commands as lines, as health checks send them.
  * - `line`: the line protocol.
- * - `peer`: a node of a cluster.
+ * - `peer`: another node of the cluster.
  * - `tls`: a TLS handshake.
- * - `http`: a browser, perhaps led here by another site: to be closed without an answer.
- * - `more`: not to be told yet.
+ * - `http`: possibly a browser's cross-site request; the connection is closed without a response.
+ * - `more`: more bytes are needed to decide.
  */
 export type ClientProtocol = "resp" | "inline" | "line" | "peer" | "tls" | "http" | "more";
 
@@ -47,32 +47,32 @@ const patterns: readonly Pattern[] = [
   ...httpStarts.map((start): Pattern => ({ start: Buffer.from(start), protocol: "http" })),
 ];
 
-/** Verbs by which a line that ends in CRLF is an inline command of RESP. */
+/** A first line that starts with one of these verbs and ends in CRLF is an inline RESP command. */
 const connectionVerbs = ["AUTH", "PING", "QUIT", "INFO", "ECHO", "HELLO", "COMMAND", "CLIENT"];
 const verbMaxBytes = Math.max(...connectionVerbs.map((verb) => verb.length));
 
-const blank = 0x20;
+const space = 0x20;
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
-/** Takes all bytes received so far. Never returns `more` after an LF or `firstBytesMaxBytes`. */
+/** `bytes` is all input so far. Never returns `more` after an LF or `firstBytesMaxBytes` bytes. */
 export function protocolOf(bytes: Uint8Array): ClientProtocol {
-  let mayBecome = false;
+  let mayMatchLater = false;
   for (const { start, protocol } of patterns) {
     const shared = Math.min(bytes.length, start.length);
-    if (!startsAlike(bytes, start, shared)) continue;
+    if (!hasSamePrefix(bytes, start, shared)) continue;
     if (shared === start.length) return protocol;
-    mayBecome = true;
+    mayMatchLater = true;
   }
-  return mayBecome ? "more" : lineProtocolOf(bytes);
+  return mayMatchLater ? "more" : lineProtocolOf(bytes);
 }
 
-/** Bytes of the first line if it is an AUTH, which both protocols have; else 0. */
+/** Returns the first line's length if it is an AUTH command (valid in both protocols), else 0. */
 export function authLineBytes(bytes: Buffer): number {
   return /^auth /i.test(bytes.toString("latin1", 0, 5)) ? bytes.indexOf(lineFeed) + 1 : 0;
 }
 
-/** `inline`, `line` or `more` for bytes that start like nothing else. */
+/** Returns `inline`, `line` or `more` for input that matches none of the patterns. */
 function lineProtocolOf(bytes: Uint8Array): ClientProtocol {
   let verbEnd = 0;
   while (verbEnd < bytes.length && verbEnd <= verbMaxBytes && !endsVerb(bytes[verbEnd])) verbEnd++;
@@ -87,10 +87,10 @@ function lineProtocolOf(bytes: Uint8Array): ClientProtocol {
 }
 
 function endsVerb(byte: number | undefined): boolean {
-  return byte === blank || byte === carriageReturn || byte === lineFeed;
+  return byte === space || byte === carriageReturn || byte === lineFeed;
 }
 
-function startsAlike(bytes: Uint8Array, start: Uint8Array, count: number): boolean {
+function hasSamePrefix(bytes: Uint8Array, start: Uint8Array, count: number): boolean {
   for (let i = 0; i < count; i++) {
     if (bytes[i] !== start[i]) return false;
   }

@@ -1,13 +1,13 @@
 /**
- * Signed 64-bit integers: numbers where those are exact, bigints beyond. Each value has one form (5
- * is never 5n), so `===` and Map keys work.
+ * Signed 64-bit integers, represented as numbers in the safe integer range and as bigints beyond
+ * it. Each value has one representation (5 is never 5n), so `===` and Map keys work.
  */
 import type { Int64 } from "./requests.ts";
 
 export const int64Min = -(2n ** 63n);
 export const int64Max = 2n ** 63n - 1n;
 
-/** The form of a value: a number where it is one of ±(2^53 - 1), else a bigint. */
+/** Returns the canonical form: a number within ±(2^53 - 1), otherwise a bigint. */
 export function canonicalInt64(value: Int64): Int64 {
   if (typeof value === "number") return value === 0 ? 0 : value;
   const number = Number(value);

@@ -10,42 +10,42 @@ import { Collection } from "./collection.ts";
 /**
  * - `line`: `buffer` holds a line from `start` up to `end`, without its line ending, until the next
  *   call of `next` or `push`.
- * - `toolong`: a line over `lineMaxBytes` was skipped, its ending included; reported once.
- * - `none`: all bytes are used up; push more.
+ * - `toolong`: a line over `lineMaxBytes` was skipped, including its ending. Reported once.
+ * - `none`: all input has been consumed; push more.
  */
 export type LineEvent = "line" | "toolong" | "none";
 
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
 export class LineDecoder {
   /** Holds the line. */
-  buffer: Buffer = nothing;
+  buffer: Buffer = emptyBuffer;
   /** Where the line starts in `buffer`. */
   start = 0;
-  /** The offset after its last byte. */
+  /** The offset after the line's last byte. */
   end = 0;
-  #chunk: Buffer = nothing;
-  /** Bytes of the chunk that were used. */
+  #chunk: Buffer = emptyBuffer;
+  /** The number of bytes of the chunk that have been consumed. */
   #position = 0;
-  /** The start of a line that was cut. */
+  /** The beginning of a line that spans several chunks. */
   readonly #collection = new Collection();
   #workBytes = 0;
   #skipping = false;
 
-  /** Bytes copied since the start: a measure for tests, linear in the bytes pushed. */
+  /** The total bytes copied. Tests check that this is linear in the bytes pushed. */
   get workBytes(): number {
     return this.#workBytes + this.#collection.workBytes;
   }
 
-  /** Whether a line has begun to arrive and has not ended, once `next` has said `none`. */
+  /** Whether an incomplete line is pending. Valid after `next` has returned `none`. */
   get partial(): boolean {
     return this.#collection.length > 0 || this.#skipping;
   }
 
-  /** Memory held: none between requests, at most about twice the received part of a split one. */
+  /** Buffered bytes: none between requests, and at most about twice a partial request's size. */
   get heldBytes(): number {
     return this.#chunk.length + this.#collection.heldBytes;
   }
@@ -55,7 +55,7 @@ export class LineDecoder {
    * unread bytes and the new chunk.
    */
   push(chunk: Uint8Array): void {
-    this.buffer = nothing;
+    this.buffer = emptyBuffer;
     if (this.#position < this.#chunk.length) {
       const rest = this.#chunk.subarray(this.#position);
       this.#workBytes += rest.length + chunk.length;
@@ -66,14 +66,14 @@ export class LineDecoder {
     this.#position = 0;
   }
 
-  /** Reads on to the next line. */
+  /** Advances to the next line. */
   next(): LineEvent {
-    this.buffer = nothing;
+    this.buffer = emptyBuffer;
     const from = this.#position;
     const newline = this.#chunk.indexOf(lineFeed, from);
     if (newline < 0) {
       this.#keepRest(from);
-      this.#chunk = nothing;
+      this.#chunk = emptyBuffer;
       this.#position = 0;
       return "none";
     }
@@ -83,16 +83,16 @@ export class LineDecoder {
       return "toolong";
     }
     const collection = this.#collection;
-    if (collection.length === 0) return this.#give(this.#chunk, from, newline);
-    // One byte over the limit is enough to see that the line breaks it.
+    if (collection.length === 0) return this.#emit(this.#chunk, from, newline);
+    // One byte over the limit is enough to detect that the line is too long.
     const wanted = Math.min(newline - from, limits.lineMaxBytes + 2 - collection.length);
     collection.add(this.#chunk, from, from + wanted);
     const { buffer, length } = collection;
     collection.clear();
-    return this.#give(buffer, 0, length);
+    return this.#emit(buffer, 0, length);
   }
 
-  #give(bytes: Buffer, start: number, lineEnd: number): LineEvent {
+  #emit(bytes: Buffer, start: number, lineEnd: number): LineEvent {
     const endsInReturn = lineEnd > start && bytes[lineEnd - 1] === carriageReturn;
     const end = endsInReturn ? lineEnd - 1 : lineEnd;
     if (end - start > limits.lineMaxBytes) return "toolong";
@@ -102,11 +102,11 @@ export class LineDecoder {
     return "line";
   }
 
-  /** Keeps the start of a line that the chunk ends in, unless it is too long already. */
+  /** Buffers the incomplete line at the end of the chunk, unless it is already too long. */
   #keepRest(from: number): void {
     const rest = this.#chunk.length - from;
     if (rest === 0 || this.#skipping) return;
-    // The last byte may be the CR of its end.
+    // Allow one extra byte, which may be the CR of the line ending.
     if (this.#collection.length + rest > limits.lineMaxBytes + 1) {
       this.#collection.clear();
       this.#skipping = true;

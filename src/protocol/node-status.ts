@@ -1,11 +1,11 @@
-/** The answers of `/v1/status`, `/v1/activity` and `/v1/queue-search`. */
+/** The responses of `/v1/status`, `/v1/activity` and `/v1/queue-search`. */
 import type { KindStatus, PlacementStatus, WorkflowStatus } from "./cluster-status.ts";
 import type { QueueStats, SessionState, TaskState } from "./requests.ts";
 
 export interface MemberStatus {
   readonly name: string;
   readonly id: number;
-  /** Its client port. Empty if it has none. */
+  /** The address of the member's client port, or empty if it has none. */
   readonly address: string;
   readonly http?: string;
   readonly role: "leader" | "follower";
@@ -13,16 +13,16 @@ export interface MemberStatus {
   readonly up: boolean;
   readonly votes: boolean;
   readonly term: number;
-  /** Committed entries that it has not applied. */
+  /** The number of committed entries that the member has not yet applied. */
   readonly lag: number;
   /** Empty for an embedded database. */
   readonly version: string;
   readonly maxLevel: number;
-  /** The step that its removal waits for. */
+  /** Set while the member is being removed: the step that the removal is waiting for. */
   readonly removal?: string;
 }
 
-/** A replica on the node that answers. */
+/** A replica on the responding node. */
 export interface LocalPartition {
   readonly partition: number;
   readonly role: "leader" | "follower" | "stopped";
@@ -67,7 +67,7 @@ export interface NodeStatus {
   readonly advice?: string | undefined;
   readonly level: number;
   readonly upgrade?: string | undefined;
-  /** The token of this request. Absent if the node needs none. */
+  /** The access token used for this request. Absent if the node requires none. */
   readonly token?: { readonly name: string; readonly role: string } | undefined;
   readonly startedAtMs: number;
   readonly timeMs: number;
@@ -87,7 +87,7 @@ export interface NodeStatus {
     readonly full: boolean;
   };
   readonly logBytes: number;
-  /** The file system of the data folder. */
+  /** Space on the file system of the data directory. */
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly incomplete?: boolean | undefined;
   readonly records: number;
@@ -101,7 +101,7 @@ export interface NodeStatus {
     readonly linksUp: number;
   };
   readonly queuesCount: number;
-  /** The first, by name. Absent with `queues=false`. */
+  /** The first page of queues, sorted by name. Absent with `queues=false`. */
   readonly queues?: readonly QueueStats[] | undefined;
   readonly kinds: readonly KindStatus[];
   readonly workflows: readonly WorkflowStatus[];
@@ -116,17 +116,17 @@ export interface NodeStatus {
   readonly handlers: readonly HandlerState[];
 }
 
-/** The work of one interval. */
+/** The work counts for one time interval. */
 export interface WorkCounts {
   readonly added: number;
   readonly done: number;
-  /** Failed deliveries of tasks and sessions; failed runs. */
+  /** The number of failed deliveries (for tasks and sessions) or of failed runs. */
   readonly failed: number;
-  /** Work that waited for a worker at the end of the interval. */
+  /** The amount of work that was waiting for a worker at the end of the interval. */
   readonly backlog: number;
 }
 
-/** The last hour of the whole cluster. Each list has one item per interval, oldest first. */
+/** The cluster's activity in the last hour. Each list has one item per interval, oldest first. */
 export interface Activity extends Readonly<
   Record<"tasks" | "sessions" | "runs", { readonly [Name in keyof WorkCounts]: readonly number[] }>
 > {
@@ -139,10 +139,10 @@ export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "byte
 export const queueFilters = ["dead", "unattended", "paused"] as const;
 
 export interface QueueSearch {
-  /** A part of the name, in any case. */
+  /** A case-insensitive substring of the queue name. */
   readonly match?: string | undefined;
   readonly only?: (typeof queueFilters)[number] | undefined;
-  /** Names ascend and numbers descend. */
+  /** Names sort in ascending order, and counts in descending order. */
   readonly sort?: (typeof queueSorts)[number] | undefined;
   readonly reverse?: boolean | undefined;
   readonly offset?: number | undefined;
@@ -150,10 +150,10 @@ export interface QueueSearch {
 }
 
 export interface FoundQueues {
-  /** Queues that match, on all pages. */
+  /** The number of matching queues across all pages. */
   readonly total: number;
-  /** `unattended`: tasks are waiting, and no worker takes them. */
+  /** `unattended` is true if tasks are waiting and no worker takes them. */
   readonly queues: readonly (QueueStats & { readonly unattended: boolean })[];
-  /** Set if a partition did not answer. */
+  /** Set if a partition did not respond. */
   readonly incomplete?: boolean | undefined;
 }

@@ -1,10 +1,10 @@
-/** What a node tells a holder, unasked, about a task or session that it holds. */
+/** A notification that a node pushes to a client about a task or session that the client holds. */
 import type { Lease, SessionHandle, WaitingSignal } from "./requests.ts";
 
 export type Notice =
   | ({ readonly type: "cancelled"; readonly queue: string } & Lease)
   | ({ readonly type: "removed" } & SessionHandle)
-  /** The run that is this session has a new signal. */
+  /** The workflow run behind this session has received a new signal. */
   | ({ readonly type: "nudged" } & SessionHandle)
-  /** `index`: the place of the signal among those that wait, from 0. */
+  /** `index` is the signal's zero-based position among the pending signals. */
   | ({ readonly type: "signalled"; readonly index: number } & SessionHandle & WaitingSignal);

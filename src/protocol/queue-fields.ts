@@ -1,4 +1,4 @@
-/** Fields that several verbs of queues share. */
+/** Fields shared by several queue verbs. */
 import { limits } from "../base/limits.ts";
 import {
   bytes,
@@ -18,34 +18,39 @@ export const queue = name("queue", "name of the queue", {
   code: "BADQUEUENAME",
   example: "emails",
 });
-export const task = count("number of the task", { example: 41 });
+export const task = count("task number", { example: 41 });
 export const payload = bytes("the task's data");
 export const priority = int64("priority of the task", { example: 5 });
 export const state = choice(["waiting", "delayed", "leased", "dead"], "state of the task");
-export const delayMs = duration("not handed out before", { max: limits.delayMaxMs });
-export const leaseMs = duration("how long a task is lent out (30s)", {
-  min: limits.leaseMinMs,
-  max: limits.leaseMaxMs,
-  example: limits.leaseDefaultMs,
+export const delayMs = duration("delay before the task can be delivered", {
+  max: limits.delayMaxMs,
 });
+export const leaseMs = duration(
+  "time that a consumer may hold a task before it is redelivered (default: 30s)",
+  {
+    min: limits.leaseMinMs,
+    max: limits.leaseMaxMs,
+    example: limits.leaseDefaultMs,
+  },
+);
 
-export const atMs = moment("not handed out before this moment of the wall clock");
-export const taskGroup = text("tasks of one group are handed out in order, one at a time");
-export const traceparent = text("W3C trace context, given back with each delivery");
-export const reason = text("why the delivery failed");
-export const progress = text("how far the work has come, best as JSON", { example: "50" });
+export const atMs = moment("earliest delivery time, by the wall clock");
+export const taskGroup = text("group name; tasks in a group are delivered in order, one at a time");
+export const traceparent = text("W3C trace context, returned with each delivery");
+export const reason = text("reason why the delivery failed");
+export const progress = text("progress of the task, preferably as JSON", { example: "50" });
 export const result = bytes("the result of the task");
-export const payloads = list(payload, "the number of payloads, then each of them").with({
+export const payloads = list(payload, "number of payloads, followed by the payloads").with({
   type: "payloads",
   min: 1,
   max: limits.pushMaxCount,
 });
 
-const lease = count("number of the delivery", { example: 57 });
-const deliveries = count("deliveries so far, this one included", { example: 1 });
-const pushedAtMs = moment("when it was pushed");
+const lease = count("lease number of the delivery", { example: 57 });
+const deliveries = count("number of deliveries so far, including the current one", { example: 1 });
+const pushedAtMs = moment("when the task was pushed");
 
-export const leases = list(object({ task, lease }), "deliveries: task and lease of each").with({
+export const leases = list(object({ task, lease }), "pairs of task number and lease number").with({
   type: "leases",
   min: 1,
   max: limits.takeMaxCount,
@@ -53,39 +58,53 @@ export const leases = list(object({ task, lease }), "deliveries: task and lease 
 
 const implementation = choice(
   ["fifo", "priority", "range"],
-  "fifo (default), priority (any priorities) or range (an array over a priority range)",
+  "queue type: fifo (default), priority (any priority) or range (a fixed range of priorities)",
   { code: "BADIMPLEMENTATION" },
 );
-const order = choice(["lowest", "highest"], "which priority goes first (lowest)");
-const priorityMin = int64("lowest priority taken");
-const priorityMax = int64("highest priority taken");
-const maxSize = count("tasks waiting, delayed and leased, at most", {
+const order = choice(
+  ["lowest", "highest"],
+  "whether the lowest or the highest priority is delivered first (default: lowest)",
+);
+const priorityMin = int64("lowest allowed priority");
+const priorityMax = int64("highest allowed priority");
+const maxSize = count("maximum number of waiting, delayed and leased tasks", {
   code: "BADMAXSIZE",
   max: limits.queueSizeMaxCount,
   example: 100_000,
 }).orNull();
-const maxPayloadBytes = count("bytes of one payload, at most", {
+const maxPayloadBytes = count("maximum size of a payload in bytes", {
   code: "BADMAXPAYLOAD",
   max: limits.valueMaxBytes,
   example: 65_536,
 }).orNull();
-const maxDeliveries = count("deliveries after which a task is dead; 0 = never (20)", {
-  max: limits.deliveriesMaxCount,
-  example: limits.deliveriesDefaultCount,
-});
+const maxDeliveries = count(
+  "number of deliveries after which a task is dead; 0 = unlimited (default: 20)",
+  {
+    max: limits.deliveriesMaxCount,
+    example: limits.deliveriesDefaultCount,
+  },
+);
 const deadLetter = queue
-  .with({ help: "queue that dead tasks go to, on the same partition", example: "emails.dead" })
+  .with({
+    help: "queue that receives dead tasks; must be in the same partition",
+    example: "emails.dead",
+  })
   .orNull();
-const dedupMs = duration("how long a dedup id is remembered (5m)", { max: limits.dedupMaxMs });
-const concurrency = count("tasks leased at one time, at most, over all consumers", {
+const dedupMs = duration("how long a deduplication id is remembered (default: 5m)", {
+  max: limits.dedupMaxMs,
+});
+const concurrency = count("maximum number of tasks leased at the same time, across all consumers", {
   min: 1,
   max: limits.queueSizeMaxCount,
 });
-const rate = count("deliveries in any period, at most, over all consumers", {
+const rate = count("maximum number of deliveries per rate period, across all consumers", {
   min: 1,
   max: limits.rateMaxCount,
 });
-const ratePeriodMs = duration("the period of the rate (1s)", { min: 1, max: limits.keepMaxMs });
+const ratePeriodMs = duration("period of the rate limit (default: 1s)", {
+  min: 1,
+  max: limits.keepMaxMs,
+});
 const keepMs = duration("how long events and results are kept", {
   min: 1_000,
   max: limits.keepMaxMs,
@@ -114,10 +133,10 @@ export const settings = {
 };
 
 export const counts = {
-  waiting: count("tasks that wait"),
-  delayed: count("tasks that are not due yet"),
-  leased: count("tasks that are lent out"),
-  dead: count("tasks that are dead"),
+  waiting: count("number of tasks waiting for delivery"),
+  delayed: count("number of tasks that are not due yet"),
+  leased: count("number of tasks leased to consumers"),
+  dead: count("number of dead tasks"),
 };
 
 export const stats = {
@@ -132,31 +151,33 @@ export const stats = {
   maxDeliveries,
   deadLetter,
   dedupMs,
-  paused: flag("hands out nothing"),
-  createdAtMs: moment("when it was made"),
+  paused: flag("whether the queue is paused"),
+  createdAtMs: moment("when the queue was created"),
   ...counts,
-  payloadBytes: count("payloads of all its tasks"),
-  nextPushedAtMs: moment("when the task that goes next was pushed, or 0"),
+  payloadBytes: count("total size of the queue's payloads in bytes"),
+  nextPushedAtMs: moment("when the next task to be delivered was pushed, or 0 if there is none"),
   concurrency: concurrency.optional(),
   rate: rate.optional(),
   ratePeriodMs: ratePeriodMs.optional(),
   keepMs: keepMs.optional(),
-  groups: count("groups that have tasks, if any").optional(),
-  deadLetters: count("its dead tasks in the dead-letter queue, if any").optional(),
+  groups: count("number of groups that have tasks; absent if there are none").optional(),
+  deadLetters: count(
+    "number of this queue's tasks in its dead-letter queue; absent if there are none",
+  ).optional(),
 };
 
 const labels = { group: taskGroup.optional(), traceparent: traceparent.optional() };
 const failure = object({
-  delivery: count("which delivery"),
-  atMs: moment("when it ended"),
+  delivery: count("delivery attempt that failed"),
+  atMs: moment("when the delivery ended"),
   reason,
 });
 const notes = {
   failures: list(failure, `the last ${limits.failuresKeptCount} failed deliveries`).optional(),
   progress: progress.optional(),
 };
-const dueAtMs = moment("when its delay or lease ends, or 0");
-const expiresAtMs = moment("when it expires, or 0");
+const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
+const expiresAtMs = moment("when the task expires, or 0 if it never does");
 
 export const deliveredTask = object({
   task,
@@ -166,8 +187,8 @@ export const deliveredTask = object({
   pushedAtMs,
   leaseEndsAtMs: moment("when the lease ends"),
   payload,
-  // Nodes before 0.4 do not send it.
-  leaseMs: leaseMs.with({ help: "the length of the lease when it began" }).optional(),
+  // Optional, because nodes before version 0.4 do not send it.
+  leaseMs: leaseMs.with({ help: "initial duration of the lease" }).optional(),
   ...labels,
 });
 
@@ -188,7 +209,7 @@ const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
 const endDetails = {
   result: result.optional(),
   reason: reason.optional(),
-  to: queue.with({ help: "the queue it was moved to" }).optional(),
+  to: queue.with({ help: "queue that the task was moved to" }).optional(),
 };
 
 /** A live task has the fields of a peeked task; an ended task has the others. */
@@ -203,22 +224,22 @@ export const taskStatus = {
   payload: payload.optional(),
   ...labels,
   ...notes,
-  endedAtMs: moment("when it ended").optional(),
+  endedAtMs: moment("when the task ended").optional(),
   ...endDetails,
 };
 
 export const queueEvent = object({
-  event: count("number of the event in its queue"),
+  event: count("sequence number of the event in its queue"),
   type: choice([...ends, "failed", "progress", "empty"], "type of the event"),
-  task: task.with({ help: "number of the task; 0 for empty" }),
+  task: task.with({ help: "task number; 0 for an event of type empty" }),
   deliveries,
-  atMs: moment("when it happened"),
+  atMs: moment("when the event occurred"),
   ...endDetails,
   progress: progress.optional(),
 });
 
-/** A single lost lease is the error LEASELOST, and so is any lost lease in a group. */
+/** If the only lease is lost, or any lease in an atomic group, the response is error LEASELOST. */
 export const settled = {
-  settled: count("leases that held", { example: 1 }),
-  lost: list(task, "tasks whose lease did not hold"),
+  settled: count("number of leases that were still valid", { example: 1 }),
+  lost: list(task, "tasks whose lease had been lost"),
 };

@@ -1,4 +1,4 @@
-/** The verbs of queues. */
+/** The queue verbs, with their fields and help texts. */
 import { limits } from "../base/limits.ts";
 import {
   choice,
@@ -40,15 +40,24 @@ import {
 } from "./queue-fields.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
-const ownLease = leaseMs.option("LEASE", "instead of the queue's lease");
-const expiryMs = duration("dropped if nobody holds it then", { min: 1, max: limits.delayMaxMs });
-const dedup = text("a second push with the same id within the window does nothing", {
-  example: "order-7",
+const leaseOption = leaseMs.option("LEASE", "lease duration (default: the queue's setting)");
+const expiryMs = duration("time after which the task is dropped, unless it is leased", {
+  min: 1,
+  max: limits.delayMaxMs,
 });
-const changed = flag("false if it was so already");
-const duplicate = flag("whether the dedup id was known");
+const dedup = text(
+  "deduplication id; another push with this id within the deduplication window is ignored",
+  {
+    example: "order-7",
+  },
+);
+const changed = flag("false if the queue was already in that state");
+const duplicate = flag("true if the push was ignored because of its deduplication id");
 const pushOptions = {
-  priority: priority.option("PRIORITY", "signed, 64 bits (0)"),
+  priority: priority.option(
+    "PRIORITY",
+    "priority of the task, a signed 64-bit integer (default: 0)",
+  ),
   delayMs: delayMs.option("DELAY"),
   expiryMs: expiryMs.option("EXPIRE"),
   dedup: dedup.option("DEDUP"),
@@ -70,31 +79,33 @@ const group = { group: "queues", since: "0.2.0" } as const;
 export const queueVerbs = defineVerbs(group, {
   "queue.create": {
     kind: "admin",
-    help: "Makes a queue.",
+    help: "Create a queue.",
     request: {
       queue,
       ...settings,
-      ifAbsent: flag("a queue of the same type that is there stays as it is").option("IFABSENT"),
+      ifAbsent: flag("do nothing if the queue already exists with the same type").option(
+        "IFABSENT",
+      ),
     },
-    response: { created: flag("false if it was there and IFABSENT was said") },
+    response: { created: flag("false if the queue already existed and IFABSENT was given") },
     errors: ["QUEUEEXISTS", "BADPRIORITYRANGE", "NOPRIORITYRANGE", "TOOMANY"],
   },
   "queue.alter": {
     kind: "admin",
-    help: "Alters the policies of a queue; its tasks stay as they are.",
+    help: "Change the settings of a queue. Existing tasks are not modified.",
     request: { queue, ...policies },
-    response: { altered: flag("true") },
+    response: { altered: flag("always true") },
     errors: ["NOQUEUE"],
   },
   "queue.delete": {
     kind: "admin",
-    help: "Deletes a queue with all its tasks.",
+    help: "Delete a queue and all its tasks.",
     request: { queue },
-    response: { deleted: flag("false if there was none") },
+    response: { deleted: flag("false if the queue did not exist") },
   },
   "queue.push": {
     kind: "write",
-    help: "Adds a task.",
+    help: "Add a task to a queue.",
     request: { queue, payload, ...pushOptions },
     response: { task, duplicate },
     errors: pushErrors,
@@ -102,21 +113,21 @@ export const queueVerbs = defineVerbs(group, {
   "queue.pushmany": {
     kind: "write",
     since,
-    help: "Adds several tasks with the same options, all or none.",
+    help: "Add several tasks with the same options, atomically.",
     request: { queue, payloads, ...pushOptions },
     response: {
-      task: task.with({ help: "the first task; the others have the next numbers" }),
+      task: task.with({ help: "number of the first task; the others are numbered consecutively" }),
       duplicate,
     },
     errors: pushErrors,
   },
   "queue.pop": {
     kind: "take",
-    help: "Takes tasks, for the time of a lease. With WAIT it waits for the first, without polling.",
+    help: "Lease tasks from a queue. With WAIT, block until a task is available.",
     request: {
       queue,
       count: taking.count,
-      leaseMs: ownLease,
+      leaseMs: leaseOption,
       waitMs: taking.waitMs,
       detached: taking.detached,
     },
@@ -125,39 +136,45 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.ack": {
     kind: "write",
-    help: "Tasks are done; they go.",
+    help: "Acknowledge leased tasks as done, and remove them from the queue.",
     request: {
       queue,
       leases,
-      result: result.option("RESULT", "kept for others; with one task only"),
+      result: result.option(
+        "RESULT",
+        "result to store for other clients to read; allowed only for a single task",
+      ),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.nack": {
     kind: "write",
-    help: "Gives tasks back to their old places, or to the dead after the last delivery.",
+    help: "Return leased tasks to the queue for redelivery. A task keeps its position, or becomes dead if this was its last allowed delivery.",
     request: {
       queue,
       leases,
       delayMs: delayMs.option("DELAY"),
-      uncounted: flag("the delivery does not count").option("UNCOUNTED"),
-      reason: reason.option("REASON", `kept with the task; cut to ${limits.reasonMaxBytes} bytes`),
-      dead: flag("no further delivery: the task is dead at once").option("DEAD"),
+      uncounted: flag("do not count this delivery as an attempt").option("UNCOUNTED"),
+      reason: reason.option(
+        "REASON",
+        `failure reason to store with the task; truncated to ${limits.reasonMaxBytes} bytes`,
+      ),
+      dead: flag("mark the task as dead instead of redelivering it").option("DEAD"),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.extend": {
     kind: "write",
-    help: "Leases begin anew.",
-    request: { queue, leases, leaseMs: ownLease },
+    help: "Renew leases, starting from the current time.",
+    request: { queue, leases, leaseMs: leaseOption },
     response: { ...settled, leaseEndsAtMs: moment("when the leases end") },
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.check": {
     kind: "write",
-    help: "In MULTI: nothing is applied unless the leases hold.",
+    help: "In MULTI: abort the transaction unless the leases are still valid.",
     request: { queue, leases },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
@@ -165,15 +182,20 @@ export const queueVerbs = defineVerbs(group, {
   "queue.progress": {
     kind: "write",
     since,
-    help: "Reports the progress of a leased task. The lease stays as it is.",
-    request: { queue, task, lease: count("number of the delivery", { example: 57 }), progress },
+    help: "Report the progress of a leased task. This does not extend the lease.",
+    request: {
+      queue,
+      task,
+      lease: count("lease number of the delivery", { example: 57 }),
+      progress,
+    },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.cancel": {
     kind: "write",
     since,
-    help: "Removes one task in any state. Its holder loses the lease.",
+    help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
     request: { queue, task },
     response: { cancelled: flag("false if the queue has no such task") },
     errors: ["NOQUEUE"],
@@ -181,22 +203,22 @@ export const queueVerbs = defineVerbs(group, {
   "queue.move": {
     kind: "write",
     since,
-    help: "Gives a task that is not leased another queue, priority or time. A dead task lives again.",
+    help: "Change the queue, priority or delivery time of a task. The task must not be leased. A dead task is revived.",
     request: {
       queue,
       task,
-      to: queue.option("TO", "a queue with the same {tag}"),
+      to: queue.option("TO", "target queue, which must have the same {tag}"),
       priority: priority.option("PRIORITY"),
-      delayMs: delayMs.option("DELAY", "from now on; 0 ends a delay"),
+      delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
       atMs: pushOptions.atMs,
     },
-    response: { moved: flag("true") },
+    response: { moved: flag("always true") },
     errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT"],
   },
   "queue.task": {
     kind: "read",
     since,
-    help: "State, progress, failures and result of one task. With WAIT it waits for the task's end.",
+    help: "Show the state, progress, failures and result of a task. With WAIT, block until the task ends.",
     request: { queue, task, waitMs: taking.waitMs },
     response: taskStatus,
     errors: ["NOQUEUE", "NOTASK"],
@@ -204,31 +226,34 @@ export const queueVerbs = defineVerbs(group, {
   "queue.events": {
     kind: "read",
     since,
-    help: "Events of a queue that has KEEP, in order. With WAIT it waits for the first.",
+    help: "List the events of a queue, oldest first. The queue must have KEEP set. With WAIT, block until there is an event.",
     request: {
       queue,
-      after: count("events behind this one; 0 = all that are kept (default: from now on)").option(
-        "AFTER",
-      ),
+      after: count(
+        "event number to start after; 0 = all retained events (default: only new events)",
+      ).option("AFTER"),
       count: page.count,
       waitMs: taking.waitMs,
     },
     response: {
       events: list(queueEvent),
-      last: count("the AFTER of the next request"),
-      missed: count("events up to there that are no longer kept"),
+      last: count("value to pass as AFTER in the next request"),
+      missed: count("number of events that were skipped because they are no longer retained"),
     },
     errors: ["NOQUEUE", "NOEVENTS"],
   },
   "queue.peek": {
     kind: "read",
-    help: "Looks at tasks without taking them.",
+    help: "List tasks without leasing them.",
     request: {
       queue,
-      count: page.count.with({ help: "at most so many (10)" }),
-      state: state.option("STATE", "waiting (default), in the order of delivery; others by task"),
+      count: page.count.with({ help: "maximum number of tasks (default: 10)" }),
+      state: state.option(
+        "STATE",
+        "state of the tasks to list (default: waiting); waiting tasks are in delivery order, others in order of task number",
+      ),
       after: count(
-        "those after this task in the list; if it has left the list, those with higher numbers",
+        "task to start after; if it is no longer listed, tasks with higher numbers are returned",
       ).option("AFTER"),
     },
     response: { tasks: list(peekedTask) },
@@ -236,55 +261,56 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.count": {
     kind: "read",
-    help: "How many tasks a queue has.",
+    help: "Count the tasks of a queue by state.",
     request: { queue },
     response: counts,
     errors: ["NOQUEUE"],
   },
   "queue.stats": {
     kind: "read",
-    help: "Settings and counts of a queue.",
+    help: "Show the settings and task counts of a queue.",
     request: { queue },
     response: stats,
     errors: ["NOQUEUE"],
   },
   "queue.list": {
     kind: "read",
-    help: "Settings and counts of all queues, by name.",
+    help: "List queues by name, with their settings and task counts.",
     request: page,
     response: { queues: list(object(stats)) },
   },
   "queue.purge": {
     kind: "admin",
-    help: "Drops tasks that nobody holds.",
+    help: "Delete all waiting and delayed tasks, or all dead tasks. Leased tasks are kept.",
     request: {
       queue,
-      state: choice(["waiting", "dead"], "waiting (default; delayed ones too) or dead").option(
-        "STATE",
-      ),
+      state: choice(
+        ["waiting", "dead"],
+        "tasks to delete: waiting (default; includes delayed tasks) or dead",
+      ).option("STATE"),
     },
-    response: { count: count("tasks dropped") },
+    response: { count: count("number of tasks deleted") },
     errors: ["NOQUEUE"],
   },
   "queue.pause": {
     kind: "admin",
-    help: "Hands out nothing more, until it is resumed.",
+    help: "Stop delivering tasks until the queue is resumed.",
     request: { queue },
     response: { changed },
     errors: ["NOQUEUE"],
   },
   "queue.resume": {
     kind: "admin",
-    help: "Hands out again.",
+    help: "Resume delivering tasks from a paused queue.",
     request: { queue },
     response: { changed },
     errors: ["NOQUEUE"],
   },
   "queue.revive": {
     kind: "admin",
-    help: "Dead tasks of this queue wait again, those in its dead-letter queue too.",
-    request: { queue, task: task.option("TASK", "only this one") },
-    response: { count: count("tasks revived") },
+    help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
+    request: { queue, task: task.option("TASK", "revive only this task") },
+    response: { count: count("number of tasks revived") },
     errors: ["NOQUEUE"],
   },
 });

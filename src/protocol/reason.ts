@@ -1,16 +1,16 @@
-/** The reason of a failure. A long one is cut, not refused: the failure must still be recorded. */
+/** Failure reasons. A long reason is truncated, not rejected, so the failure is still recorded. */
 import { limits } from "../base/limits.ts";
 
-/** Causes beyond this depth are left out, which also ends a cycle. */
+/** Causes nested deeper than this are omitted, which also guards against cycles. */
 const causesMaxDepth = 4;
 
-/** The whole characters that fit `limits.reasonMaxBytes` in UTF-8. */
+/** Truncates a reason to `limits.reasonMaxBytes` of UTF-8, without splitting a character. */
 export function cutReason(reason: string): string {
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(limits.reasonMaxBytes));
   return reason.slice(0, read);
 }
 
-/** The message of anything that a handler may throw, followed by its causes. Never throws. */
+/** Returns the message of any thrown value, followed by its causes. Never throws. */
 export function reasonOf(thrown: unknown): string {
   try {
     return cutReason(describe(thrown, 0));

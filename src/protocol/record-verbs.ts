@@ -1,18 +1,18 @@
-/** The verbs of records. Their words are those of Redis. */
+/** The record verbs. Their option keywords follow Redis. */
 import { limits } from "../base/limits.ts";
 import { bytes, choice, count, duration, flag, moment, text } from "./field.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
-const key = text(`key of the record: text of 1 to ${limits.recordKeyMaxBytes} bytes`, {
+const key = text(`key of the record, 1 to ${limits.recordKeyMaxBytes} bytes`, {
   code: "BADKEY",
   example: "0d5d3807-5fbf-4228-a657-5a091c4e497f",
 });
 const value = bytes("value of the record");
 const version = count("version of the record; 0 = it does not exist", { example: 12 });
-const ifVersion = count("only if the record has this version; 0 = does not exist").option(
+const ifVersion = count("write only if the record has this version; 0 = it must not exist").option(
   "IFVERSION",
 );
-const expiryMs = duration("how long the record lives", {
+const expiryMs = duration("time after which the record expires", {
   min: 1,
   max: limits.expiryMaxSeconds * 1_000,
   inMs: true,
@@ -20,10 +20,10 @@ const expiryMs = duration("how long the record lives", {
 const status = {
   status: choice(
     ["created", "updated", "deleted", "missing", "exists", "notfound", "conflict"],
-    "what was done, or which condition did not hold",
+    "result of the write, or the condition that failed",
   ),
   version,
-  copies: count("copies that hold the write; 0 = nothing was written", { example: 1 }),
+  copies: count("number of replicas that hold the write; 0 = nothing was written", { example: 1 }),
 };
 
 const group = { group: "records", since: "0.1.0" } as const;
@@ -31,12 +31,12 @@ const group = { group: "records", since: "0.1.0" } as const;
 export const recordVerbs = defineVerbs(group, {
   "record.set": {
     kind: "write",
-    help: "Writes a record, under one condition at most.",
+    help: "Write a record, optionally under one condition.",
     request: {
       key,
       value,
-      ifAbsent: flag("only if there is no such record").option("NX"),
-      ifPresent: flag("only if there is such a record").option("XX"),
+      ifAbsent: flag("write only if the record does not exist").option("NX"),
+      ifPresent: flag("write only if the record exists").option("XX"),
       ifVersion,
       expiryMs: expiryMs.option("PX"),
     },
@@ -45,24 +45,24 @@ export const recordVerbs = defineVerbs(group, {
   },
   "record.delete": {
     kind: "write",
-    help: "Deletes a record.",
+    help: "Delete a record.",
     request: { key, ifVersion },
     response: status,
   },
   "record.get": {
     kind: "read",
-    help: "Reads a record.",
+    help: "Read a record.",
     request: { key },
     response: {
       version,
       value: value.orNull(),
-      expiresAtMs: moment("when it expires; absent: never").optional(),
+      expiresAtMs: moment("when the record expires; absent if it never does").optional(),
     },
   },
   "record.check": {
     kind: "write",
     since: "0.2.0",
-    help: "In a group: nothing is applied unless the record has this version.",
+    help: "In a group: abort the atomic group unless the record has this version.",
     request: { key, ifVersion: version.with({ word: "IFVERSION" }) },
     response: { version },
     errors: ["NOTFOUND", "VERSIONCONFLICT"],

@@ -1,9 +1,9 @@
-/** The answer to a reload. It names settings, and never holds a secret. */
+/** The response to a configuration reload. It names settings, but never contains secrets. */
 
 export interface ReloadReport {
-  /** Name of the node that has reloaded. */
+  /** The name of the node that reloaded its configuration. */
   readonly node: string;
-  /** The changes that are in effect now, a phrase for each. */
+  /** A short description of each change that has taken effect. */
   readonly changed: readonly string[];
   /** Settings that differ from those in use, and take effect at the next start. */
   readonly needsRestart: readonly string[];

@@ -4,7 +4,7 @@
  *
  * A command within one chunk is read in place. A split command moves to its own doubling buffer,
  * and parsing resumes where it stopped. So each byte is copied a bounded number of times. Memory
- * follows the received bytes, not the announced length, and none is held between commands.
+ * grows with the bytes received, not the declared length, and none is held between commands.
  *
  *     *3\r\n  $3\r\n SET\r\n  $2\r\n ab\r\n  $5\r\n hello\r\n     an array of bulk strings
  *     SET ab "hello"\r\n                                          inline; see resp-inline.ts
@@ -21,7 +21,7 @@ import { RespSkipper } from "./resp-skipper.ts";
 /**
  * - `command`: `count`, `buffer`, `start(i)` and `end(i)` are valid until `next` or `push`.
  * - `toolarge`: an oversized command was skipped; the `tooLarge…` fields describe it.
- * - `none`: all bytes are used up; push more.
+ * - `none`: all input has been consumed; push more.
  * - `error`: a protocol violation, described by `errorText`. The decoder stays in this state.
  */
 export type RespEvent = "command" | "toolarge" | "none" | "error";
@@ -29,7 +29,7 @@ export type RespEvent = "command" | "toolarge" | "none" | "error";
 /** The result of one read attempt. `empty`: a command without arguments, which is skipped. */
 type RequestProgress = "command" | "empty" | "toolarge" | "incomplete" | "error";
 
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
 const star = 0x2a;
 const dollar = 0x24;
@@ -38,39 +38,39 @@ const zero = 0x30;
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
-/** Results of `#readLength` that are no length. */
+/** Special return values of `#readLength`. */
 const incomplete = -1;
 const malformed = -2;
 const negative = -3;
 
-/** Digits of a 64-bit number: as many as Redis reads. */
+/** The digits of a 64-bit number, which is the most that Redis accepts. */
 const lengthMaxDigits = 19;
-/** As in Redis: a larger number of arguments is not RESP. */
+/** As in Redis, a larger argument count is a protocol error. */
 const announcedMaxCount = 2 ** 31 - 1;
-/** No valid `*count\r\n` or `$length\r\n` is longer. */
+/** The maximum length of a valid `*count\r\n` or `$length\r\n` header. */
 const headerMaxBytes = 24;
-/** Offsets kept from one command to the next; a command with more lets go of them. */
+/** Offset arrays up to this length are reused for the next command; longer ones are released. */
 const offsetsKeptCount = 64;
-/** The name of a command that was too large is told if it is no longer than this. */
+/** The name of an oversized command is reported only if it is at most this long. */
 const nameMaxBytes = 64;
 
 export class RespDecoder {
   /** Holds the arguments of the command. */
-  buffer: Buffer = nothing;
-  /** Arguments of the command, its name included: at least 1. */
+  buffer: Buffer = emptyBuffer;
+  /** The number of arguments, including the command name. At least 1. */
   count = 0;
-  /** Why the protocol is broken; empty while it is not. */
+  /** The protocol error, or empty if there has been none. */
   errorText = "";
-  /** The first argument of the command that was too large; empty if it was not read. */
+  /** The name of the oversized command, or empty if it could not be read. */
   tooLargeName = "";
   /** An oversized argument's length, or the command's bytes through the offending argument. */
   tooLargeBytes = 0;
-  /** The limit that it broke. */
+  /** The byte limit that the oversized command exceeded. */
   tooLargeLimitBytes = 0;
-  /** Its argument count, which may have broken a limit instead. */
+  /** The oversized command's argument count, which may be what exceeded a limit. */
   tooLargeCount = 0;
-  #chunk: Buffer = nothing;
-  /** Bytes of the chunk that were used. */
+  #chunk: Buffer = emptyBuffer;
+  /** The number of bytes of the chunk that have been consumed. */
   #position = 0;
 
   #collecting = false;
@@ -78,13 +78,13 @@ export class RespDecoder {
   #skipper: RespSkipper | undefined;
   #workBytes = 0;
 
-  // The command being read, in the chunk or in the collection.
+  // The start offset of the current command, in the chunk or in the collection.
   #begin = 0;
   /** The next offset to read; for an inline command, where the search for its end resumes. */
   #at = 0;
-  /** Arguments announced; -1 before the announcement was read. */
+  /** The declared number of arguments, or -1 until the array header has been read. */
   #expected = -1;
-  /** Length of the argument whose header has been read; -1 before. */
+  /** The length of the current argument, or -1 until its header has been read. */
   #bodyBytes = -1;
   #lengthEnd = 0;
   #starts: number[] = [];
@@ -97,22 +97,22 @@ export class RespDecoder {
 
   /** Where argument `i` starts in `buffer`. */
   start(i: number): number {
-    assert(i < this.count, "the command has fewer arguments");
+    assert(i < this.count, "the argument index is out of range");
     return must(this.#starts[i]);
   }
 
   /** Where argument `i` ends in `buffer`: the offset after its last byte. */
   end(i: number): number {
-    assert(i < this.count, "the command has fewer arguments");
+    assert(i < this.count, "the argument index is out of range");
     return must(this.#ends[i]);
   }
 
-  /** Whether a command has begun to arrive and has not ended, once `next` has said `none`. */
+  /** Whether an incomplete command is pending. Valid after `next` has returned `none`. */
   get partial(): boolean {
     return this.#collecting || this.#skipper !== undefined;
   }
 
-  /** Memory held: none between requests, at most about twice the received part of a split one. */
+  /** Buffered bytes: none between requests, and at most about twice a partial request's size. */
   get heldBytes(): number {
     return this.#chunk.length + this.#collection.heldBytes;
   }
@@ -123,7 +123,7 @@ export class RespDecoder {
    */
   push(chunk: Uint8Array): void {
     if (this.errorText !== "") return;
-    this.#forgetCommand();
+    this.#releaseCommand();
     if (this.#position < this.#chunk.length) {
       const rest = this.#chunk.subarray(this.#position);
       this.#workBytes += rest.length + chunk.length;
@@ -134,18 +134,20 @@ export class RespDecoder {
     this.#position = 0;
   }
 
-  /** Gives the last chunk back to its sender. The current command is no longer valid. */
+  /**
+   * Copies the unread bytes, so the caller can reuse the chunk. Invalidates the current command.
+   */
   copyUnread(): void {
-    if (this.#chunk === nothing) return;
+    if (this.#chunk === emptyBuffer) return;
     this.#workBytes += this.#chunk.length - this.#position;
     this.#chunk = Buffer.from(this.#chunk.subarray(this.#position));
     this.#position = 0;
   }
 
-  /** Reads on to the next command. */
+  /** Advances to the next command. */
   next(): RespEvent {
     if (this.errorText !== "") return "error";
-    this.#forgetCommand();
+    this.#releaseCommand();
     for (;;) {
       const step = this.#step();
       if (step === "command") return "command";
@@ -155,11 +157,11 @@ export class RespDecoder {
         return "error";
       }
       if (step === "toolarge") {
-        // Its rest is passed over first, so that the refusal comes in the order of commands.
+        // Skip the rest of the command first, so that its error is sent in command order.
         if (this.#skipper === undefined) return "toolarge";
         continue;
       }
-      this.#chunk = nothing;
+      this.#chunk = emptyBuffer;
       this.#position = 0;
       return "none";
     }
@@ -205,7 +207,7 @@ export class RespDecoder {
     return "toolarge";
   }
 
-  /** Reads on in the current command, which stands in `bytes` and has arrived up to `limit`. */
+  /** Continues parsing the current command in `bytes`, which is valid up to `limit`. */
   #read(bytes: Buffer, limit: number): RequestProgress {
     if (this.#expected < 0) {
       if (bytes[this.#begin] !== star) return this.#readInline(bytes, limit);
@@ -333,7 +335,7 @@ export class RespDecoder {
     return "toolarge";
   }
 
-  /** Moves the command that the chunk ends in to the collection. */
+  /** Moves the incomplete command at the end of the chunk to the collection. */
   #startCollecting(): void {
     const from = this.#begin;
     const rest = this.#chunk.length - from;
@@ -365,9 +367,9 @@ export class RespDecoder {
     this.#position += bytes;
   }
 
-  /** Lets go of the command that was given out. */
-  #forgetCommand(): void {
-    this.buffer = nothing;
+  /** Releases the command that was last returned. */
+  #releaseCommand(): void {
+    this.buffer = emptyBuffer;
     if (this.partial) return;
     this.count = 0;
     if (this.#starts.length > offsetsKeptCount) {
@@ -382,7 +384,7 @@ export class RespDecoder {
   }
 
   #release(): void {
-    this.#chunk = nothing;
+    this.#chunk = emptyBuffer;
     this.#position = 0;
     this.#collecting = false;
     this.#collection.clear();

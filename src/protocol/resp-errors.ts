@@ -10,7 +10,7 @@ export const respErrors = {
   inlineUnbalanced: "Protocol error: unbalanced quotes in request",
 } as const;
 
-/** The error for an argument that starts with another byte than `$`. */
+/** Returns the error for an argument that does not start with `$`. */
 export function expectedBulkError(byte: number): string {
   const printable = byte >= 0x20 && byte <= 0x7e;
   const got = printable ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;

@@ -1,10 +1,12 @@
 /**
- * Splits an inline RESP command, as people and health checks send it, at blanks. Quoting follows
- * Redis (`sdssplitargs`): "…" accepts \n \r \t \b \a \xHH, and any other escaped character stands
- * for itself; '…' accepts only \'.
+ * Splits an inline RESP command, as typed by people or sent by health checks, at whitespace.
+ * Quoting follows Redis (`sdssplitargs`): "…" accepts \n \r \t \b \a \xHH, and any other escaped
+ * character stands for itself; '…' accepts only \'.
  */
 
-/** Arguments of a command: `count` pieces of `buffer`, each from `starts[i]` up to `ends[i]`. */
+/**
+ * A command's arguments. Argument `i` is the range of `buffer` from `starts[i]` up to `ends[i]`.
+ */
 export interface InlineArguments {
   readonly buffer: Buffer;
   readonly starts: number[];
@@ -25,17 +27,17 @@ const escapes: ReadonlyMap<number, number> = new Map([
 ]);
 
 /**
- * Splits a line given without its ending. Returns `undefined` if a quote is unclosed or a non-blank
- * follows a closing quote. The result shares no memory with `line`.
+ * Splits a line that has no line ending. Returns `undefined` if a quote is unclosed, or if a
+ * closing quote is not followed by whitespace. The result shares no memory with `line`.
  */
 export function splitInline(line: Uint8Array): InlineArguments | undefined {
-  // Quotes and escapes only ever shorten.
+  // Removing quotes and escapes never makes the text longer.
   const buffer = Buffer.allocUnsafe(line.length);
   const starts: number[] = [];
   const ends: number[] = [];
   const cursor: InlineCursor = { at: 0, written: 0 };
   for (;;) {
-    while (isBlank(line[cursor.at])) cursor.at++;
+    while (isSpace(line[cursor.at])) cursor.at++;
     if (cursor.at >= line.length) return { buffer, starts, ends };
     starts.push(cursor.written);
     if (!readArgument(line, buffer, cursor)) return undefined;
@@ -43,17 +45,17 @@ export function splitInline(line: Uint8Array): InlineArguments | undefined {
   }
 }
 
-/** Where the line is read and its arguments are written. */
+/** The read offset in the line, and the write offset in the argument buffer. */
 interface InlineCursor {
   at: number;
   written: number;
 }
 
-/** Reads one argument, quoted in part perhaps; false on unbalanced quotes. */
+/** Reads one argument, which may be partly quoted. Returns false if its quotes are unbalanced. */
 function readArgument(line: Uint8Array, target: Buffer, cursor: InlineCursor): boolean {
   for (;;) {
     const byte = line[cursor.at];
-    if (byte === undefined || isBlank(byte)) return true;
+    if (byte === undefined || isSpace(byte)) return true;
     cursor.at++;
     if (byte !== doubleQuote && byte !== singleQuote) {
       target[cursor.written++] = byte;
@@ -64,8 +66,8 @@ function readArgument(line: Uint8Array, target: Buffer, cursor: InlineCursor): b
         ? readDoubleQuoted(line, target, cursor)
         : readSingleQuoted(line, target, cursor);
     if (!closed) return false;
-    // A closing quote ends the argument: only a blank may follow.
-    return cursor.at >= line.length || isBlank(line[cursor.at]);
+    // A closing quote ends the argument, so only whitespace may follow.
+    return cursor.at >= line.length || isSpace(line[cursor.at]);
   }
 }
 
@@ -106,8 +108,8 @@ function readSingleQuoted(line: Uint8Array, target: Buffer, cursor: InlineCursor
   return false;
 }
 
-/** The blanks of C's `isspace`. */
-function isBlank(byte: number | undefined): boolean {
+/** Whether the byte is whitespace according to C's `isspace`. */
+function isSpace(byte: number | undefined): boolean {
   return byte === 0x20 || (byte !== undefined && byte >= 0x09 && byte <= 0x0d);
 }
 

@@ -10,38 +10,40 @@ import { shown } from "../base/shown-value.ts";
 import { RespAggregate, RespError, type RespReply } from "./resp-reply.ts";
 
 /**
- * - `reply`: `value` is one, `null` perhaps.
+ * - `reply`: `value` holds a complete reply, which may be `null`.
  * - `none`: more bytes are needed.
- * - `error`: the bytes are no reply; `errorText` says why. The decoder stays so.
+ * - `error`: a protocol violation, described by `errorText`. The decoder stays in this state.
  */
 export type RespReplyEvent = "reply" | "none" | "error";
 
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
-/** How reading one element ended. `opened`: an aggregate began, its elements follow. */
+/**
+ * The result of reading one element. `opened` means an aggregate began, and its elements follow.
+ */
 type ReplyProgress = "value" | "opened" | "incomplete" | "error";
 
 export class RespReplyDecoder {
   value: RespReply = null;
-  /** Why the bytes are no reply; empty while they are. */
+  /** The protocol error, or empty if there has been none. */
   errorText = "";
   /** Bytes copied or scanned so far. Tests check that it is linear in the bytes pushed. */
   workBytes = 0;
 
-  #buffer: Buffer = nothing;
-  /** Bytes of the buffer that have arrived. */
+  #buffer: Buffer = emptyBuffer;
+  /** The number of valid bytes in the buffer. */
   #limit = 0;
   /** The next element starts here. */
   #at = 0;
-  /** Up to here that element's line has been searched for its end. */
+  /** The offset up to which the next element has been searched for a line ending. */
   #searched = 0;
   #replyBytes = 0;
   #open: RespAggregate[] = [];
 
-  /** Takes bytes that arrived. They belong to the decoder from now on. */
+  /** Adds received bytes. The decoder takes ownership of `chunk`. */
   push(chunk: Uint8Array): void {
     if (this.errorText !== "" || chunk.length === 0) return;
     if (this.#at === this.#limit) {
@@ -54,7 +56,7 @@ export class RespReplyDecoder {
     this.#append(chunk);
   }
 
-  /** Reads on to the next reply. */
+  /** Advances to the next reply. */
   next(): RespReplyEvent {
     if (this.errorText !== "") return "error";
     for (;;) {
@@ -81,7 +83,7 @@ export class RespReplyDecoder {
       aggregate.add(this.value);
       if (!aggregate.complete) return false;
       this.#open.pop();
-      // Attributes are about the value that comes next; nobody here asks for them.
+      // Attributes annotate the next value. No caller needs them, so they are discarded.
       if (aggregate.kind === "attribute") return false;
       this.value = aggregate.value();
     }
@@ -106,11 +108,13 @@ export class RespReplyDecoder {
       return this.#readBulk(type, number, newline + 1);
     const start = this.#at + 1;
     this.#at = newline + 1;
-    if (number >= 0 && type === ":") return this.#give(number);
+    if (number >= 0 && type === ":") return this.#emit(number);
     return this.#readLine(type, this.#buffer.toString("utf8", start, newline - 1));
   }
 
-  /** The place of the LF that ends the line of the next element; -1 if it has not arrived. */
+  /**
+   * Returns the offset of the LF that ends the next element's line, or -1 if it has not arrived.
+   */
   #findLineEnd(): number {
     const from = Math.max(this.#searched, this.#at);
     for (let at = from; at < this.#limit; at++) {
@@ -132,15 +136,15 @@ export class RespReplyDecoder {
     const end = bodyStart + length;
     if (end + 2 > this.#limit) return "incomplete";
     if (this.#buffer[end] !== carriageReturn || this.#buffer[end + 1] !== lineFeed) {
-      return this.#fail("a bulk does not end in CRLF");
+      return this.#fail("a bulk string does not end in CRLF");
     }
     this.#at = end + 2;
-    if (type === "$") return this.#give(copyOf(this.#buffer, bodyStart, end));
+    if (type === "$") return this.#emit(copyOf(this.#buffer, bodyStart, end));
     const text = this.#buffer.toString("utf8", bodyStart, end);
-    if (type === "!") return this.#give(new RespError(text));
-    // A verbatim text starts with its format and a colon: `txt:`.
-    if (length < 4 || text[3] !== ":") return this.#fail("a verbatim text has no format");
-    return this.#give(text.slice(4));
+    if (type === "!") return this.#emit(new RespError(text));
+    // A verbatim string starts with its format and a colon, such as `txt:`.
+    if (length < 4 || text[3] !== ":") return this.#fail("a verbatim string has no format prefix");
+    return this.#emit(text.slice(4));
   }
 
   #readLine(type: string, line: string): ReplyProgress {
@@ -148,27 +152,29 @@ export class RespReplyDecoder {
       case "$":
       case "=":
       case "!":
-        if (type === "$" && line === "-1") return this.#give(null);
-        return this.#fail(`${shown(line)} is no length`);
+        if (type === "$" && line === "-1") return this.#emit(null);
+        return this.#fail(`${shown(line)} is not a valid length`);
       case "+":
-        return this.#give(line);
+        return this.#emit(line);
       case "-":
-        return this.#give(new RespError(line));
+        return this.#emit(new RespError(line));
       case ":":
-        return this.#giveInteger(line);
+        return this.#emitInteger(line);
       case "(":
-        if (!/^[+-]?\d{1,4096}$/.test(line)) return this.#fail(`${shown(line)} is no number`);
-        return this.#give(BigInt(line.replace(/^\+/, "")));
+        if (!/^[+-]?\d{1,4096}$/.test(line))
+          return this.#fail(`${shown(line)} is not a valid big number`);
+        return this.#emit(BigInt(line.replace(/^\+/, "")));
       case ",":
-        return this.#giveDouble(line);
+        return this.#emitDouble(line);
       case "#":
-        if (line !== "t" && line !== "f") return this.#fail(`${shown(line)} is no boolean`);
-        return this.#give(line === "t");
+        if (line !== "t" && line !== "f")
+          return this.#fail(`${shown(line)} is not a valid boolean`);
+        return this.#emit(line === "t");
       case "_":
-        if (line !== "") return this.#fail("a null has no text");
-        return this.#give(null);
+        if (line !== "") return this.#fail("unexpected text after a null");
+        return this.#emit(null);
       case "*":
-        if (line === "-1") return this.#give(null);
+        if (line === "-1") return this.#emit(null);
         return this.#openAggregate("array", line);
       case "~":
         return this.#openAggregate("array", line);
@@ -179,39 +185,39 @@ export class RespReplyDecoder {
       case "|":
         return this.#openAggregate("attribute", line);
       default:
-        return this.#fail(`no reply starts with ${shown(type)}`);
+        return this.#fail(`unknown type byte: no reply starts with ${shown(type)}`);
     }
   }
 
-  #giveInteger(line: string): ReplyProgress {
-    if (!/^[+-]?\d{1,19}$/.test(line)) return this.#fail(`${shown(line)} is no integer`);
+  #emitInteger(line: string): ReplyProgress {
+    if (!/^[+-]?\d{1,19}$/.test(line)) return this.#fail(`${shown(line)} is not a valid integer`);
     const value = Number(line);
-    return this.#give(Number.isSafeInteger(value) ? value : BigInt(line.replace(/^\+/, "")));
+    return this.#emit(Number.isSafeInteger(value) ? value : BigInt(line.replace(/^\+/, "")));
   }
 
-  #giveDouble(line: string): ReplyProgress {
-    if (/^[+-]?\d+(\.\d*)?(e[+-]?\d+)?$/i.test(line)) return this.#give(Number(line));
-    if (line === "inf" || line === "+inf") return this.#give(Infinity);
-    if (line === "-inf") return this.#give(-Infinity);
-    if (line === "nan" || line === "-nan") return this.#give(Number.NaN);
-    return this.#fail(`${shown(line)} is no double`);
+  #emitDouble(line: string): ReplyProgress {
+    if (/^[+-]?\d+(\.\d*)?(e[+-]?\d+)?$/i.test(line)) return this.#emit(Number(line));
+    if (line === "inf" || line === "+inf") return this.#emit(Infinity);
+    if (line === "-inf") return this.#emit(-Infinity);
+    if (line === "nan" || line === "-nan") return this.#emit(Number.NaN);
+    return this.#fail(`${shown(line)} is not a valid double`);
   }
 
   #openAggregate(kind: RespAggregate["kind"], line: string): ReplyProgress {
     const count = parseCount(line);
-    if (count < 0) return this.#fail(`${shown(line)} is no count`);
+    if (count < 0) return this.#fail(`${shown(line)} is not a valid element count`);
     if (this.#open.length === limits.respReplyMaxDepth) {
-      return this.#fail(`the reply is nested deeper than ${limits.respReplyMaxDepth}`);
+      return this.#fail(`the reply is nested deeper than ${limits.respReplyMaxDepth} levels`);
     }
     const aggregate = new RespAggregate(kind, count);
     if (!aggregate.complete) {
       this.#open.push(aggregate);
       return "opened";
     }
-    return kind === "attribute" ? "opened" : this.#give(aggregate.value());
+    return kind === "attribute" ? "opened" : this.#emit(aggregate.value());
   }
 
-  #give(value: RespReply): ReplyProgress {
+  #emit(value: RespReply): ReplyProgress {
     this.value = value;
     return "value";
   }
@@ -244,14 +250,14 @@ export class RespReplyDecoder {
   }
 
   #release(): void {
-    this.#buffer = nothing;
+    this.#buffer = emptyBuffer;
     this.#limit = 0;
     this.#at = 0;
     this.#searched = 0;
   }
 }
 
-/** A count or length without sign; -1 if the text is none. */
+/** Parses an unsigned count or length. Returns -1 if the text is invalid. */
 function parseCount(line: string): number {
   if (!/^\d{1,10}$/.test(line)) return -1;
   return Number(line);
@@ -269,7 +275,7 @@ function plainNumber(bytes: Buffer, start: number, end: number): number {
   return number;
 }
 
-/** Short bulks, such as the names of fields, are copied fastest by a loop. */
+/** Copies a range. A loop is fastest for short bulk strings, such as field names. */
 function copyOf(bytes: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
   if (copy.length > 32) bytes.copy(copy, 0, start, end);

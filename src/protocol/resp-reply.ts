@@ -1,6 +1,6 @@
 /**
- * Replies of RESP2 and RESP3 as plain values of JavaScript. Bulk strings are buffers and all other
- * text is a string; big numbers are bigints, as are integers beyond 2^53 - 1; sets are arrays.
+ * RESP2 and RESP3 replies as plain JavaScript values. Bulk strings are buffers, and all other text
+ * is a string. Big numbers and integers beyond 2^53 - 1 are bigints. Sets are arrays.
  */
 export type RespReply =
   | string
@@ -14,7 +14,7 @@ export type RespReply =
   | RespReply[]
   | Map<RespReply, RespReply>;
 
-/** An error reply. A value, not an exception: it may be one element of an array. */
+/** An error reply. It is a value, not an exception, because it can be an element of an array. */
 export class RespError {
   /** The first word: `NOQUORUM`, `ERR`, … */
   readonly code: string;
@@ -22,13 +22,13 @@ export class RespError {
   readonly text: string;
 
   constructor(line: string) {
-    const blank = line.indexOf(" ");
-    this.code = blank < 0 ? line : line.slice(0, blank);
-    this.text = blank < 0 ? "" : line.slice(blank + 1);
+    const space = line.indexOf(" ");
+    this.code = space < 0 ? line : line.slice(0, space);
+    this.text = space < 0 ? "" : line.slice(space + 1);
   }
 }
 
-/** An unsolicited message from the server; it answers no request. */
+/** An out-of-band message from the server, which is not the reply to any request. */
 export class RespPush {
   readonly items: readonly RespReply[];
 
@@ -37,13 +37,13 @@ export class RespPush {
   }
 }
 
-/** An aggregate whose elements are arriving. */
+/** An array, map, push or attribute whose elements are still being read. */
 export class RespAggregate {
   readonly kind: "array" | "map" | "push" | "attribute";
   readonly #items: RespReply[] = [];
   #missing: number;
 
-  /** `count` elements; of maps and attributes so many pairs. */
+  /** `count` is the number of elements, or of pairs for maps and attributes. */
   constructor(kind: RespAggregate["kind"], count: number) {
     this.kind = kind;
     this.#missing = kind === "map" || kind === "attribute" ? count * 2 : count;
@@ -58,7 +58,7 @@ export class RespAggregate {
     this.#missing--;
   }
 
-  /** The value, once it is complete. */
+  /** Returns the decoded value. Requires that the aggregate is complete. */
   value(): RespReply {
     if (this.kind === "push") return new RespPush(this.#items);
     if (this.kind === "array") return this.#items;

@@ -3,7 +3,7 @@
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
-/** Encodes a command, name first, as an array of bulks: strings as UTF-8, bytes unchanged. */
+/** Encodes a command as an array of bulk strings. Strings become UTF-8; bytes are unchanged. */
 export function encodeRequest(command: readonly (string | Uint8Array)[]): Buffer {
   const lengths = command.map((argument) =>
     typeof argument === "string" ? Buffer.byteLength(argument) : argument.length,

@@ -1,6 +1,7 @@
 /**
- * Skips the rest of an oversized RESP command, so that it can be refused in order and the
- * connection survives. Bodies are only counted; just the next header (`$length`) is buffered.
+ * Skips the rest of an oversized RESP command, so that it can be rejected in order and the
+ * connection stays usable. Argument bodies are only counted; only the next `$length` header is
+ * buffered.
  */
 
 import { limits } from "../base/limits.ts";
@@ -10,17 +11,17 @@ const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 const dollar = 0x24;
 
-/** No valid `$length\r\n` is longer. */
+/** The maximum length of a valid `$length\r\n` header. */
 const headerMaxBytes = 24;
 
 const headerPattern = /^\$(0|[1-9]\d*)\r\n$/;
 
 export class RespSkipper {
-  /** Set when the bytes break the protocol. */
+  /** The protocol error, or empty if there has been none. */
   errorText = "";
-  /** Bytes of the current argument's body still to come, with the two of its CRLF. */
+  /** The remaining bytes of the current argument's body, including its CRLF. */
   #bodyLeft: number;
-  /** Arguments after the current one. */
+  /** The number of arguments after the current one. */
   #argumentsLeft: number;
   #header = "";
 
@@ -30,7 +31,7 @@ export class RespSkipper {
     this.#argumentsLeft = argumentsAfter;
   }
 
-  /** Whether the command has been passed over. */
+  /** Whether the whole command has been skipped. */
   get done(): boolean {
     return this.#bodyLeft === 0 && this.#argumentsLeft === 0;
   }

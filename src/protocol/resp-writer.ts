@@ -1,7 +1,8 @@
 /**
- * Buffers a connection's RESP2 or RESP3 answers, so that those of one turn leave in one write.
+ * Buffers a connection's RESP2 or RESP3 replies, so that all replies of one turn are sent in one
+ * write.
  *
- * Small answers are appended to one latin1 string, which in V8 is cheaper than a buffer per answer.
+ * Small replies are appended to one latin1 string, which in V8 is cheaper than a buffer per reply.
  * Values of `respAnswerTextMaxBytes` or more are copied once, into buffers between the strings.
  */
 
@@ -12,52 +13,55 @@ import type { Connection } from "../base/network/network.ts";
 export class RespWriter {
   /** Whether the client asked for RESP3 (HELLO 3). */
   resp3 = false;
-  /** Answers after the last part. */
+  /** The replies written after the last entry of `#parts`. */
   #text = "";
-  /** Texts and large values that come before it. */
+  /** The strings and large values that precede `#text`. */
   #parts: (string | Buffer)[] = [];
   #partsBytes = 0;
 
-  /** Bytes of the answers that wait to be sent. */
+  /** The size of the replies that have not been sent yet. */
   get bufferedBytes(): number {
     return this.#partsBytes + this.#text.length;
   }
 
-  /** `+OK`. */
+  /** Writes `+OK`. */
   ok(): void {
     this.#text += "+OK\r\n";
   }
 
-  /** A status: short text. Line breaks in it become blanks. */
+  /** Writes a simple string. Line breaks are replaced by spaces. */
   simple(text: string): void {
     this.#text += `+${oneLine(text)}\r\n`;
   }
 
-  /** An error: its code, of the error table or of Redis, and a text. Line breaks become blanks. */
+  /** Writes an error with a Truba or Redis error code. Line breaks are replaced by spaces. */
   error(code: string, text: string): void {
     this.#text += `-${oneLine(`${code} ${text}`)}\r\n`;
   }
 
-  /** A whole number of 64 bits. */
+  /** Writes a 64-bit integer. */
   integer(value: number | bigint): void {
-    assert(typeof value === "bigint" || Number.isSafeInteger(value), "an integer must be whole");
+    assert(
+      typeof value === "bigint" || Number.isSafeInteger(value),
+      "the value must be a bigint or a safe integer",
+    );
     this.#text += `:${value}\r\n`;
   }
 
-  /** A number with a fraction, infinite or not a number; in RESP2 its text. */
+  /** Writes a double, which may be infinite or NaN. RESP2 gets a bulk string instead. */
   double(value: number): void {
     const text = doubleText(value);
     if (this.resp3) this.#text += `,${text}\r\n`;
     else this.#byteBulk(text);
   }
 
-  /** True or false; in RESP2 1 or 0. */
+  /** Writes a boolean. RESP2 gets 1 or 0 instead. */
   boolean(value: boolean): void {
     if (this.resp3) this.#text += value ? "#t\r\n" : "#f\r\n";
     else this.#text += value ? ":1\r\n" : ":0\r\n";
   }
 
-  /** The bytes from `start` up to `end`, which are copied. */
+  /** Writes the bytes from `start` up to `end` as a bulk string. They are copied. */
   bulk(bytes: Buffer, start: number, end: number): void {
     const length = end - start;
     if (length < limits.respAnswerTextMaxBytes) {
@@ -71,12 +75,12 @@ export class RespWriter {
     this.#text = "\r\n";
   }
 
-  /** Text, as UTF-8. */
+  /** Writes text as a UTF-8 bulk string. */
   bulkText(text: string): void {
     this.#byteBulk(byteText(text));
   }
 
-  /** Text for people, in a format (`txt`, `mkd`); in RESP2 plain text. */
+  /** Writes a verbatim string, meant for display. RESP2 gets a bulk string instead. */
   verbatim(format: "txt" | "mkd", text: string): void {
     if (!this.resp3) {
       this.bulkText(text);
@@ -86,37 +90,37 @@ export class RespWriter {
     this.#text += `=${bytes.length + 4}\r\n${format}:${bytes}\r\n`;
   }
 
-  /** No value, where a value could be. */
+  /** Writes a null in place of a bulk string. */
   nullBulk(): void {
     this.#text += this.resp3 ? "_\r\n" : "$-1\r\n";
   }
 
-  /** No array, where an array could be. */
+  /** Writes a null in place of an array. */
   nullArray(): void {
     this.#text += this.resp3 ? "_\r\n" : "*-1\r\n";
   }
 
-  /** An array: the next `count` answers are its elements. */
+  /** Begins an array. The next `count` replies are its elements. */
   array(count: number): void {
     this.#text += `*${count}\r\n`;
   }
 
-  /** A map: the next `count` pairs of answers are its keys and values; in RESP2 a flat array. */
+  /** Begins a map of `count` key-value pairs. RESP2 gets a flat array instead. */
   map(count: number): void {
     this.#text += this.resp3 ? `%${count}\r\n` : `*${count * 2}\r\n`;
   }
 
-  /** A set: the next `count` answers are its members; in RESP2 an array. */
+  /** Begins a set of `count` members. RESP2 gets an array instead. */
   set(count: number): void {
     this.#text += this.resp3 ? `~${count}\r\n` : `*${count}\r\n`;
   }
 
-  /** An unsolicited message of `count` elements; in RESP2 an array. */
+  /** Begins an out-of-band message of `count` elements. RESP2 gets an array instead. */
   push(count: number): void {
     this.#text += this.resp3 ? `>${count}\r\n` : `*${count}\r\n`;
   }
 
-  /** Removes and returns the answers, in order, as latin1 strings and buffers. */
+  /** Removes and returns the buffered replies, in order, as latin1 strings and buffers. */
   takeParts(): (string | Buffer)[] {
     this.#endText();
     const parts = this.#parts;
@@ -125,7 +129,7 @@ export class RespWriter {
     return parts;
   }
 
-  /** Sends the answers, if there are any: one write if no large value is among them. */
+  /** Sends any buffered replies. This takes a single write unless they include a large value. */
   flushTo(connection: Connection): void {
     if (this.#parts.length === 0) {
       if (this.#text === "") return;
@@ -154,7 +158,7 @@ export class RespWriter {
   }
 }
 
-/** The UTF-8 bytes of a text, one character each. ASCII, which nearly all is, stays as it is. */
+/** Returns the UTF-8 bytes of `text` as a latin1 string. ASCII text is returned unchanged. */
 export function byteText(text: string): string {
   for (let i = 0; i < text.length; i++) {
     if (text.charCodeAt(i) > 0x7f) return Buffer.from(text, "utf8").toString("latin1");
@@ -162,13 +166,13 @@ export function byteText(text: string): string {
   return text;
 }
 
-/** Replaces line breaks, so that quoted client input cannot forge an answer. */
+/** Replaces line breaks, so that quoted client input cannot forge a reply. */
 function oneLine(text: string): string {
   const line = text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text;
   return byteText(line);
 }
 
-/** As Redis writes doubles. */
+/** Formats a double as Redis does. */
 function doubleText(value: number): string {
   if (Number.isNaN(value)) return "nan";
   if (value === Infinity) return "inf";

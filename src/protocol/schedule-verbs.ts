@@ -1,4 +1,4 @@
-/** The verbs of schedules. A schedule's target is a queue, a kind of sessions or a workflow. */
+/** The schedule verbs. A schedule's target is a queue, a session kind or a workflow. */
 import { limits } from "../base/limits.ts";
 import {
   type ValuesOf,
@@ -20,26 +20,35 @@ import { defineVerbs } from "./verb-facts.ts";
 const short = { max: limits.scheduleTextMaxCount };
 
 const schedule = text("name of the schedule", { example: "nightly" });
-const kind = name("kind", "kind of the sessions");
+const kind = name("kind", "name of the session kind");
 const workflow = name("workflow", "name of the workflow");
-const cron = text("[second] minute hour day month weekday", { ...short, example: "0 3 * * *" });
-const timeZone = text("IANA time zone of the pattern (UTC)", {
+const cron = text("cron pattern: [second] minute hour day month weekday", {
+  ...short,
+  example: "0 3 * * *",
+});
+const timeZone = text("IANA time zone of the cron pattern (default: UTC)", {
   ...short,
   example: "Europe/Berlin",
 });
-const atMs = moment("a single due time, instead of a pattern");
-const catchUp = choice(["none", "one", "all"], "how many missed due times fire (one)");
-const payload = bytes("the task, the session's first record, or the run's input as JSON", {
-  max: limits.schedulePayloadMaxBytes,
-});
-const placeholder = text("text in the payload that the due time replaces", short);
-const priority = int64("priority of the tasks (0)");
-const changed = flag("false if it was so already");
+const atMs = moment("time of a single firing, instead of a cron pattern");
+const catchUp = choice(
+  ["none", "one", "all"],
+  "how many missed firings to make up for: none, one (default) or all",
+);
+const payload = bytes(
+  "payload of the task, first record of the session, or JSON input of the run",
+  {
+    max: limits.schedulePayloadMaxBytes,
+  },
+);
+const placeholder = text("text in the payload to replace with the due time of each firing", short);
+const priority = int64("priority of the tasks (default: 0)");
+const changed = flag("false if the schedule was already in that state");
 
 const target = {
-  queue: queue.option("QUEUE", "the target: a queue that gets tasks"),
-  kind: kind.option("KIND", "or a kind that gets sessions"),
-  workflow: workflow.option("WORKFLOW", "or a workflow that gets runs"),
+  queue: queue.option("QUEUE", "target queue, to which the schedule pushes tasks"),
+  kind: kind.option("KIND", "target session kind, of which the schedule opens sessions"),
+  workflow: workflow.option("WORKFLOW", "target workflow, of which the schedule starts runs"),
 };
 const named = { schedule, ...target };
 const info = {
@@ -47,15 +56,18 @@ const info = {
   queue: queue.orNull(),
   kind: kind.orNull(),
   workflow: workflow.optional(),
-  state: choice(["active", "paused", "done"], "done: no due time is left"),
+  state: choice(
+    ["active", "paused", "done"],
+    "state of the schedule; done means that it will not fire again",
+  ),
   cron: cron.orNull(),
   timeZone: timeZone.orNull(),
   atMs: atMs.orNull(),
   catchUp,
-  nextAtMs: moment("the next due time, or 0"),
-  lastAtMs: moment("the last due time that fired, or 0"),
-  firings: count("due times that fired"),
-  error: text("code of the error that holds up the next firing").orNull(),
+  nextAtMs: moment("next due time, or 0 if there is none"),
+  lastAtMs: moment("due time of the last firing, or 0 if there was none"),
+  firings: count("number of firings so far"),
+  error: text("code of the error that is blocking the next firing").orNull(),
 };
 
 /** A schedule without its payload. */
@@ -77,7 +89,7 @@ const group = { group: "schedules", since: "0.4.0" } as const;
 export const scheduleVerbs = defineVerbs(group, {
   "schedule.create": {
     kind: "admin",
-    help: "Creates or replaces a schedule. It needs QUEUE, KIND or WORKFLOW, and CRON or AT.",
+    help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and either CRON or AT.",
     request: {
       ...named,
       cron: cron.option("CRON"),
@@ -89,12 +101,12 @@ export const scheduleVerbs = defineVerbs(group, {
       priority: priority.option("PRIORITY"),
       group: taskGroup.option("GROUP"),
     },
-    response: { created: flag("false if it replaced one") },
+    response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
   },
   "schedule.get": {
     kind: "read",
-    help: "A schedule with its payload.",
+    help: "Show a schedule and its payload.",
     request: named,
     response: {
       ...info,
@@ -107,27 +119,27 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.list": {
     kind: "read",
-    help: "Schedules by name, of one target or of all.",
+    help: "List schedules by name, optionally for one target only.",
     request: { ...target, ...page },
     response: { schedules: list(object(info)) },
   },
   "schedule.pause": {
     kind: "admin",
-    help: "Stops firing until it is resumed.",
+    help: "Stop a schedule from firing until it is resumed.",
     request: named,
     response: { changed },
     errors: ["NOSCHEDULE"],
   },
   "schedule.resume": {
     kind: "admin",
-    help: "Fires again. A pattern goes on from now.",
+    help: "Resume a paused schedule. A cron schedule skips the firings that it missed while paused.",
     request: named,
     response: { changed },
     errors: ["NOSCHEDULE"],
   },
   "schedule.run": {
     kind: "admin",
-    help: "Fires once now, even if paused. The due times stay as they are.",
+    help: "Fire a schedule once immediately, even if it is paused. Its due times do not change.",
     request: named,
     response: {
       task: task.orNull(),
@@ -138,8 +150,8 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.delete": {
     kind: "admin",
-    help: "Deletes a schedule. Its tasks, sessions and runs stay.",
+    help: "Delete a schedule. The tasks, sessions and runs that it created are kept.",
     request: named,
-    response: { deleted: flag("false if there was none") },
+    response: { deleted: flag("false if the schedule did not exist") },
   },
 });

@@ -1,4 +1,4 @@
-/** The verbs of sessions. */
+/** The session verbs, with their fields and help texts. */
 import { limits } from "../base/limits.ts";
 import {
   type Field,
@@ -22,30 +22,33 @@ const session = name("session", "id of the session", {
   code: "BADSESSION",
   example: "{order-7}00000000000000a1",
 });
-const epoch = count("epoch of its owner", { example: 161 });
-const kind = name("kind", "kind of the session, by name", { example: "checkout" });
-const kinds = list(kind, "kinds, joined by commas").with({
+const epoch = count("epoch of the session's current owner", { example: 161 });
+const kind = name("kind", "name of the session kind", { example: "checkout" });
+const kinds = list(kind, "comma-separated list of session kinds").with({
   type: "kinds",
   min: 1,
   max: limits.kindsMaxCount,
 });
 const state = choice(["active", "stored", "dead"], "state of the session");
-const repeats = count("deliveries so far", { example: 1 });
-const createdAtMs = moment("when it was opened");
-const afterMs = duration("instead of the kind's delay; 0 = at once", { max: limits.delayMaxMs });
-const records = list(bytes("a record"), "its records, in order");
-const traceparent = text("W3C trace context, given with each delivery").optional();
+const repeats = count("number of deliveries so far", { example: 1 });
+const createdAtMs = moment("when the session was opened");
+const afterMs = duration(
+  "delay until the session is due; 0 = immediately (default: the kind's delay)",
+  { max: limits.delayMaxMs },
+);
+const records = list(bytes("a record"), "the session's records, in order");
+const traceparent = text("W3C trace context, returned with each delivery").optional();
 const length = {
-  recordsCount: count("its records", { example: 2 }),
-  bytes: count("bytes of its records", { example: 10 }),
+  recordsCount: count("number of records in the session", { example: 2 }),
+  bytes: count("total size of the session's records in bytes", { example: 10 }),
 };
 const signals = list(
-  object({ record: bytes("its record"), atMs: moment("when it was sent") }),
-  "signals with a record that wait for the end of this delivery, if any",
+  object({ record: bytes("the signal's record"), atMs: moment("when the signal was sent") }),
+  "signals with a record that are pending until this delivery ends; absent if there are none",
 ).optional();
-const putOff = {
-  status: choice(["stored", "dead"], "stored, or dead after its last repeat"),
-  dueAtMs: moment("when it comes back"),
+const storedResponse = {
+  status: choice(["stored", "dead"], "stored, or dead if the session has reached its repeat limit"),
+  dueAtMs: moment("when the session is due again"),
 };
 const info = {
   session,
@@ -54,41 +57,58 @@ const info = {
   epoch,
   repeats,
   createdAtMs,
-  dueAtMs: moment("active: when it counts as hung; stored: when it is due; dead: 0"),
+  dueAtMs: moment(
+    "when an active session counts as hung, or when a stored one is due; 0 for a dead one",
+  ),
   ...length,
-  lastError: text("why its last delivery failed, or why it is dead").optional(),
+  lastError: text("reason why the last delivery failed, or why the session is dead").optional(),
 };
 const kindSettings = {
   number: count("number of the kind"),
-  delayMs: duration("delay of a stored session"),
-  spreadMs: duration("random spread of the delay"),
-  maxRepeats: count("deliveries after which a session is dead; 0 = never"),
-  maxBytes: count("bytes of its records, at most"),
-  silenceMs: duration("silence after which an active one counts as hung"),
+  delayMs: duration("default delay until a stored session is due again"),
+  spreadMs: duration("maximum random jitter added to the delay"),
+  maxRepeats: count("number of deliveries after which a session is dead; 0 = unlimited"),
+  maxBytes: count("maximum total size of a session's records in bytes"),
+  silenceMs: duration("time without a write after which an active session counts as hung"),
 };
-const kindInfo = object({ kind, ...kindSettings, closed: flag("it takes no new sessions") });
-const failures = count("deliveries in a row that ended with a retry, if any").optional();
-const run = deliveredRun.with({ help: "only for the worker of a workflow" }).optional();
-const ofKind = kind.option("KIND", "only if the session has this kind");
+const kindInfo = object({
+  kind,
+  ...kindSettings,
+  closed: flag("true if the kind accepts no new sessions"),
+});
+const failures = count(
+  "number of consecutive deliveries that ended with a retry; absent if there are none",
+).optional();
+const run = deliveredRun
+  .with({ help: "state of the run; present only for workflow workers" })
+  .optional();
+const ofKind = kind.option("KIND", "fail unless the session has this kind");
 
-/** How a turn ends. The index is the byte in the operation. */
+/** The ways in which a turn can end. Each is encoded as its index in this list. */
 export const turnEnds = ["hold", "sleep", "retry", "release", "dead", "delete"] as const;
 
-/** Errors of the verbs that name an epoch. */
-const held = ["NOSESSION", "FENCED", "REPEATLIMIT"] as const;
+/** The errors of all verbs that take an epoch. */
+const ownerErrors = ["NOSESSION", "FENCED", "REPEATLIMIT"] as const;
 
 const group = { group: "sessions", since: "0.2.0" } as const;
 
 export const sessionVerbs = defineVerbs(group, {
   "session.new": {
     kind: "write",
-    help: "Opens a session.",
+    help: "Open a session.",
     request: {
-      kind: kind.with({ help: "decides handler, delays and limits" }),
-      data: bytes("its first record").option("DATA"),
-      tag: text("puts it on the partition of this {tag}", { example: "order-7" }).option("TAG"),
-      detached: flag("outlives the connection, as every session over HTTP does").option("DETACHED"),
-      afterMs: afterMs.option("AFTER", "hands it to its handler after this time; 0 = at once"),
+      kind: kind.with({ help: "session kind, which determines the handler, delays and limits" }),
+      data: bytes("first record of the session").option("DATA"),
+      tag: text("{tag} that determines the session's partition", { example: "order-7" }).option(
+        "TAG",
+      ),
+      detached: flag(
+        "keep the session active after the connection closes; always set over HTTP",
+      ).option("DETACHED"),
+      afterMs: afterMs.option(
+        "AFTER",
+        "deliver the session to its handler after this delay; 0 = immediately",
+      ),
       traceparent: traceparent.option("TRACEPARENT"),
     },
     response: { session, epoch },
@@ -96,82 +116,96 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.append": {
     kind: "write",
-    help: "Adds a record.",
+    help: "Append a record to a session.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
-    errors: [...held, "SESSIONTOOLONG"],
+    errors: [...ownerErrors, "SESSIONTOOLONG"],
   },
   "session.replace": {
     kind: "write",
-    help: "Drops the records so far and keeps this one.",
+    help: "Replace all records of a session with one record.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
-    errors: [...held, "SESSIONTOOLONG"],
+    errors: [...ownerErrors, "SESSIONTOOLONG"],
   },
   "session.touch": {
     kind: "write",
-    help: "Its owner is alive: its silence begins anew. In MULTI: nothing is applied unless the epoch holds.",
+    help: "Keep a session active by restarting its silence timeout. In MULTI: abort the transaction unless the epoch is still current.",
     request: { session, epoch },
-    response: { dueAtMs: moment("when it counts as hung"), signals },
-    errors: held,
+    response: { dueAtMs: moment("when the session will count as hung"), signals },
+    errors: ownerErrors,
   },
   "session.delete": {
     kind: "write",
-    help: "The session is done; it goes.",
+    help: "Finish and delete a session, as its owner.",
     request: { session, epoch },
-    response: { deleted: flag("true") as Field<true> },
-    errors: held,
+    response: { deleted: flag("always true") as Field<true> },
+    errors: ownerErrors,
   },
   "session.store": {
     kind: "write",
-    help: "Puts the session off; its handler gets it when it is due.",
+    help: "Store a session for later. It is delivered to its handler when it is due.",
     request: {
       session,
       epoch,
       afterMs: afterMs.option("AFTER"),
-      reason: text("why it failed; kept as its last error").option("REASON"),
+      reason: text("failure reason, stored as the session's last error").option("REASON"),
     },
-    response: putOff,
-    errors: held,
+    response: storedResponse,
+    errors: ownerErrors,
   },
   "session.turn": {
     kind: "write",
     since: "0.5.0",
-    help: "Adds records and says what comes next, in one write. New records and a sleep reset the repeats.",
+    help: "Append records and set the session's next state in one write. New records or a sleep reset the repeat count.",
     request: {
       session,
       epoch,
       records: records
         .with({ type: "payloads", min: 1, max: limits.sessionRecordsMaxCount })
-        .option("RECORDS", "the number of records to add, then each of them"),
-      replace: flag("drops the records so far").option("REPLACE"),
+        .option("RECORDS", "number of records to append, followed by the records"),
+      replace: flag("replace the existing records instead of appending").option("REPLACE"),
       next: choice(
         turnEnds,
-        "hold (default); sleep; retry after a failure; release without counting the delivery; dead; delete",
+        "what to do with the session: hold (default), sleep, retry (after a failure), release (without counting the delivery), dead or delete",
       ).option("NEXT"),
-      afterMs: afterMs.option("AFTER", "when it comes back after sleep, retry or release (0)"),
-      reason: text("with retry or dead: kept as its last error").option("REASON"),
-      seen: count("refused if more than so many signals with a record wait").option("SEEN"),
+      afterMs: afterMs.option(
+        "AFTER",
+        "delay until the session is due again after sleep, retry or release (default: 0)",
+      ),
+      reason: text("failure reason for retry or dead, stored as the session's last error").option(
+        "REASON",
+      ),
+      seen: count(
+        "number of signals seen; the write is rejected if more signals with a record are pending",
+      ).option("SEEN"),
     },
     response: {
-      status: choice(["active", "stored", "dead", "deleted"], "state of the session now"),
+      status: choice(
+        ["active", "stored", "dead", "deleted"],
+        "state of the session after the write",
+      ),
       dueAtMs: info.dueAtMs,
       ...length,
       signals,
     },
-    errors: [...held, "SESSIONTOOLONG", "SIGNALLED"],
+    errors: [...ownerErrors, "SESSIONTOOLONG", "SIGNALLED"],
   },
   "session.signal": {
     kind: "write",
     since: "0.4.0",
-    help: "Wakes a stored session. An active one shows the signal to its owner, and is woken when it is stored.",
-    request: { session, data: bytes("a record to add").option("DATA"), kind: ofKind },
-    response: { woken: flag("false if it is active, and the signal waits") },
+    help: "Wake a stored session. If the session is active, its owner is shown the signal, and the session wakes as soon as it is stored.",
+    request: {
+      session,
+      data: bytes("record to append to the session").option("DATA"),
+      kind: ofKind,
+    },
+    response: { woken: flag("false if the session is active and the signal is pending") },
     errors: ["NOSESSION", "REPEATLIMIT", "SESSIONTOOLONG"],
   },
   "session.take": {
     kind: "take",
-    help: "Takes due sessions, as their handler. With WAIT it waits for the first.",
+    help: "Take due sessions for handling. With WAIT, block until a session is due.",
     request: { kinds, ...taking },
     response: {
       sessions: list(
@@ -182,22 +216,22 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.get": {
     kind: "read",
-    help: "A session with its records.",
+    help: "Show a session and its records.",
     request: { session },
     response: { ...info, records, signals },
     errors: ["NOSESSION"],
   },
   "session.list": {
     kind: "read",
-    help: "Sessions, in the order of their partitions and ids.",
+    help: "List sessions, ordered by partition and id.",
     request: {
-      state: state.option("STATE", "only these"),
-      kind: kind.option("KIND", "only these"),
-      tag: text("only those with this tag").option("TAG"),
-      failed: flag("only those with a last error").option("FAILED"),
-      createdBeforeMs: moment("only those opened before this").option("BEFORE"),
-      steps: flag("with their records; a page then ends at 4 MiB").option("STEPS"),
-      after: session.option("AFTER", "those behind this one"),
+      state: state.option("STATE", "list only sessions in this state"),
+      kind: kind.option("KIND", "list only sessions of this kind"),
+      tag: text("list only sessions with this tag").option("TAG"),
+      failed: flag("list only sessions that have a last error").option("FAILED"),
+      createdBeforeMs: moment("list only sessions opened before this time").option("BEFORE"),
+      steps: flag("include each session's records; this limits a page to 4 MiB").option("STEPS"),
+      after: session.option("AFTER", "session id to start after"),
       count: page.count,
     },
     response: { sessions: list(object({ ...info, records: records.optional(), signals })) },
@@ -205,15 +239,15 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.revive": {
     kind: "admin",
-    help: "A dead session is due again.",
+    help: "Revive a dead session, making it due immediately.",
     request: { session },
-    response: putOff,
+    response: storedResponse,
     errors: ["NOSESSION", "NOTDEAD"],
   },
   "session.remove": {
     kind: "write",
     since: "0.5.0",
-    help: "Removes a session in any state. Its owner loses it.",
+    help: "Remove a session in any state, even if it has an owner.",
     request: { session, kind: ofKind },
     response: { removed: flag("false if there is no such session") },
     errors: ["NOSESSION"],
@@ -221,33 +255,38 @@ export const sessionVerbs = defineVerbs(group, {
   "session.createkind": {
     kind: "admin",
     since: "0.5.0",
-    help: "Creates a kind unless it exists. A kind in a node's configuration keeps its settings.",
+    help: "Create a session kind unless it exists. A kind defined in a node's configuration keeps its configured settings.",
     request: {
       kind,
-      number: kindSettings.number.option("NUMBER", "its identity; default: derived from the name"),
+      number: kindSettings.number.option(
+        "NUMBER",
+        "number that identifies the kind (default: derived from the name)",
+      ),
       delayMs: kindSettings.delayMs.option("DELAY"),
       spreadMs: kindSettings.spreadMs.option("SPREAD"),
       maxRepeats: kindSettings.maxRepeats.option("REPEATS"),
       maxBytes: kindSettings.maxBytes.option("MAXBYTES"),
       silenceMs: kindSettings.silenceMs.option("SILENCE"),
-      alter: flag("an existing kind takes these settings, defaults included").option("ALTER"),
+      alter: flag(
+        "update the kind if it exists; omitted settings are reset to their defaults",
+      ).option("ALTER"),
     },
-    response: { created: flag("false if it was there") },
+    response: { created: flag("false if the kind already existed") },
     errors: ["EXISTS", "TOOMANY"],
   },
   "session.closekind": {
     kind: "admin",
     since: "0.4.0",
-    help: "The kind takes no new sessions; those that are there stay and are delivered.",
+    help: "Close a session kind to new sessions. Existing sessions are still delivered. The kind reopens when it is created again, or when a node that configures it starts.",
     request: {
-      kind: kind.with({ help: "until it is created again, or a node that names it starts" }),
+      kind: kind.with({ help: "name of the session kind to close" }),
     },
-    response: { closed: flag("false if it was closed already") },
+    response: { closed: flag("false if the kind was already closed") },
     errors: ["NOKIND"],
   },
   "session.kinds": {
     kind: "read",
-    help: "The kinds of sessions.",
+    help: "List the session kinds and their settings.",
     request: {},
     response: { kinds: list(kindInfo) },
   },

@@ -1,11 +1,11 @@
-/** The `traceparent` of W3C Trace Context, version 00: it travels with a task or a session. */
+/** Validates the W3C Trace Context `traceparent` (version 00) that a task or session carries. */
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 
-const form = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
+const pattern = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 export function isTraceparent(text: unknown): text is string {
-  return typeof text === "string" && form.test(text);
+  return typeof text === "string" && pattern.test(text);
 }
 
 /** Throws TrubaError BADVALUE. */
@@ -13,6 +13,6 @@ export function checkedTraceparent(text: unknown): string {
   if (isTraceparent(text)) return text;
   throw new TrubaError(
     "BADVALUE",
-    `traceparent is ${shown(text)}; it must be 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 small hexadecimal digits`,
+    `traceparent is ${shown(text)}; it must be 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 lower-case hexadecimal digits`,
   );
 }

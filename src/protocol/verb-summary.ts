@@ -1,6 +1,6 @@
 /**
- * All that a client over HTTP needs of the table of verbs. The bundles for browsers have these
- * values instead of the table (scripts/bundle.mjs), so each export must be plain JSON.
+ * The parts of the verb table that an HTTP client needs. Browser bundles inline these values
+ * instead of the table (scripts/bundle.mjs), so each export must be plain JSON.
  */
 import type { VerbFacts } from "./verb-facts.ts";
 import { responseNames, verbs, wordVerbs } from "./verbs.ts";

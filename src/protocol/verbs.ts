@@ -1,6 +1,6 @@
 /**
- * The table of verbs. The types of requests and responses come from it, and so do RESP commands,
- * HTTP routes with their schemas, the client's encoding, the REPL and docs/reference/commands.md.
+ * The verb table. It is the source of the request and response types, RESP commands, HTTP routes
+ * and schemas, the client's encoding, the REPL and docs/reference/commands.md.
  */
 import { documentVerbs } from "./document-verbs.ts";
 import type { FieldType, Fields } from "./field.ts";
@@ -11,7 +11,7 @@ import { sessionVerbs } from "./session-verbs.ts";
 import { namedFields } from "./verb-facts.ts";
 import { workflowVerbs } from "./workflow-verbs.ts";
 
-/** The server parses these by the table. Records share the parser of Redis' SET, GET and DEL. */
+/** The verbs that the server parses from the table. Record verbs use the Redis parsers instead. */
 const parsed: typeof queueVerbs &
   typeof sessionVerbs &
   typeof workflowVerbs &
@@ -25,18 +25,18 @@ const parsed: typeof queueVerbs &
 export type TableVerb = keyof typeof parsed;
 export const tableVerbs = Object.keys(parsed) as readonly TableVerb[];
 
-/** The verbs of partitions: all but those of documents. */
+/** The verbs that run on partitions, which is all except the document verbs. */
 export const verbs: typeof recordVerbs & typeof parsed = { ...recordVerbs, ...parsed };
 
 export const verbNames = Object.keys(verbs) as readonly (keyof typeof verbs)[];
 
-/** The verbs that the REPL reads by the table. */
+/** The verbs that the REPL parses from the table. */
 export const wordVerbs: typeof parsed & typeof documentVerbs = { ...parsed, ...documentVerbs };
 
 export type WordVerb = keyof typeof wordVerbs;
 export const wordVerbNames = Object.keys(wordVerbs) as readonly WordVerb[];
 
-/** Names of the response fields that have this type or list it. Clients decode by these names. */
+/** Returns the names of response fields of this type or a list of it. Clients decode by name. */
 export function responseNames(type: FieldType): ReadonlySet<string> {
   const namesIn = (fields: Fields = {}): string[] =>
     namedFields(fields).flatMap((field) => {

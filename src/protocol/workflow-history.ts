@@ -4,7 +4,7 @@
  *     first record    {"format":1,"input":…}
  *     then            one {@link HistoryEvent} each, in the order in which the code saw them
  *
- * Workers write and replay the events, and reads show them. Applying the log never parses one.
+ * Workers write and replay the events; reads display them. Applying the log never parses one.
  */
 import { TrubaError } from "../base/errors.ts";
 
@@ -13,15 +13,15 @@ const format = 1;
 export const callTypes = ["step", "undo", "atomic", "sleep", "waitFor", "child"] as const;
 export type CallType = (typeof callTypes)[number];
 
-/** What identifies a call of `ctx` in every replay. */
+/** Identifies a call of a `ctx` method consistently across replays. */
 export interface CallName {
   readonly type: CallType;
   readonly name: string;
-  /** 1 for the first call of this type and name. An undo has the occurrence of its step. */
+  /** Counts calls with the same type and name, from 1. An undo has its step's occurrence. */
   readonly occurrence: number;
 }
 
-/** What is kept of an error. */
+/** The fields of an error that are stored in the history. */
 export interface RecordedError {
   readonly name: string;
   readonly message: string;
@@ -31,7 +31,7 @@ export interface RecordedError {
 /** Times are log time in ms. */
 export type CallEvent = CallName & { readonly atMs: number } & (
     | {
-        /** A sleep, a wait or a child has begun. A step leaves no record when it begins. */
+        /** A sleep, wait or child run has started. Steps do not record their start. */
         readonly event: "begun";
         readonly untilMs?: number;
         readonly child?: { readonly workflow: string; readonly id: string };
@@ -43,16 +43,16 @@ export type CallEvent = CallName & { readonly atMs: number } & (
         readonly untilMs: number;
         readonly error: RecordedError;
       }
-    /** A signal did not fit its schema, and the wait goes on. */
+    /** A signal did not match its schema, so the wait continues. */
     | { readonly event: "ignored"; readonly error: RecordedError }
     | { readonly event: "timeout" }
     | { readonly event: "error"; readonly startedAtMs?: number; readonly error: RecordedError }
     | {
         readonly event: "done";
         readonly startedAtMs?: number;
-        /** Of a wait: the name of the signal. */
+        /** For a wait: the name of the signal received. */
         readonly signal?: string;
-        /** Of an atomic group on another partition: the slot of its receipt. */
+        /** For an atomic group on another partition: the slot of its receipt. */
         readonly slot?: number;
         readonly value?: unknown;
       }
@@ -60,7 +60,7 @@ export type CallEvent = CallName & { readonly atMs: number } & (
 
 export type HistoryEvent =
   | CallEvent
-  /** From here on, calls throw `Cancelled`. */
+  /** The run was cancelled. Calls after this event throw `Cancelled`. */
   | { readonly event: "cancel"; readonly atMs: number }
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly atMs: number; readonly skips: readonly number[] };
@@ -101,7 +101,7 @@ export function decodeHistory(records: readonly Uint8Array[]): History {
       const parsed: unknown = JSON.parse(decoder.decode(record));
       if (place === 0 || events.includes((parsed as HistoryEvent).event)) return parsed;
     } catch {
-      // Any client may write a turn, so a record can be anything.
+      // Any client may write a turn, so a record may contain arbitrary data.
     }
     const text = `record ${place} of the history is not an event that this version knows`;
     throw new TrubaError("DATAVERSION", text);
@@ -116,7 +116,7 @@ export function keyOfCall({ type, name, occurrence }: CallName): string {
   return `${type} ${occurrence} ${name}`;
 }
 
-/** `charge`, `charge#2` */
+/** Formats a call's name for display: `charge`, or `charge#2` for the second occurrence. */
 export function labelOfCall({ name, occurrence }: CallName): string {
   return occurrence === 1 ? name : `${name}#${occurrence}`;
 }

@@ -1,4 +1,4 @@
-/** The verbs of workflows. A run is named by its workflow and its id. */
+/** The workflow verbs. A run is identified by its workflow's name and its id. */
 import { limits } from "../base/limits.ts";
 import {
   type ValuesOf,
@@ -18,12 +18,12 @@ import {
 import { defineVerbs } from "./verb-facts.ts";
 import { callTypes } from "./workflow-history.ts";
 
-/** The index is the byte in a run's row. */
+/** A state is stored as its index in this list, so the order must not change. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
-/** The state of a run. `running` includes the wait for a worker. */
+/** The state of a run. A run that is waiting for a free worker also counts as `running`. */
 export type RunState = (typeof runStates)[number];
 
-/** How a turn ends. The index is the byte in the operation. */
+/** The ways in which a turn can end. Each is encoded as its index in this list. */
 export const runTurnEnds = [
   "hold",
   "release",
@@ -36,8 +36,8 @@ export const runTurnEnds = [
 ] as const;
 
 /**
- * What a run's inbox holds: a signal, the request to cancel it, or the end of a child. `oversized`
- * is a child's result for which the inbox had no capacity. The index is the byte in the row.
+ * The types of entries in a run's inbox: a signal, a cancellation request, or the end of a child
+ * run. `oversized` marks a child's result that did not fit. A type is stored as its index here.
  */
 export const runSignalTypes = [
   "signal",
@@ -61,32 +61,35 @@ const session = name("session", "id of the run's session", {
   code: "BADSESSION",
   example: "{order-7}0000000000000003",
 });
-const input = json("the input, as JSON", { example: '{"sku":"pear"}' });
+const input = json("input of the run, as JSON", { example: '{"sku":"pear"}' });
 const output = json("the result, as JSON").optional();
-const records = list(bytes("a record"), "its history");
+const records = list(bytes("a record"), "the run's history");
 const error = object({
   name: text("name of the error"),
-  message: text("its message and causes"),
-  code: text("its code").optional(),
+  message: text("error message, including its causes"),
+  code: text("error code").optional(),
 }).optional();
-const restarts = count("how often it has restarted");
+const restarts = count("number of times that the run has restarted");
 
 const inbox = {
-  atMs: moment("log time of this answer"),
-  sent: count("signals sent so far; the next one gets this index"),
+  atMs: moment("log time of this response"),
+  sent: count("number of signals sent so far, which is also the index of the next one"),
   signals: list(
     object({
-      index: count("its place among the signals of the run"),
-      type: choice(runSignalTypes, "a signal, a request to cancel, or how a child ended"),
-      name: text("name of the signal, or id of the child"),
-      atMs: moment("when it was sent"),
-      data: json("its value, or the child's result or error, as JSON").optional(),
+      index: count("position among the run's signals"),
+      type: choice(
+        runSignalTypes,
+        "a signal, a cancellation request, or the way in which a child run ended",
+      ),
+      name: text("name of the signal, or id of the child run"),
+      atMs: moment("when the signal was sent"),
+      data: json("value of the signal, or result or error of the child run, as JSON").optional(),
     }),
-    "unused signals",
+    "signals that the run has not consumed yet",
   ),
 };
 
-/** What a worker gets with the session of a run. */
+/** The run data that a worker receives with a run's session. */
 export const deliveredRun = object({ id, state, version, restarts, ...inbox });
 
 const info = {
@@ -94,46 +97,51 @@ const info = {
   state,
   version,
   restarts,
-  createdAtMs: moment("when it was started"),
-  endedAtMs: moment("when it failed, was done or was cancelled").optional(),
-  dueAtMs: moment("when a worker gets it next, unless a signal comes first").optional(),
-  cancelRequested: flag("a cancel was requested"),
-  error: error.with({ help: "why it failed or is blocked" }),
+  createdAtMs: moment("when the run was started"),
+  endedAtMs: moment("when the run failed, completed or was cancelled").optional(),
+  dueAtMs: moment(
+    "when the run is next due for a worker, unless a signal wakes it earlier",
+  ).optional(),
+  cancelRequested: flag("whether cancellation has been requested"),
+  error: error.with({ help: "reason why the run failed or is blocked" }),
   parent: object(named).optional(),
-  cursor: text("for AFTER of a list"),
+  cursor: text("value to pass as AFTER to list the following runs"),
 };
 
 const step = {
   type: choice(callTypes, "the method of ctx that was called"),
-  name: text("its name, with #2 for the second call of that name"),
+  name: text("name of the call, with the suffix #2 for the second call of that name"),
   state: choice(["waiting", "done", "timeout", "failed", "dropped"], "state of the call"),
-  attempts: count("attempts that have ended"),
-  startedAtMs: moment("when it began"),
-  endedAtMs: moment("when it ended").optional(),
-  untilMs: moment("while it waits: its deadline, or the time of its next attempt").optional(),
+  attempts: count("number of completed attempts"),
+  startedAtMs: moment("when the call began"),
+  endedAtMs: moment("when the call ended").optional(),
+  untilMs: moment("deadline of a waiting call, or the time of its next attempt").optional(),
   output,
   child: object(named).optional(),
   errors: list(
-    object({ atMs: moment("when it happened"), message: text("the error") }),
+    object({ atMs: moment("when the error occurred"), message: text("error message") }),
     "failed attempts, and ignored signals",
   ),
 };
 
 const settings = {
-  version: version.with({ help: "version of new runs that name none" }),
+  version: version.with({ help: "default version for new runs" }),
   keepMs: duration("how long the id and result of a finished run are kept", {
     min: 1_000,
     max: limits.delayMaxMs,
   }),
-  keepBytes: count("bytes of finished histories that each partition keeps"),
-  maxBytes: count("bytes of one history, at most", { min: 1_024, max: limits.historyMaxBytes }),
-  silenceMs: duration("silence after which a worker loses its runs", {
+  keepBytes: count("maximum total size in bytes of the finished runs' histories, per partition"),
+  maxBytes: count("maximum size of one run's history in bytes", {
+    min: 1_024,
+    max: limits.historyMaxBytes,
+  }),
+  silenceMs: duration("time without contact after which a worker loses its runs", {
     min: limits.silenceMinMs,
     max: limits.delayMaxMs,
   }),
 };
 
-const runsIn = (word: RunState) => count(`runs that are ${word}`);
+const runsIn = (word: RunState) => count(`number of runs that are ${word}`);
 const definition = {
   workflow,
   ...settings,
@@ -153,7 +161,7 @@ export type DeliveredRun = (typeof deliveredRun)["value"];
 export type RunInbox = ValuesOf<typeof inbox>;
 export type RunSignal = RunInbox["signals"][number];
 export type WorkflowSettings = ValuesOf<typeof settings>;
-/** A workflow's settings, and its runs by state. */
+/** A workflow's settings, and its run counts by state. */
 export type WorkflowInfo = ValuesOf<typeof definition>;
 
 export const workflowDefaults: WorkflowSettings = {
@@ -164,12 +172,12 @@ export const workflowDefaults: WorkflowSettings = {
   silenceMs: limits.silenceDefaultMs,
 };
 
-/** Whether a run goes on by itself. */
+/** Whether a run in this state continues without intervention. */
 export function isOpenRun(runState: RunState): boolean {
   return runState === "running" || runState === "waiting" || runState === "blocked";
 }
 
-/** Whether a run has ended for good. A failed run is neither open nor finished. */
+/** Whether a run has ended permanently. A failed run is neither open nor finished. */
 export function isFinished(run: { readonly state: RunState }): boolean {
   return run.state === "done" || run.state === "cancelled";
 }
@@ -179,99 +187,110 @@ const group = { group: "workflows", since: "0.5.0" } as const;
 export const workflowVerbs = defineVerbs(group, {
   "workflow.start": {
     kind: "write",
-    help: "Starts a run, unless one with this id and input exists.",
+    help: "Start a workflow run, unless one with the same id and input exists.",
     request: {
       workflow,
-      id: id.option("ID", "id of the run; default: a new one"),
+      id: id.option("ID", "id of the run (default: generated)"),
       input: input.option("INPUT"),
-      version: version.option("VERSION", "default: that of the workflow's last worker"),
-      create: flag("creates the workflow if no worker has defined it").option("CREATE"),
+      version: version.option(
+        "VERSION",
+        "code version for the run (default: the version of the last worker that started)",
+      ),
+      create: flag("create the workflow if no worker has defined it yet").option("CREATE"),
       parent: name("session", "for workers: the session of the parent run", {
         code: "BADSESSION",
       }).option("PARENT"),
-      traceparent: text("W3C trace context for its spans").option("TRACEPARENT"),
+      traceparent: text("W3C trace context for the run's spans").option("TRACEPARENT"),
     },
-    response: { id, created: flag("false if it existed") },
+    response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
   },
   "workflow.signal": {
     kind: "write",
-    help: "Sends a signal. It waits until the run asks for it.",
+    help: "Send a signal to a run. The signal is kept until the run's code waits for it.",
     request: {
       ...named,
       name: text("name of the signal", { example: "approved" }),
-      data: json("its value, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
+      data: json("value of the signal, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
     },
     response: { state },
     errors: ["NORUN", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
   },
   "workflow.get": {
     kind: "read",
-    help: "Shows a run with its steps, and what it waits for.",
+    help: "Show a run, its steps and what it is waiting for.",
     request: named,
     response: {
       ...info,
       input: input.optional(),
       output,
-      steps: list(object(step), "absent once its history is dropped").optional(),
+      steps: list(
+        object(step),
+        "the run's steps; absent once its history has been dropped",
+      ).optional(),
       signals: list(
-        object({ name: text("its name"), atMs: moment("when it was sent") }),
-        "unused signals",
+        object({ name: text("name of the signal"), atMs: moment("when the signal was sent") }),
+        "signals that the run has not consumed yet",
       ),
     },
     errors: ["NORUN", "DATAVERSION"],
   },
   "workflow.result": {
     kind: "read",
-    help: "Shows the result of a run. With WAIT it waits until the run is done, failed or cancelled.",
+    help: "Show the result of a run. With WAIT, block until the run is done, failed or cancelled.",
     request: {
       ...named,
-      waitMs: duration("how long to wait (0)", { max: limits.waitMaxMs }).option("WAIT"),
+      waitMs: duration("maximum time to wait (default: 0)", { max: limits.waitMaxMs }).option(
+        "WAIT",
+      ),
     },
     response: { state, output, error },
     errors: ["NORUN"],
   },
   "workflow.list": {
     kind: "read",
-    help: "Lists runs by partition, oldest first; or newest first.",
+    help: "List the runs of a workflow. They are ordered by partition and then oldest first, unless NEWEST is given.",
     request: {
       workflow,
-      state: state.option("STATE", "only these"),
-      newest: flag("newest first, across all partitions").option("NEWEST"),
-      after: text("the cursor of the last run of the previous page").option("AFTER"),
+      state: state.option("STATE", "list only runs in this state"),
+      newest: flag("list the newest runs first, across all partitions").option("NEWEST"),
+      after: text("cursor of the last run on the previous page").option("AFTER"),
       count: page.count,
     },
     response: { runs: list(object(info)) },
   },
   "workflow.cancel": {
     kind: "write",
-    help: "Asks a run to stop and to undo its finished steps.",
+    help: "Ask a run to stop and to undo its completed steps.",
     request: named,
-    response: { cancelled: flag("false if it has finished, or was asked before"), state },
+    response: {
+      cancelled: flag("false if the run has finished, or cancellation was already requested"),
+      state,
+    },
     errors: ["NORUN"],
   },
   "workflow.retry": {
     kind: "write",
-    help: "Resumes a failed run at its failed step, or tries a blocked run now.",
+    help: "Resume a failed run at its failed step, or retry a blocked run immediately.",
     request: named,
     response: { state },
     errors: ["NORUN", "RUNSTATE"],
   },
   "workflow.remove": {
     kind: "write",
-    help: "Removes a run in any state. Nothing is undone.",
+    help: "Remove a run in any state. Its steps are not undone.",
     request: named,
     response: { removed: flag("false if there is no such run") },
   },
   "workflow.definitions": {
     kind: "read",
-    help: "Lists the workflows, with their settings and their runs by state.",
+    help: "List the workflows, with their settings and run counts by state.",
     request: {},
     response: { workflows: list(object(definition)) },
   },
   "workflow.define": {
     kind: "admin",
-    help: "Creates a workflow unless it exists. A worker does this when it starts.",
+    help: "Create a workflow unless it exists. Workers do this when they start.",
     request: {
       workflow,
       version: settings.version.option("VERSION"),
@@ -279,47 +298,57 @@ export const workflowVerbs = defineVerbs(group, {
       keepBytes: settings.keepBytes.option("KEEPBYTES"),
       maxBytes: settings.maxBytes.option("MAXBYTES"),
       silenceMs: settings.silenceMs.option("SILENCE"),
-      alter: flag("an existing workflow gets these settings, defaults included").option("ALTER"),
+      alter: flag(
+        "update the workflow if it exists; omitted settings are reset to their defaults",
+      ).option("ALTER"),
     },
-    response: { created: flag("false if it existed") },
+    response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],
   },
   "workflow.history": {
     kind: "read",
-    help: "Shows the records of a run as they are stored, for a replay.",
+    help: "Show the raw history records of a run, for replaying it.",
     request: named,
     response: { state, version, records },
     errors: ["NORUN"],
   },
   "workflow.turn": {
     kind: "write",
-    help: "For workers: adds records to a run's history and says what comes next.",
+    help: "For workers: append records to a run's history and set its next state.",
     request: {
       session,
-      epoch: count("epoch of its worker"),
-      seen: count("signals that the worker has seen; it cannot end the run if more were sent"),
+      epoch: count("epoch of the worker that holds the run"),
+      seen: count(
+        "number of signals that the worker has seen; it cannot end the run if more were sent",
+      ),
       records: records
         .with({ type: "payloads", min: 1, max: limits.historyRecordsMaxCount })
-        .option("RECORDS", "the number of records to add, then each of them"),
-      used: json("indexes of the signals that these records use, as JSON").option("USED"),
-      next: choice(runTurnEnds, "hold (default), release, restart, or its state").option("NEXT"),
-      untilMs: moment("when a waiting or blocked run is due; default: never").option("UNTIL"),
-      data: json("its result, its error, or the input of a restart, as JSON").option("DATA"),
-      version: version.option("VERSION", "with restart: its new version"),
-      final: flag("with failed: it cannot be retried").option("FINAL"),
+        .option("RECORDS", "number of records to append, followed by the records"),
+      used: json("indexes of the signals that these records consume, as JSON").option("USED"),
+      next: choice(runTurnEnds, "hold (default), release, restart, or the run's new state").option(
+        "NEXT",
+      ),
+      untilMs: moment("when a waiting or blocked run is due (default: never)").option("UNTIL"),
+      data: json("the run's result or error, or the input for a restart, as JSON").option("DATA"),
+      version: version.option("VERSION", "new code version, when restarting"),
+      final: flag("mark a failed run as not retryable").option("FINAL"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
   },
   "workflow.receipt": {
     kind: "write",
-    help: "For workers: refuses the second application of an atomic group on another partition.",
+    help: "For workers: ensure that a run's atomic group is applied only once on another partition.",
     request: {
-      receipt: text("names the call", { max: limits.receiptMaxBytes }),
-      slot: count("a slot of the group", { max: 16_383 }),
-      untilMs: moment("the group is refused from this time on", { example: 1_767_225_600_000 }),
-      expire: flag("instead, an existing receipt expires at that time").option("EXPIRE"),
-      fence: flag("instead, groups with an earlier time are refused from now on").option("FENCE"),
+      receipt: text("unique identifier of the call", { max: limits.receiptMaxBytes }),
+      slot: count("slot of one of the group's keys", { max: 16_383 }),
+      untilMs: moment("deadline after which the group is rejected", { example: 1_767_225_600_000 }),
+      expire: flag(
+        "make an existing receipt expire at the deadline, instead of creating one",
+      ).option("EXPIRE"),
+      fence: flag(
+        "reject groups with an earlier deadline from now on, instead of creating a receipt",
+      ).option("FENCE"),
     },
     response: { created: flag("false with EXPIRE or FENCE") },
     errors: ["EXISTS", "FENCED"],
