@@ -1,4 +1,4 @@
-/** A deterministic state machine. It sees only its tables and the batch's time and seed. */
+/** A deterministic state machine. Its only inputs are operations, tables, log time and a seed. */
 import type { OperationReader } from "./operation.ts";
 import type { Outcome } from "./outcome.ts";
 import type { TableSlots } from "./row-slots.ts";

@@ -5,8 +5,9 @@
 import type { Table } from "../state/table.ts";
 
 /**
- * `all`: the row describes its partition, so each new partition gets a copy. `none`: its queue is
- * deleted, so any one partition may hold it until it is removed.
+ * A slot number, `all` or `none`. With `all`, the row describes its partition, so each new
+ * partition gets a copy. With `none`, the row's queue is deleted, so any one partition may hold it
+ * until it is removed.
  */
 export type RowSlot = number | "all" | "none";
 

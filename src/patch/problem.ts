@@ -7,7 +7,7 @@ import type { FailureReason, PatchFailure } from "./failure.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
 import { isLighter } from "./weight.ts";
 
-/** A failure before it is tied to its operation. */
+/** A failure that does not yet name its operation. `Tree.apply` completes it. */
 export interface PatchProblem extends Omit<PatchFailure, "operation" | "op" | "path"> {
   readonly path: readonly string[];
 }

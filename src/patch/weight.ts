@@ -1,6 +1,6 @@
 /**
  * A value's weight: the UTF-8 bytes of its canonical text, plus one spare comma per non-empty
- * container. Limiting it limits memory, disk and network use. It depends on the value alone, so a
+ * container. The weight limit bounds memory, disk and network use. Weights are additive, so a
  * change is weighed without reading the rest of the document.
  *
  *     null, true, false, numbers, strings    the bytes of their canonical text

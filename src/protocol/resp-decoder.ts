@@ -63,7 +63,7 @@ export class RespDecoder {
   errorText = "";
   /** The name of the oversized command, or empty if it could not be read. */
   tooLargeName = "";
-  /** An oversized argument's length, or the command's bytes through the offending argument. */
+  /** The oversized argument's length, or the command's size up to the argument that overflowed. */
   tooLargeBytes = 0;
   /** The byte limit that the oversized command exceeded. */
   tooLargeLimitBytes = 0;
@@ -350,7 +350,7 @@ export class RespDecoder {
     this.#begin = 0;
   }
 
-  /** How many bytes of the chunk certainly belong to the collected command, not to the next. */
+  /** Returns how many bytes can be collected without reading into the next command. */
   #wanted(): number {
     if (this.#bodyBytes >= 0) return this.#at + this.#bodyBytes + 2 - this.#collection.length;
     const isInline = this.#expected < 0 && this.#collection.buffer[0] !== star;

@@ -223,8 +223,8 @@ export class RespReplyDecoder {
   }
 
   /**
-   * Appends the chunk to the unread bytes. Only our own buffers have spare room; pushed chunks have
-   * none. Doubling keeps the cost of copying linear.
+   * Appends the chunk to the unread bytes. Only internal buffers have spare capacity; pushed chunks
+   * have none. Doubling keeps the cost of copying linear.
    */
   #append(chunk: Uint8Array): void {
     if (this.#limit + chunk.length > this.#buffer.length) {

@@ -78,7 +78,7 @@ const events: readonly HistoryEvent["event"][] = [
 
 export interface History {
   readonly input: unknown;
-  /** The event at index 0 is the second record. */
+  /** The records after the first one, which holds the input. */
   readonly events: readonly HistoryEvent[];
 }
 

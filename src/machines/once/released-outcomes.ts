@@ -98,7 +98,7 @@ export class ReleasedOutcomes {
     return this.#find(requestId) !== 0;
   }
 
-  /** The outcome for an operation of a later format, if its id is stored here in any spelling. */
+  /** For an operation in a newer batch format: looks up its id here, in any of its spellings. */
   known(operation: OperationReader): Outcome | undefined {
     const { buffer, requestIdStart, requestIdBytes } = operation;
     const id = buffer.toString("latin1", requestIdStart, requestIdStart + requestIdBytes);

@@ -51,7 +51,7 @@ export interface NewEvent {
 
 interface QueueEvents {
   readonly numbers: NumberSet;
-  /** Task and event number of each event that ended a task. */
+  /** Rows of (task number, event number) for the events that ended a task. */
   readonly ends: SortedRows;
 }
 

@@ -64,7 +64,7 @@ export function checkedPayload(queue: string, payload: Uint8Array): Buffer {
   if (payload.length > limits.valueMaxBytes)
     throw new TrubaError(
       "PAYLOADTOOLARGE",
-      `payload is ${payload.length} bytes; the limit for any queue, including "${queue}", is ${limits.valueMaxBytes}`,
+      `payload is ${payload.length} bytes; queue "${queue}" cannot accept more than the global limit of ${limits.valueMaxBytes}`,
     );
   return asBuffer(payload);
 }

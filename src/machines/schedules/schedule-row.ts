@@ -9,14 +9,14 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
 
-/** `workflow` needs feature level 2. The JSON of other schedules lacks it, as at level 1. */
+/** `workflow` needs feature level 2. Other schedules omit it, so their JSON matches level 1. */
 export type ScheduleName = Pick<ScheduleInfo, "schedule" | "queue" | "kind" | "workflow">;
 
 export interface Definition
   extends ScheduleName, Pick<ScheduleInfo, "cron" | "timeZone" | "atMs" | "catchUp"> {
   /** A decimal string, because JSON numbers cannot represent all 64-bit integers. */
   readonly priority: string;
-  /** Needs feature level 2. Without a group the JSON lacks this member, as at level 1. */
+  /** Needs feature level 2. Omitted if there is no group, so that the JSON matches level 1. */
   readonly group?: string | undefined;
   readonly placeholder: string | null;
   readonly payload: Buffer;

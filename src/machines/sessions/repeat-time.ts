@@ -21,7 +21,7 @@ export function kindDelayMs(kind: Kind, moment: Moment, session: number): number
   return kind.delayMs + Math.floor(part * (kind.spreadMs + 1));
 }
 
-/** A seeded 32-bit hash (MurmurHash3 finalizer) per session: one operation may store several. */
+/** A seeded 32-bit hash (MurmurHash3 finalizer) that differs for each session of an operation. */
 function mixed(seed: number, number: number, session: number): number {
   let hash = seed | 0;
   for (const value of [number, Math.floor(number / 0x1_0000_0000), session]) {

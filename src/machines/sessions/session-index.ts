@@ -1,6 +1,6 @@
 /**
  * Indexes of sessions: deadlines, due order, holdings, and numbers by kind and state. Only the
- * rows' hook changes them, also when a group is undone. They are rebuilt after a checkpoint load.
+ * table's change hook updates them, so a rollback restores them too. They are rebuilt on load.
  */
 import { must } from "../../base/assert.ts";
 import type { SessionState } from "../../protocol/requests.ts";
@@ -23,7 +23,7 @@ interface KindIndex {
   readonly active: NumberSet;
   readonly stored: NumberSet;
   readonly dead: NumberSet;
-  /** Stored sessions by due time, epoch and number; one operation may store several. */
+  /** Stored sessions by due time, epoch and number. The number breaks ties within one epoch. */
   readonly order: SortedRows;
 }
 

@@ -1,4 +1,4 @@
-/** Indexes of runs. Only the rows' hook changes them, also when a group is undone. */
+/** Indexes of runs. Only the table's change hook updates them, so a rollback restores them too. */
 import { type RunState, runStates } from "../../protocol/workflow-verbs.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";

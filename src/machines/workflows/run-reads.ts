@@ -162,7 +162,7 @@ export class RunReads {
     const { state, version, restarts, createdAtMs, cancelRequested } = run;
     const parent = this.#tables.runs.get(run.parent);
     const session = isFinished(run) ? undefined : this.#life.sessionOf(run);
-    // A run without a deadline is stored for the longest delay.
+    // A run without a deadline is stored with the maximum delay, which is not a real due time.
     const isDue = session?.state === "stored" && session.dueAtMs < createdAtMs + limits.delayMaxMs;
     return {
       ...this.#life.nameOf(run),

@@ -1,5 +1,5 @@
 /**
- * The bodies of the operations on workflows. A *text* is u8 bytes and UTF-8. *JSON* fills the rest
+ * The body layouts of workflow operations. A *text* is a u8 length and UTF-8. *JSON* fills the rest
  * of the body, and is empty if there is no value.
  *
  *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
