@@ -46,11 +46,11 @@ function missingChild(
   });
   if (!isContainer(value)) return absent("not-container", `${place} is ${kindOf(value)}`);
   if (!isArray(value)) return absent("missing", `${place} has no member ${clipped(token)}`);
-  if (token === "-") return absent("bad-index", `"-" is behind the last element of ${place}`);
+  if (token === "-") return absent("bad-index", `"-" refers past the last element of ${place}`);
   if (arrayIndex(token) < 0)
     return absent(
       "bad-index",
-      `${place} is an array, and ${clipped(token)} is no index (RFC 6901 §4)`,
+      `${place} is an array, and ${clipped(token)} is not an array index (RFC 6901 §4)`,
     );
   const text = `${quoted(path)} is out of range: ${place} has ${value.length} elements`;
   return { path, reason: "out-of-range", text };
@@ -68,7 +68,7 @@ export function mismatch(
   return {
     path,
     reason: "test-failed",
-    text: `${quoted(path)} is not what the test wants`,
+    text: `${quoted(path)} does not equal the value of the "test" operation`,
     ...expected,
     ...(isLighter(found, shownMaxWeight) ? { actual: copyOf(found) } : {}),
   };

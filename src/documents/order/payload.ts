@@ -43,7 +43,7 @@ export function decodePayload(payload: string): DecodedPayload {
     const patch = decodePatch(json);
     // JSON.parse turns 1e400 into Infinity, which JSON cannot represent.
     if (!patch.every(({ value }) => value === undefined || isFinite(value)))
-      return malformed(metadata, "a number is beyond what a double holds");
+      return malformed(metadata, "a number is too large for a double");
     return { patch, metadata, malformed: undefined };
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
