@@ -1,4 +1,4 @@
-// A handler of sessions: node handler.mjs SECRET-FILE [PORT]
+// An HTTP session handler: node handler.mjs SECRET-FILE [PORT]
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
@@ -10,7 +10,7 @@ const webhook = new Webhook(readFileSync(secretFile, "utf8").trim());
 /** @param {{ session: string, records: { text?: string }[] }} data */
 function nextStep({ session, records }) {
   const step = ["charged", "shipped"][records.length - 1];
-  // Do the step here. It may come twice, so use `${session} ${step}` as an idempotency key.
+  // Do the step here. It may be delivered twice, so use `${session} ${step}` as an idempotency key.
   console.log(session, step ?? "done");
   return step === undefined ? { delete: true } : { append: step };
 }

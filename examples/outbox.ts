@@ -16,7 +16,7 @@ interface Order {
   readonly item: string;
 }
 
-// One {tag} for all: an atomic group works on one partition.
+// All names share one {tag}, because an atomic group works on a single partition.
 const orders = queue("{shop}orders", { lease: "30s" });
 const mails = queue("{shop}mails");
 const shipments = session("shipment", { delay: "1s", spread: 0, repeats: 0 });
@@ -28,7 +28,7 @@ await using db = await open(directory, { sessions: [shipments] });
 await db.queue(orders).create();
 await db.queue(mails).create();
 
-// Orders come in. The dedup id makes a second start harmless: each is queued once.
+// Queue the orders. The dedup id keeps a restart from queuing an order twice.
 for (let i = 0; i < Number(count); i++) {
   const key = `{shop}00000000-0000-4000-8000-${String(i).padStart(12, "0")}`;
   const order: Order = { key, item: `item ${i}` };
@@ -45,13 +45,13 @@ await using _worker = db.queue(orders).work({ concurrency: 8 }, async (task) => 
     group.queue(mails).push(`thank you for ${order.item}`);
     group.session(shipment).append("ordered");
   });
-  // It goes on from here, in a handler, now or after a restart.
+  // Hand the session to its handler, which continues it now or after a restart.
   await shipment.store(0);
 });
 
 await using _shipping = db.sessions(shipments).handle({ concurrency: 8 }, (shipment) => {
   const steps = shipment.records.map((record) => Buffer.from(record).toString());
-  // Opened by a process that died before it had the order: another worker has it.
+  // The process that opened this session died before committing; another worker has the order.
   if (!steps.includes("ordered")) return { delete: true };
   if (!steps.includes("shipped")) return { append: "shipped" };
   return { delete: true };

@@ -1,6 +1,6 @@
 /**
- * Truba for Node: `open` runs a node in this process, and `connect` reaches a remote node. Both
- * give a {@link Truba} and take the same definitions. Browsers get `browser.ts`.
+ * Truba for Node: `open` runs a node in this process, and `connect` connects to a remote node. Both
+ * return a {@link Truba} and accept the same definitions. Browsers get `browser.ts`.
  */
 export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
 export type { LogConnection } from "./embedded/log-connection.ts";

@@ -1,11 +1,11 @@
-/** Addresses of nodes, as `connect` takes them. */
+/** Parses the node addresses that `connect` accepts. */
 import { TrubaError } from "../base/errors.ts";
 import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
 
 const defaultPort = 8_765;
 
-/** The addresses in a list, or in a text with commas between them. Throws TrubaError BADVALUE. */
+/** Accepts an array or a comma-separated string. Throws TrubaError BADVALUE. */
 export function addressList(
   given: string | URL | readonly (string | URL)[],
 ): [string, ...string[]] {
@@ -24,7 +24,7 @@ export function parseAddress(text: string): Address {
   if (address !== undefined) return address;
   throw new TrubaError(
     "BADVALUE",
-    `${JSON.stringify(text)} is no address of a node; it must be HOST, HOST:PORT or [IPV6]:PORT`,
+    `${JSON.stringify(text)} is not a node address; it must be HOST, HOST:PORT or [IPV6]:PORT`,
   );
 }
 
@@ -33,7 +33,7 @@ export function isAddress(text: string): boolean {
 }
 
 function addressIn(text: string): Address | undefined {
-  // A port alone would be dialled as an IPv4 address of one part.
+  // A bare port number would be dialed as a one-part IPv4 address.
   if (/^(?:truba:\/\/)?[1-9]\d*\/?$/.test(text)) return undefined;
   const parts =
     /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(

@@ -9,7 +9,7 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
-/** Something whose signal may be made only when it is read. */
+/** Has an abort signal, which may be created lazily. */
 export interface Abortable {
   readonly signal: AbortSignal;
 }
@@ -26,7 +26,7 @@ export class HandlerTimeout extends Error {
 export class Attempt implements HandlerContext {
   readonly #sources: readonly Abortable[];
   #controller: AbortController | undefined;
-  /** Takes the listeners away from sources, which live longer than the attempt. */
+  /** Removes the listeners from the sources, which outlive the attempt. */
   #detach: (() => void)[] = [];
   #ended: Error | undefined;
   readonly #timer: Timer | undefined;
@@ -72,7 +72,7 @@ export class Attempt implements HandlerContext {
     return controller.signal;
   }
 
-  /** Gives the handler's result, or rejects with HandlerTimeout. */
+  /** Resolves with the handler's result, or rejects with HandlerTimeout. */
   async run<T>(handler: () => T | Promise<T>): Promise<T> {
     if (this.#timer === undefined) return await handler();
     return new Promise((resolve, reject) => {
@@ -85,7 +85,6 @@ export class Attempt implements HandlerContext {
     });
   }
 
-  /** Whether its time was over. */
   get timedOut(): boolean {
     return this.#ended !== undefined;
   }

@@ -5,11 +5,11 @@ import type { Random } from "../base/random.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 
-/** Back-off of a worker's failed tasks and of a handler's failed sessions. */
+/** The retry back-off for failed tasks, sessions and workflow steps. */
 export interface BackoffOptions {
-  /** Before the second attempt. Default 1 s. */
+  /** The delay before the second attempt. Default 1 s. */
   readonly first?: Duration;
-  /** At most. Default 5 min. */
+  /** The maximum delay. Default 5 min. */
   readonly max?: Duration;
 }
 
@@ -28,11 +28,7 @@ export class Backoff {
 
   static of(random: Random, options: BackoffOptions | undefined): Backoff {
     const { first = "1s", max = "5m" } = optionsOf(options, backoffNames, "backoff");
-    return new Backoff(
-      random,
-      durationMs(first, "first of the back-off"),
-      durationMs(max, "max of the back-off"),
-    );
+    return new Backoff(random, durationMs(first, "backoff.first"), durationMs(max, "backoff.max"));
   }
 
   /** The delay after `attempts` failures (1 or more): 50 to 100 % of the doubled time. */

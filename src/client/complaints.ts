@@ -12,57 +12,57 @@ export class Complaints<Subject> {
   readonly #caller: Caller;
   readonly #onError: OnError<Subject> | undefined;
   /** Names the queue or kind in the log. */
-  readonly #of: string;
+  readonly #label: string;
   #quietUntilMs = -Infinity;
-  #untold = 0;
+  #suppressed = 0;
   #overdueQuietUntilMs = -Infinity;
 
   constructor(caller: Caller, of: string, onError: OnError<Subject> | undefined) {
     this.#caller = caller;
-    this.#of = of;
+    this.#label = of;
     this.#onError = onError;
   }
 
-  /** One run failed, or could not be settled. */
+  /** Reports that a handler failed, or that its task or session could not be settled. */
   failed(error: unknown, subject: Subject | undefined, facts: object): void {
     if (this.#onError !== undefined) {
-      this.#hear(this.#onError, error, subject);
+      this.#callOnError(this.#onError, error, subject);
       return;
     }
     const nowMs = this.#caller.clock.monotonicMs();
     if (nowMs < this.#quietUntilMs) {
-      this.#untold++;
+      this.#suppressed++;
       return;
     }
-    const more = this.#untold === 0 ? {} : { failuresSinceTheLastLine: this.#untold };
-    this.#untold = 0;
+    const more = this.#suppressed === 0 ? {} : { failuresSinceTheLastLine: this.#suppressed };
+    this.#suppressed = 0;
     this.#quietUntilMs = nowMs + quietMs;
-    this.#warn(`the handler of ${this.#of} failed`, error, { ...facts, ...more });
+    this.#warn(`the handler of ${this.#label} failed`, error, { ...facts, ...more });
   }
 
-  /** A handler still runs after its timeout. This is no error of a task, so it is always logged. */
+  /** Warns that a handler is still running after its timeout. This bypasses `onError`. */
   overdue(): void {
     const nowMs = this.#caller.clock.monotonicMs();
     if (nowMs < this.#overdueQuietUntilMs) return;
     this.#overdueQuietUntilMs = nowMs + quietMs;
     this.#caller.logger.warn(
       {},
-      `the handler of ${this.#of} still runs after its timeout, so more than its concurrency may run at once; make it stop when its signal aborts`,
+      `the handler of ${this.#label} is still running after its timeout, so concurrency may be exceeded; make it stop when its signal aborts`,
     );
   }
 
-  /** It has ended and does nothing more. */
+  /** Reports the error that stopped the worker permanently. */
   ended(error: Error): void {
-    if (this.#onError !== undefined) this.#hear(this.#onError, error, undefined);
-    else this.#warn(`the handler of ${this.#of} has ended`, error, {});
+    if (this.#onError !== undefined) this.#callOnError(this.#onError, error, undefined);
+    else this.#warn(`the handler of ${this.#label} has stopped`, error, {});
   }
 
-  #hear(onError: OnError<Subject>, error: unknown, subject: Subject | undefined): void {
+  #callOnError(onError: OnError<Subject>, error: unknown, subject: Subject | undefined): void {
     const failed = (again: unknown): void =>
-      this.#warn(`onError of ${this.#of} failed`, again, { toldOf: error });
+      this.#warn(`onError of ${this.#label} failed`, again, { toldOf: error });
     try {
-      const heard = onError(error, subject);
-      if (heard instanceof Promise) heard.catch(failed);
+      const result = onError(error, subject);
+      if (result instanceof Promise) result.catch(failed);
     } catch (again) {
       failed(again);
     }

@@ -22,7 +22,7 @@ import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
 export type RawIn = Uint8Array | string | number | boolean | null | object;
 type SchemaOrNone = StandardSchemaV1 | undefined;
-/** The input type. Tests for a member, since without `strict` `undefined` passes for a schema. */
+/** The input type. Tests for a member because, without `strict`, `undefined` matches any type. */
 export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferInput<NonNullable<S>>
   : RawIn;
@@ -56,13 +56,13 @@ export interface QueueOptions<
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
   /** Which priority goes first. Default lowest. Tasks of equal priority go in push order. */
   readonly order?: QueueOrder;
-  /** Tasks that wait, are delayed or are in hand, at most (QUEUEFULL). Default no limit. */
+  /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
   readonly maxSize?: number;
-  /** Bytes of one task, at most (PAYLOADTOOLARGE). */
+  /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). */
   readonly maxPayload?: number;
   /** How long a consumer may hold a task. Default 30 s, at least 100 ms. */
   readonly lease?: Duration;
-  /** Deliveries after which a task is dead; 0 = never. Default 20. */
+  /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
   readonly maxDeliveries?: number;
   /**
    * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
@@ -71,9 +71,9 @@ export interface QueueOptions<
   readonly deadLetter?: string | true;
   /** How long the dedup id of a push is remembered. Default 5 min. */
   readonly dedupWindow?: Duration;
-  /** Tasks in hand at one time, at most, over all consumers. Default no limit. */
+  /** The maximum number of tasks leased at a time, across all consumers. Default: no limit. */
   readonly concurrency?: number;
-  /** Deliveries in any period, at most, over all consumers. Default no limit. */
+  /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
   readonly rate?: Rate;
   /** How long events and results are kept, 1 s to 30 days. Without it the queue has no events. */
   readonly keep?: Duration;
@@ -96,11 +96,12 @@ export interface QueueDefinition<In, Out, Result = unknown> {
 }
 
 /**
- * Defines a queue. Nothing is made by it: `db.queue(definition).create()` does that.
+ * Defines a queue. To create it in the database, call `db.queue(definition).create()`.
  *
  * ```ts
- * const emails = queue("emails", { schema: z.object({ to: z.email() }), lease: "1m", deadLetter:
- * true }); await db.queue(emails).push({ to: "ann@example.org" });
+ * const schema = z.object({ to: z.email() });
+ * const emails = queue("emails", { schema, lease: "1m", deadLetter: true });
+ * await db.queue(emails).push({ to: "ann@example.org" });
  * ```
  *
  * Throws TrubaError BADVALUE for an invalid duration, or if no dead-letter name can be derived.
@@ -128,15 +129,18 @@ export interface SessionOptions<S extends SchemaOrNone = undefined> {
    * renamed. Default: derived from the name.
    */
   readonly number?: number;
-  /** After which time a session that was put off is handled again. Default 5 s. */
+  /** The default delay before a stored session is handled again. Default 5 s. */
   readonly delay?: Duration;
-  /** The most random time added to `delay`. Default 1 s. */
+  /** The maximum random jitter added to `delay`. Default 1 s. */
   readonly spread?: Duration;
-  /** Deliveries after which a session is dead; 0 = never. Default 20. */
+  /** The number of deliveries after which a session is dead; 0 = unlimited. Default 20. */
   readonly repeats?: number;
-  /** Bytes of all its records, at most (SESSIONTOOLONG). Default 1 MiB. */
+  /** The maximum total size of a session's records, in bytes (SESSIONTOOLONG). Default 1 MiB. */
   readonly maxBytes?: number;
-  /** Time without a sign of life after which its owner counts as hung. Default 30 s. */
+  /**
+   * How long an owner may go without a write or heartbeat before it loses the session. Default 30
+   * s.
+   */
   readonly silence?: Duration;
 }
 
@@ -160,7 +164,7 @@ export interface SessionSettings {
   readonly silenceMs?: number;
 }
 
-/** A kind of sessions, defined by {@link session}. */
+/** A session kind, defined by {@link session}. */
 export interface SessionDefinition<In, Out> {
   readonly kind: string;
   readonly settings: SessionSettings;
@@ -168,7 +172,7 @@ export interface SessionDefinition<In, Out> {
 }
 
 /**
- * Defines a kind of sessions.
+ * Defines a session kind.
  *
  * ```ts
  * const checkout = session("checkout", { record: z.object({ step: z.string() }), silence: "15s" });
@@ -247,7 +251,7 @@ function queueSettings(
   };
 }
 
-/** A small range is an array of queues; any other priorities are a heap. */
+/** A small priority range uses an array of queues; other priorities use a heap. */
 function implementationOf(
   name: string,
   priorities: QueueOptions["priorities"],
@@ -262,14 +266,14 @@ function implementationOf(
     if (typeof bound === "bigint" || Number.isSafeInteger(bound)) continue;
     throw new TrubaError(
       "BADVALUE",
-      `a priority of queue "${name}" is ${bound}; priorities are whole numbers, beyond 2^53 - 1 bigints`,
+      `a priority of queue "${name}" is ${bound}; it must be an integer (a bigint above 2^53 - 1)`,
     );
   }
   const width = BigInt(max) - BigInt(min) + 1n;
   return width <= BigInt(limits.priorityRangeMaxCount) ? "range" : "priority";
 }
 
-/** A name for the dead tasks of a queue, on its slot. */
+/** Derives a dead-letter queue name that hashes to the same slot as the queue. */
 function deadLetterOf(name: string): string {
   const bytes = new TextEncoder();
   const slot = slotOf(bytes.encode(name));
@@ -277,6 +281,6 @@ function deadLetterOf(name: string): string {
     if (slotOf(bytes.encode(candidate)) === slot) return candidate;
   throw new TrubaError(
     "BADVALUE",
-    `no name for the dead tasks of queue "${name}" follows from it, because of its braces; name a dead-letter queue with the same {tag}`,
+    `cannot derive a dead-letter name for queue "${name}" because of its braces; set deadLetter to a queue with the same {tag}`,
   );
 }

@@ -1,6 +1,4 @@
-/**
- * Durations of the library: text as `base/time/duration.ts` reads it, or a number of milliseconds.
- */
+/** Durations in the library: milliseconds, or text in the format of `base/time/duration.ts`. */
 import { durationExamples, meantDuration, readDuration } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
@@ -34,22 +32,22 @@ export function durationMs(duration: Duration, name: string): number {
   );
 }
 
-/** The same, but `undefined` passes through. */
+/** Like {@link durationMs}, but passes `undefined` through. */
 export function optionalMs(duration: Duration | undefined, name: string): number | undefined {
   return duration === undefined ? undefined : durationMs(duration, name);
 }
 
-/** As {@link durationMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
+/** Like {@link durationMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
 export function delayMsOf(delay: Duration, name: string): number {
   return typeof delay === "number" && delay < 0 ? 0 : durationMs(delay, name);
 }
 
-/** The same, but `undefined` passes through. */
+/** Like {@link delayMsOf}, but passes `undefined` through. */
 export function optionalDelayMs(delay: Duration | undefined, name: string): number | undefined {
   return delay === undefined ? undefined : delayMsOf(delay, name);
 }
 
-/** A moment in milliseconds since 1970. Throws TrubaError BADVALUE. */
+/** Converts a time to milliseconds since 1970. Throws TrubaError BADVALUE. */
 export function momentMs(moment: Date | string | number, name: string): number {
   return timeMsOf(String(moment instanceof Date ? moment.getTime() : moment), name);
 }

@@ -9,7 +9,7 @@ export interface Running {
 export interface FeedListener {
   /** The feed has an item to take. */
   ready(): void;
-  /** Nothing comes any more. Called once, and not after the feed was closed. */
+  /** The feed has failed permanently. Called once, and never after the feed was closed. */
   ended(error: Error): void;
 }
 
@@ -18,7 +18,7 @@ export class FeedReader<Feed extends Running> implements Running {
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => this.close();
-  readonly #waiters: ((goesOn: true) => void)[] = [];
+  readonly #waiters: ((shouldContinue: true) => void)[] = [];
   #open = true;
   #failure: Error | undefined;
 
@@ -39,7 +39,7 @@ export class FeedReader<Feed extends Running> implements Running {
     return this.#open;
   }
 
-  /** Waits for news of the feed. After the end it is false, or throws the feed's error once. */
+  /** Waits for the feed to change. Once closed, returns false, or throws the feed's error once. */
   wait(): Promise<true> | false {
     if (this.#open) return new Promise((resolve) => void this.#waiters.push(resolve));
     const failure = this.#failure;

@@ -1,6 +1,6 @@
 /**
- * Returns tasks and sessions that arrive after their caller has gone. If the node cannot be told,
- * the lease or the session's silence ends by itself.
+ * Gives back tasks and sessions that arrive after their caller has stopped waiting. If the node is
+ * unreachable, it reclaims them when the lease or the session's silence timeout expires.
  */
 import type {
   AnyRequest,
@@ -10,7 +10,7 @@ import type {
 } from "../protocol/requests.ts";
 import type { Channel } from "./channel.ts";
 
-/** Returns the items in the response to a take. */
+/** Gives back the items in a response to `queue.pop` or `session.take`. */
 export function giveBack(channel: Channel, asked: AnyRequest, response: object): void {
   if (asked.verb === "queue.pop")
     giveBackTasks(channel, asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);
@@ -30,10 +30,10 @@ export function giveBackTasks(
 
 export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {
   for (const { session, epoch } of sessions) {
-    const told =
+    const sent =
       (channel.level ?? 1) < 2
         ? channel.call("session.store", { session, epoch, afterMs: 0 })
         : channel.call("session.turn", { session, epoch, next: "release" });
-    told.catch(() => {});
+    sent.catch(() => {});
   }
 }

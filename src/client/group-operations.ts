@@ -36,15 +36,15 @@ import {
 export class Later<T> {
   #known: { readonly value: T } | undefined;
 
-  /** For atomic groups. */
+  /** Internal, for atomic groups. */
   static settle<U>(later: Later<U>, value: U): void {
     later.#known = { value };
   }
 
-  /** Throws TrubaError CLOSED before the group is applied, and if it was not. */
+  /** The result. Throws TrubaError CLOSED unless the group has been applied. */
   get value(): T {
     if (this.#known !== undefined) return this.#known.value;
-    throw new TrubaError("CLOSED", "the atomic group was not applied, or is not yet");
+    throw new TrubaError("CLOSED", "the atomic group has not been applied");
   }
 }
 
@@ -54,9 +54,9 @@ export interface GroupOperation<V extends Verb = Verb, Result = unknown> {
   readonly request: RequestOf<V> | Promise<RequestOf<V>>;
   /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
   readonly key: { readonly text: string; readonly of: string } | undefined;
-  /** The group was applied. Makes the result, which by default is the response. */
+  /** Called when the group was applied. Builds the result, which defaults to the response. */
   done?(response: ResponseOf<V>): Result | Promise<Result>;
-  /** The group was not applied; `code` if because of this operation. */
+  /** Called when the group was not applied. `code` is set if this operation was the cause. */
   undone?(code: ErrorCode | undefined, error: Error): void;
 }
 
@@ -74,7 +74,7 @@ export class GroupQueue<In> {
     this.#record = record;
   }
 
-  /** As `push` of a queue. */
+  /** Adds a task, like `Queue.push`. */
   push(value: In, options?: TaskOptions): Later<Pushed> {
     const given = optionsOf(options, taskNames, "push in a group");
     const { name, values } = this.#definition;
@@ -83,7 +83,7 @@ export class GroupQueue<In> {
   }
 }
 
-/** Records in a group. A condition that does not hold keeps the whole group from being applied. */
+/** Records in a group. A failed condition aborts the whole group. */
 export class GroupRecords<In> {
   readonly #definition: RecordDefinition<In, unknown>;
   readonly #record: RecordOne;
@@ -93,7 +93,7 @@ export class GroupRecords<In> {
     this.#record = record;
   }
 
-  /** Answers the record's version. */
+  /** Sets a record. The result has its new version. */
   set(key: string, value: In, options?: SetOptions): Later<{ readonly version: number }> {
     const given = optionsOf(options, conditionNames, "set in a group");
     const encoded = this.#definition.values.encode(value);
@@ -101,7 +101,7 @@ export class GroupRecords<In> {
     return this.#record({ verb: "record.set", request, key: recordKey(key) });
   }
 
-  /** Answers whether there was one. */
+  /** Deletes a record. The result is true if it existed. */
   delete(key: string, options?: DeleteOptions): Later<boolean> {
     return this.#record({
       verb: "record.delete",
@@ -111,7 +111,7 @@ export class GroupRecords<In> {
     });
   }
 
-  /** The group is not applied unless the record has this version; 0 = unless there is none. */
+  /** Aborts the group unless the record has this version; 0 = the record must not exist. */
   check(key: string, version: number): void {
     const request = { key, ifVersion: version };
     this.#record({ verb: "record.check", request, key: recordKey(key) });
@@ -149,7 +149,7 @@ export class GroupSessions<In, Out> {
     });
   }
 
-  /** Opens a session and hands it to its handler. Answers its id. */
+  /** Opens a session and hands it to its handler. The result is its id. */
   start(data?: In, options?: StartOptions): Later<string> {
     const given = optionsOf(options, startNames, "start in a group");
     return this.#record({
@@ -187,29 +187,29 @@ export class GroupSession<In, Out> {
     this.#write("session.append", record);
   }
 
-  /** Drops the records so far and keeps this one. */
+  /** Replaces all records with this one. */
   replace(record: In): void {
     this.#write("session.replace", record);
   }
 
-  /** A condition: the group is not applied unless the session is still yours. */
+  /** Aborts the group unless you still own the session. */
   touch(): void {
     this.#record({ verb: "session.touch", ...this.#owned() });
   }
 
-  /** The session is done; it goes. */
+  /** Deletes the finished session. */
   delete(): void {
     this.#end({ verb: "session.delete", ...this.#owned() }, "deleted");
   }
 
-  /** As `store` of a session. */
+  /** Hands the session to its handler after a delay, like `Session.store`. */
   store(after?: Duration): Later<StoredResponse> {
     const owned = this.#owned();
     const request = { ...owned.request, ...present({ afterMs: optionalDelayMs(after, "after") }) };
     return this.#end({ verb: "session.store", ...owned, request }, "stored");
   }
 
-  /** As `sleep` of a session. */
+  /** Puts the session to sleep, like `Session.sleep`. */
   sleep(duration: Duration): void {
     const owned = this.#owned();
     const turn = { next: "sleep", afterMs: delayMsOf(duration, "sleep") } as const;

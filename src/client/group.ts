@@ -1,6 +1,7 @@
 /**
  * Atomic groups: operations on queues, sessions and records, applied together or not at all. The
- * callback of `db.atomic` only records them, so it has nothing to await. They go as one request.
+ * callback of `db.atomic` only records them, so it has nothing to await. They are sent as one
+ * request.
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
@@ -38,7 +39,7 @@ import {
 } from "./workflows/definition.ts";
 import { GroupWorkflows } from "./workflows/group-workflows.ts";
 
-/** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
+/** Makes an `atomic` callback that returns a promise a type error, with a message that says why. */
 export type Synchronous<T> = [T] extends [never]
   ? unknown
   : T extends PromiseLike<unknown>
@@ -61,7 +62,7 @@ export class Group {
     return group.#requests();
   }
 
-  /** For `db.atomic`: runs its callback. If that throws, tasks and sessions are as before. */
+  /** For `db.atomic`: runs its callback. If that throws, tasks and sessions are left unchanged. */
   static record<T>(group: Group, record: (group: Group) => T): T {
     try {
       const result = functionGiven(record, "the callback of atomic")(group);
@@ -81,7 +82,7 @@ export class Group {
     this.#sessions = sessions;
   }
 
-  /** Pushes on a queue. */
+  /** Pushes tasks to a queue. */
   queue<In, Out>(definition: QueueDefinition<In, Out>): GroupQueue<In>;
   queue(name: string): GroupQueue<RawIn>;
   queue(definition: QueueDefinition<unknown, unknown> | string): GroupQueue<never> {
@@ -89,24 +90,26 @@ export class Group {
     return new GroupQueue(defined, this.#record);
   }
 
-  /** The task is done. The group is not applied unless its lease holds. */
+  /** Acknowledges a task. Aborts the group if the lease is lost. */
   ack(task: Task<unknown>, options?: AckOptions): void {
     const { result } = optionsOf(options, ackNames, "ack");
     const leases = leasesOf(task);
     if (result === undefined) return this.#settle(task, "queue.ack", leases);
     const request = Task.encodeResult(task, result).then((bytes) => ({ ...leases, result: bytes }));
-    // The commit reports it, unless the callback throws first.
+    // The commit reports a rejection, unless the callback throws first.
     request.catch(() => {});
     this.#settle(task, "queue.ack", request);
   }
 
-  /** The task goes back, after a delay perhaps. The group is not applied unless its lease holds. */
+  /**
+   * Returns a task to its queue, after an optional delay. Aborts the group if the lease is lost.
+   */
   nack(task: Task<unknown>, options?: NackOptions): void {
     const manner = nackManner(options);
     this.#settle(task, "queue.nack", { ...leasesOf(task), ...manner });
   }
 
-  /** The group is not applied unless the task's lease holds. */
+  /** Aborts the group if the task's lease is lost. */
   check(task: Task<unknown>): void {
     const request = leasesOf(task);
     this.#record({ verb: "queue.check", request, key: { text: request.queue, of: "queue" } });
@@ -136,7 +139,7 @@ export class Group {
     return new GroupWorkflows(workflowGiven(definition), this.#record);
   }
 
-  /** Writes to a session that you own. The group is not applied unless you still do. */
+  /** Writes to a session that you own. Aborts the group if you have lost the session. */
   session<In, Out>(owned: Session<In, Out>): GroupSession<In, Out> {
     return new GroupSession(owned, this.#record);
   }
@@ -164,7 +167,7 @@ export class Group {
     if (!this.#open)
       throw new TrubaError(
         "CLOSED",
-        "the atomic group is complete: its callback records operations before it returns",
+        "cannot add to an atomic group after its callback has returned",
       );
     const later = new Later<never>();
     this.#recorded.push({ ...one, later });
@@ -191,7 +194,7 @@ export class Group {
       this.#undo(error as Error);
       throw withKeys(error, recorded);
     }
-    assert(responses.length === recorded.length, "a group has an answer for each operation");
+    assert(responses.length === recorded.length, "a group has one response per operation");
     for (const [i, one] of recorded.entries()) {
       const response = responses[i] as ResponseOf<Verb>;
       Later.settle(one.later, one.done === undefined ? response : await one.done(response));
@@ -213,7 +216,7 @@ function leasesOf(task: Task<unknown>): RequestOf<"queue.check"> {
   return { queue: keeper.queue, leases: [{ task: held.task, lease: held.lease }] };
 }
 
-/** Which operation kept a group from being applied, if one did. */
+/** Returns the operation that aborted a group, if the error names one. */
 export function refusalOf(error: unknown): GroupRefusal | undefined {
   if (!(error instanceof TrubaError) || error.code !== "EXECABORT") return undefined;
   const { cause } = error;

@@ -1,4 +1,4 @@
-/** The life cycle that workers of a queue and handlers of sessions share. */
+/** The life cycle shared by queue workers and session handlers. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -24,12 +24,12 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #clock: Clock;
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
-  readonly #complaints: Complaints<Subject>;
+  readonly #reporter: Complaints<Subject>;
   readonly #timeoutMs: number | undefined;
-  /** Aborted when the database is closed under the handlers. */
+  /** Aborted when the database is closed while handlers are running. */
   readonly #closed = new AbortController();
   readonly #waiters: (() => void)[] = [];
-  readonly #onOverdue = (): void => this.#complaints.overdue();
+  readonly #onOverdue = (): void => this.#reporter.overdue();
   #isTaking = true;
   #failure: Error | undefined;
 
@@ -38,19 +38,19 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#clock = caller.clock;
     this.#running = running;
     this.#signal = options.signal;
-    this.#complaints = new Complaints(caller, of, options.onError);
+    this.#reporter = new Complaints(caller, of, options.onError);
     this.backoff = Backoff.of(caller.random, options.backoff);
     this.concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
   }
 
-  /** Takes no more work and waits for the running handlers. Rejects if an error ended it. */
+  /** Stops taking work and waits for running handlers. Rejects if an error stopped the worker. */
   stop(): Promise<void> {
     this.#stopTaking();
     return this.finished();
   }
 
-  /** Resolves when it has stopped; rejects if an error ended it. */
+  /** Resolves when the worker has stopped; rejects if an error stopped it. */
   async finished(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#waiters.push(resolve);
@@ -60,20 +60,20 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Stops at once: the handlers' signals are aborted. */
+  /** Stops immediately and aborts the signals of running handlers. */
   close(): void {
     this.#stopTaking();
     this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
   }
 
-  /** As {@link stop}. */
+  /** Same as {@link stop}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
 
   protected abstract isBusy(): boolean;
   protected abstract unsubscribe(): void;
-  /** Resolves when prefetched work is back at the node. */
+  /** Resolves when prefetched work has been returned to the node. */
   protected givenBack?(): Promise<void>;
 
   protected get isTaking(): boolean {
@@ -91,20 +91,20 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     else onAbort(this.#signal, this.#stopTaking);
   }
 
-  /** Its signal aborts with that of any of `holders`, and when the database is closed. */
+  /** Starts an attempt that aborts when any of `holders` aborts or the database is closed. */
   protected attempt(holders: readonly Abortable[], timeoutMs = this.#timeoutMs): Attempt {
     return new Attempt(this.#clock, timeoutMs, [...holders, this.#closed], this.#onOverdue);
   }
 
   protected report(error: unknown, subject: Subject | undefined, facts: object): void {
     // Failures are expected once the database is closed.
-    if (!this.isClosed) this.#complaints.failed(error, subject, facts);
+    if (!this.isClosed) this.#reporter.failed(error, subject, facts);
   }
 
   protected fail(error: Error): void {
     if (!this.#isTaking) return;
     this.#failure = error;
-    this.#complaints.ended(error);
+    this.#reporter.ended(error);
     this.#stopTaking();
   }
 

@@ -1,6 +1,6 @@
 /**
- * Refuses values that `JSON.stringify` would silently change: NaN to null, a Map to `{}`. Members
- * that are undefined or functions are left out, as usual.
+ * Rejects values that `JSON.stringify` would silently change: NaN to null, a Map to `{}`. Members
+ * that are undefined or functions are omitted, as usual.
  */
 import { errorText, TrubaError } from "../base/errors.ts";
 
@@ -30,7 +30,7 @@ interface Lost {
   readonly what: string;
 }
 
-/** The first such part of `given`, the value under `key`. */
+/** Finds the first part of `given` that JSON would change. `key` is its property name. */
 function lostIn(given: unknown, key: string): Lost | undefined {
   const value = asWritten(given, key);
   const kind = typeof value;
@@ -47,7 +47,7 @@ function lostIn(given: unknown, key: string): Lost | undefined {
     }
     return undefined;
   }
-  if (otherwiseKept.test(Object.prototype.toString.call(value)))
+  if (opaqueObjects.test(Object.prototype.toString.call(value)))
     return { path: "", what: kindOf(value) };
   for (const name of Object.keys(value)) {
     const part = (value as Readonly<Record<string, unknown>>)[name];
@@ -70,8 +70,8 @@ function asWritten(value: unknown, key: string): unknown {
   return typeof toJSON === "function" ? (toJSON.call(value, key) as unknown) : value;
 }
 
-/** Objects whose content does not stand in members. */
-const otherwiseKept =
+/** Objects whose content is not held in enumerable properties. */
+const opaqueObjects =
   /^\[object (?:(?:Weak)?(?:Map|Set|Ref)|Promise|RegExp|Error|(?:Shared)?ArrayBuffer|DataView|\w+Array)\]$/;
 
 /** A value's type, for error messages. */

@@ -1,16 +1,17 @@
 /**
- * The addresses that a client tries: the given ones, and those learned from the cluster.
+ * The addresses that a client tries: those configured, and those discovered from the cluster.
  *
- * A node's list is believed only if it has the address by which that node was reached. Behind a
- * proxy, a load balancer or a mapped port it does not. The listed addresses then belong to another
- * network, and neither requests nor the token go there.
+ * A node's member list is trusted only if it contains the address at which that node was reached.
+ * Behind a proxy, a load balancer or a mapped port it does not. The listed addresses then belong to
+ * another network, and neither requests nor the token are sent there.
  *
- * The client stays with the cluster that it reached first. The exception is one address with one
- * node: that server may be restarted with an empty or restored folder, and nothing else holds data.
+ * The client stays with the first cluster that it reaches. The exception is a single node at a
+ * single address: it may restart with an empty or restored data directory, and no other node holds
+ * data.
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 
-/** Refusals that may concern one node alone: the client looks for a node that is ready. */
+/** Errors that may affect only one node, so the client looks for another node that is ready. */
 export const nodeTroubles: ReadonlySet<string> = new Set<ErrorCode>([
   "NOQUORUM",
   "LOADING",
@@ -27,9 +28,9 @@ const wildcard = /^(?:\w+:\/\/)?(?:0\.0\.0\.0|\[::\])(?::|$)/;
 export class KnownNodes {
   readonly #given: readonly string[];
   readonly #discovers: boolean;
-  /** The last to join first, as in Warehouse; then nodes that are listed no more. */
+  /** Newest member first, as in Warehouse, followed by nodes that have left the member list. */
   #learned: readonly string[] = [];
-  /** The latest failure last. */
+  /** Ordered by the time of failure, oldest first. */
   readonly #failed = new Set<string>();
   #clusterId: string | undefined;
   #hasSeveralNodes: boolean;
@@ -46,8 +47,8 @@ export class KnownNodes {
   }
 
   /**
-   * Takes the list of the node in use, and returns the addresses that may be trusted. `reached` are
-   * the spellings of that node's address.
+   * Records the current node's member list and returns the addresses that may be trusted. `reached`
+   * holds the spellings of that node's address.
    */
   learn(list: {
     clusterId: string | undefined;
@@ -60,7 +61,7 @@ export class KnownNodes {
     this.#hasSeveralNodes ||= listed.length > 1;
     const own = listed.find((address) => reached.includes(address));
     if (!this.#discovers || own === undefined) return [];
-    // The loopback of another machine is not ours.
+    // Another machine's loopback addresses are unreachable from here.
     const usable = listed.filter(
       (address) => !wildcard.test(address) && (loopback.test(own) || !loopback.test(address)),
     );
@@ -73,7 +74,7 @@ export class KnownNodes {
     return this.#given.includes(address);
   }
 
-  /** Why the node at `address` gets no requests, if so: an address may pass to another cluster. */
+  /** Returns an error if the node belongs to another cluster, as when an address is reused. */
   refusal(address: string, clusterId: string | undefined): TrubaError | undefined {
     if (clusterId !== undefined && clusterId === this.#clusterId) return undefined;
     if (!this.isPinned && this.isGiven(address)) return undefined;
@@ -84,9 +85,9 @@ export class KnownNodes {
   }
 
   /**
-   * The first node that a client reaches may have lost its disk and founded another cluster. It
-   * then lists no other node, and the other given addresses are asked for their ids. Gives the
-   * refusal if one differs.
+   * The first node that a client reaches may have lost its disk and founded a new cluster. It then
+   * lists no other node, so the other configured addresses are asked for their cluster ids. Returns
+   * an error if one differs.
    */
   async checkFirst(
     address: string,
@@ -105,7 +106,7 @@ export class KnownNodes {
     );
   }
 
-  /** These are tried last from now on. */
+  /** Moves these addresses to the end of the candidate list. */
   failed(addresses: readonly string[]): void {
     for (const address of addresses) {
       this.#failed.delete(address);

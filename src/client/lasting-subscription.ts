@@ -6,18 +6,18 @@ import type { Subscription, SubscriptionSink } from "./channel.ts";
 
 export interface LastingOptions<Item> {
   readonly caller: Caller;
-  /** Items that may be with the consumer at one time. */
+  /** The maximum number of items that the consumer holds at a time. */
   readonly credit: number;
   /** May throw the same errors that `ended` reports. */
   subscribe(credit: number, sink: SubscriptionSink<Item>, ahead?: number): Subscription;
-  /** The part of the credit that is for prefetching now; `undefined`: the node is not told. */
+  /** The part of the credit currently used for prefetching; `undefined`: not sent to the node. */
   ahead?(): number | undefined;
   items(items: readonly Item[]): void;
-  /** Resolves when the node has been told of all that was given back. */
+  /** Resolves when all pending settlements have reached the node. */
   settled(): Promise<void>;
   /** The connection was lost and the delivered items have gone back. A resubscribe follows. */
   lost(error: Error): void;
-  /** It will not begin anew. Told once, and not after {@link LastingSubscription.close}. */
+  /** The subscription has failed permanently. Called once, and never after `close`. */
   ended(error: Error): void;
 }
 
@@ -26,41 +26,41 @@ export class LastingSubscription<Item> {
   #current: Subscription | undefined;
   /** Unused credit: granted to the channel, or about to be. */
   #free: number;
-  /** The part of it that is not granted yet. */
-  #untold = 0;
-  #toldAhead: number | undefined;
-  #tellingSoon = false;
+  /** The part of the unused credit that has not been sent yet. */
+  #unsent = 0;
+  #sentAhead: number | undefined;
+  #flushScheduled = false;
   #failures = 0;
   #retry: Timer | undefined;
   #open = true;
   /** Numbers the subscriptions, so that late events of an old one are ignored. */
-  #round = 0;
+  #generation = 0;
 
   constructor(options: LastingOptions<Item>) {
     this.#options = options;
     this.#free = options.credit;
-    // Not at once: the owner is still being made.
+    // Deferred, because the owner's constructor is still running.
     options.caller.clock.soon(() => this.#subscribe());
   }
 
-  /** Returns the credit of `count` finished items. The channel gets it once per turn. */
+  /** Returns the credit of `count` finished items. Credit is sent once per event loop turn. */
   giveBack(count: number): void {
     this.#free += count;
-    assert(this.#free <= this.#options.credit, "no more items come back than came");
+    assert(this.#free <= this.#options.credit, "returned credit exceeds the total");
     if (!this.#open) this.#maybeRelease();
     if (!this.#open || this.#retry !== undefined) return;
-    this.#untold += count;
+    this.#unsent += count;
     this.tellSoon();
   }
 
-  /** The credit, or the part of it that is for prefetching, may have changed. */
+  /** Schedules sending the credit, because it or its prefetch share may have changed. */
   tellSoon(): void {
-    if (this.#tellingSoon) return;
-    this.#tellingSoon = true;
-    this.#options.caller.clock.soon(() => this.#tell());
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
+    this.#options.caller.clock.soon(() => this.#flush());
   }
 
-  /** Brings nothing more. */
+  /** Stops deliveries. */
   close(): void {
     this.#open = false;
     this.#retry?.cancel();
@@ -76,39 +76,39 @@ export class LastingSubscription<Item> {
     void this.#options.settled().then(() => current.release?.());
   }
 
-  #tell(): void {
-    this.#tellingSoon = false;
+  #flush(): void {
+    this.#flushScheduled = false;
     if (!this.#open || this.#retry !== undefined) return;
     const ahead = this.#options.ahead?.();
-    const newAhead = ahead === this.#toldAhead ? undefined : ahead;
-    if (this.#untold === 0 && newAhead === undefined) return;
+    const newAhead = ahead === this.#sentAhead ? undefined : ahead;
+    if (this.#unsent === 0 && newAhead === undefined) return;
     if (this.#current === undefined) this.#subscribe();
     else {
-      this.#current.credit(this.#untold, newAhead);
-      this.#untold = 0;
-      this.#toldAhead = ahead;
+      this.#current.credit(this.#unsent, newAhead);
+      this.#unsent = 0;
+      this.#sentAhead = ahead;
     }
   }
 
-  /** With all of the free credit; if there is none, as soon as there is some. */
+  /** Subscribes with all free credit. If there is none, `#flush` subscribes when some returns. */
   #subscribe(): void {
     this.#retry = undefined;
-    this.#untold = 0;
+    this.#unsent = 0;
     if (!this.#open || this.#current !== undefined || this.#free === 0) return;
-    const round = ++this.#round;
+    const round = ++this.#generation;
     const sink: SubscriptionSink<Item> = {
       items: (items) => {
-        if (round === this.#round) this.#take(items);
+        if (round === this.#generation) this.#take(items);
       },
       ended: (error) => {
-        if (round === this.#round) this.#lose(error);
+        if (round === this.#generation) this.#lose(error);
       },
     };
     try {
-      this.#toldAhead = this.#options.ahead?.();
-      const subscription = this.#options.subscribe(this.#free, sink, this.#toldAhead);
-      // It may have ended before it was here.
-      if (round === this.#round) this.#current = subscription;
+      this.#sentAhead = this.#options.ahead?.();
+      const subscription = this.#options.subscribe(this.#free, sink, this.#sentAhead);
+      // The subscription may have ended before `subscribe` returned.
+      if (round === this.#generation) this.#current = subscription;
     } catch (error) {
       this.#lose(error as Error);
     }
@@ -117,12 +117,12 @@ export class LastingSubscription<Item> {
   #take(items: readonly Item[]): void {
     this.#failures = 0;
     this.#free -= items.length;
-    assert(this.#free >= 0, "a subscription brings no more than its credit");
+    assert(this.#free >= 0, "deliveries exceed the credit");
     this.#options.items(items);
   }
 
   #lose(error: Error): void {
-    this.#round++;
+    this.#generation++;
     this.#current = undefined;
     if (!this.#open) return;
     if (!isTriedAgain(error)) {

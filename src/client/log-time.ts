@@ -1,19 +1,21 @@
 /**
- * A client's estimate of log time: the last stamp plus the time elapsed here. Leases end by it.
+ * A client's estimate of log time, which decides when leases expire: the node's last timestamp plus
+ * the time elapsed locally.
  *
- * Monotonic time stops in sleep, and a wall clock may be set back. The larger elapsed time counts,
- * so in doubt a lease has ended. Each new stamp replaces the estimate, even with a lower value.
+ * Monotonic time stops while the machine sleeps, and a wall clock may be set back. The larger
+ * elapsed time is used, so in doubt a lease has expired. Each new timestamp replaces the estimate,
+ * even with a lower value.
  */
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
-/** A moment by the client's own clocks. */
+/** A reading of the client's own clocks. */
 export interface ClockReading {
   readonly wallMs: number;
   readonly monotonicMs: number;
 }
 
-/** A slower answer may be stale: it may have waited here while the process stalled. */
+/** A slower response may be stale: it may have sat in a buffer while this process was stalled. */
 const freshMs = 1_000;
 
 export class LogTime {
@@ -23,14 +25,14 @@ export class LogTime {
   #isStamped = false;
   #listeners: (() => void)[] = [];
 
-  /** Until there is a stamp it is the client's wall clock. */
+  /** The estimate is the client's wall clock until the first timestamp arrives. */
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#stampMs = clock.wallMs();
     this.#seen = this.moment();
   }
 
-  /** Milliseconds since 1970, whole. May go back when a stamp comes. */
+  /** Whole milliseconds since 1970. May jump backward when a timestamp arrives. */
   now(): number {
     return Math.round(this.#stampMs + this.sinceMs(this.#seen));
   }
@@ -41,8 +43,9 @@ export class LogTime {
   }
 
   /**
-   * Takes the node's time, requested at `asked`. Returns false if the answer may be stale; then ask
-   * once more with `again`. That answer always counts, since the connection may just be slow.
+   * Records the node's time, requested at `asked`. Returns false if the response may be stale; the
+   * caller then asks once more with `again`. That response is always accepted, since the connection
+   * may just be slow.
    */
   stamped(stampMs: number, asked: ClockReading, again = false): boolean {
     const isFresh = again || this.sinceMs(asked) <= freshMs;

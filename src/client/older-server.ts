@@ -1,7 +1,9 @@
-/** To a server of version 0.4.0, a request for a workflow is malformed. This names the cause. */
+/**
+ * A 0.4.0 server rejects workflow requests as malformed. Replaces that error with upgrade advice.
+ */
 import { TrubaError } from "../base/errors.ts";
 
-/** Passes on the answer to a request that names a workflow. */
+/** Wraps the response to a workflow request. */
 export function withUpgradeAdvice<T>(
   answer: Promise<T>,
   caller: { readonly hasLevel2: boolean },

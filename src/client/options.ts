@@ -1,13 +1,13 @@
 /**
- * Checks of options and names. Plain JavaScript can pass anything, and an ignored option does harm
- * later. So every call refuses unknown options and suggests the intended name.
+ * Validates options and names. Plain JavaScript can pass anything, and a silently ignored option
+ * causes bugs later. So every call rejects unknown options and suggests the intended name.
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 
-/** All names of an interface of options; the type checker holds it to be complete. */
+/** The keys of an options interface; the type checker ensures that none is missing. */
 export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true };
 
 /**
@@ -27,8 +27,8 @@ export function optionsOf<Options extends object>(
     // An undefined option counts as absent.
     if (Object.hasOwn(names, name) || given[name] === undefined) continue;
     const known = Object.keys(names);
-    const hint = suggestion(name, known) || `; there are ${known.join(", ")}`;
-    throw new TrubaError(code, `${shown(name)} is no option of ${of}${hint}`);
+    const hint = suggestion(name, known) || `; valid options: ${known.join(", ")}`;
+    throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
   }
   return given;
 }
@@ -39,7 +39,7 @@ export function nameGiven(value: unknown, of: string): string {
   throw new TrubaError("BADVALUE", `${of} is ${shown(value)}; it must be text`);
 }
 
-/** A handler or callback. Throws TrubaError BADVALUE if it is none. */
+/** A handler or callback. Throws TrubaError BADVALUE unless it is a function. */
 export function functionGiven<Given>(value: Given, of: string): Given {
   if (typeof value === "function") return value;
   throw new TrubaError("BADVALUE", `${of} is ${shown(value)}; it must be a function`);

@@ -1,4 +1,4 @@
-/** The exports that both doors of the package share. Only the doors import this file. */
+/** The exports shared by the package's two entry points. Nothing else imports this file. */
 export { type ErrorCode, TrubaError } from "../base/errors.ts";
 export type { HandlerContext } from "./attempt.ts";
 export type { BackoffOptions } from "./backoff.ts";

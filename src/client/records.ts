@@ -1,4 +1,4 @@
-/** Records as their users see them. */
+/** The public API of records. */
 import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
 import type { RecordStatusResponse, RequestOf } from "../protocol/requests.ts";
@@ -16,13 +16,13 @@ import { pooledBytes, readable, type ReadableValue } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
-  /** Only if there is no record (else EXISTS). */
+  /** Writes only if the record does not exist (else EXISTS). */
   readonly ifAbsent?: boolean;
-  /** Only if there is one (else NOTFOUND). */
+  /** Writes only if the record exists (else NOTFOUND). */
   readonly ifPresent?: boolean;
-  /** Only if the record has this version (else VERSIONCONFLICT); 0 = there must be none. */
+  /** Writes only if the record has this version (else VERSIONCONFLICT); 0 = it must not exist. */
   readonly ifVersion?: number;
-  /** The record is gone after so long. */
+  /** Deletes the record after this time. */
   readonly expiry?: Duration;
 }
 
@@ -46,20 +46,20 @@ const deleteNames: NamesOf<DeleteOptions & WriteOptions> = { ...versionNames, ..
 /** The result of `set`. */
 export interface SetResult {
   readonly created: boolean;
-  /** Grows with every change. */
+  /** The new version, which increases with every change. */
   readonly version: number;
 }
 
 /** A record that was read. */
 export interface RecordValue<Out> extends ReadableValue {
   readonly value: Out;
-  /** For `ifVersion`. */
+  /** The current version; pass it as `ifVersion` for a conditional write. */
   readonly version: number;
 }
 
 /**
- * Values under keys. A key is 1 to 512 bytes of UTF-8; keys with the same `{tag}` share a
- * partition. A version 4 UUID may be in capitals.
+ * A key-value store. A key is 1 to 512 bytes of UTF-8; keys with the same `{tag}` share a
+ * partition. Keys that are version 4 UUIDs may be in upper case.
  */
 export class Records<In, Out> {
   readonly #definition: RecordDefinition<In, Out>;
@@ -109,7 +109,6 @@ export class Records<In, Out> {
   }
 }
 
-/** A deletion as a request. */
 export function deleteRequest(
   key: string,
   { ifVersion }: DeleteOptions,
@@ -118,7 +117,6 @@ export function deleteRequest(
   return ifVersion === undefined ? request : { ...request, ifVersion };
 }
 
-/** A set as a request. */
 export function setRequest(
   key: string,
   value: Uint8Array,

@@ -1,7 +1,7 @@
 /**
- * Request ids that need no clock. `~CLIENT~N~B` is request N of a client that has all answers below
- * N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4. A node of version 0.3.0 treats them as
- * ordinary ids.
+ * Request ids that need no clock. `~CLIENT~N~B` is request N of a client that has received all
+ * responses below N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4. A 0.3.0 node treats
+ * them as ordinary ids.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -16,7 +16,7 @@ export class RequestIds {
   #last = 0;
   /** The first request that is not settled. */
   #floor = 1;
-  /** Requests above it that are. */
+  /** The settled requests above `#floor`. */
   readonly #settled = new Set<number>();
 
   constructor(random: Random) {
@@ -24,7 +24,7 @@ export class RequestIds {
     this.#head = `~${client}~`;
   }
 
-  /** Number of the request whose id was made last. */
+  /** The number of the most recent request. */
   get last(): number {
     return this.#last;
   }
@@ -35,7 +35,7 @@ export class RequestIds {
     return `${this.#head}${number}~${number - this.#floor}`;
   }
 
-  /** A request is answered or given up: it is not sent again. */
+  /** Records that a request was answered or abandoned, and will not be resent. */
   settle(number: number): void {
     if (number !== this.#floor) {
       this.#settled.add(number);
@@ -46,11 +46,11 @@ export class RequestIds {
   }
 }
 
-/** Of an id that the program has chosen. Throws TrubaError BADVALUE. */
+/** Validates a user-supplied request id. Throws TrubaError BADVALUE. */
 export function checkRequestId(id: string): void {
   if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
   throw new TrubaError(
     "BADVALUE",
-    `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without blanks`,
+    `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without spaces`,
   );
 }

@@ -1,4 +1,4 @@
-/** The schedules of one queue, kind of sessions or workflow. */
+/** The schedules of one queue, session kind or workflow. */
 import type { Int64, RequestOf, ResponseOf } from "../protocol/requests.ts";
 import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
 import {
@@ -24,11 +24,13 @@ export interface ScheduleOptions extends WriteOptions {
   readonly at?: Date | string | number;
   /** Which missed due times fire: none, the latest one (default), or all. */
   readonly catchUp?: ScheduleInfo["catchUp"];
-  /** Text in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
+  /** A placeholder in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
   readonly placeholder?: string;
-  /** Of the tasks. Default 0. */
+  /** The priority of the pushed tasks. Default 0. */
   readonly priority?: Int64;
-  /** Of the tasks. Tasks of one group run one at a time, so firings do not overlap. */
+  /**
+   * The group of the pushed tasks. A group's tasks run one at a time, so firings do not overlap.
+   */
   readonly group?: string;
 }
 
@@ -92,14 +94,16 @@ export class Schedules<In, Out> {
     return (await this.#caller.call("schedule.create", request, given)).created;
   }
 
-  /** Rejects with NOSCHEDULE if there is none, as `pause`, `resume` and `run` do. */
+  /**
+   * Reads a schedule. Rejects with NOSCHEDULE if it is missing, as do `pause`, `resume` and `run`.
+   */
   async get(name: string, options?: CallLimits): Promise<SeenSchedule<Out>> {
     const given = optionsOf(options, limitNames, "get");
     const { payload, ...info } = await this.#caller.call("schedule.get", this.#named(name), given);
     return withValue(info, "value", () => this.#values.decode(payload));
   }
 
-  /** Sorted by name. */
+  /** Lists the schedules, sorted by name. */
   async list(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...page } = optionsOf(options, listNames, "list");
     const request = { ...page, ...this.#target };
@@ -112,7 +116,7 @@ export class Schedules<In, Out> {
     return (await this.#caller.call("schedule.pause", this.#named(name), given)).changed;
   }
 
-  /** Fires again; a pattern goes on from now. False if it was not paused. */
+  /** Resumes firing; a cron schedule continues from now. False if it was not paused. */
   async resume(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "resume");
     return (await this.#caller.call("schedule.resume", this.#named(name), given)).changed;
@@ -124,7 +128,7 @@ export class Schedules<In, Out> {
     return this.#caller.call("schedule.run", this.#named(name), given);
   }
 
-  /** Deletes a schedule; says whether there was one. */
+  /** Deletes a schedule. Resolves with true if it existed. */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "delete");
     return (await this.#caller.call("schedule.delete", this.#named(name), given)).deleted;

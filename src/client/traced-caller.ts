@@ -1,6 +1,6 @@
 /**
  * Spans for OpenTelemetry. A push or a new session stores the context of its span, and each later
- * span of that task or session is its descendant, in whichever process. The program hands in the
+ * span of that task or session is its descendant, in whichever process. The program passes in the
  * API package, so Truba does not depend on it and costs nothing without it.
  */
 import { TrubaError } from "../base/errors.ts";
@@ -123,7 +123,7 @@ export class TracedCaller extends Caller {
       const responses = await super.atomic(sent, options);
       return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
     };
-    // A worker's group belongs to the span of its delivery or call, and its refusal may be planned.
+    // A worker's group uses the span of its delivery or call, and its rejection may be expected.
     const first = requests[0]?.verb;
     if (first === "workflow.turn" || first === "workflow.receipt")
       return send(traceOf(this.#api.trace.getSpanContext(active)));
@@ -213,7 +213,7 @@ function factsOf(verb: Verb, request: object): SpanFacts {
   return { operation, destination: queue ?? kind ?? workflow, id: session ?? id };
 }
 
-/** A traceparent that the program has named goes first. */
+/** A traceparent supplied by the program takes precedence. */
 function sentIn<Request>(trace: Traced, verb: Verb, request: Request): Request {
   return producing.has(verb) ? { ...trace, ...request } : request;
 }
@@ -223,7 +223,7 @@ function answeredIn<Response>(trace: Traced, verb: Verb, response: Response): Re
   return verb === "session.new" ? { ...trace, ...response } : response;
 }
 
-/** Empty for the span that the API gives while no SDK is registered. */
+/** Empty for the no-op span that the API returns while no SDK is registered. */
 function traceOf(context: SpanContext | undefined): Traced {
   if (context === undefined) return {};
   const { traceId, spanId, traceFlags } = context;

@@ -1,4 +1,4 @@
-/** The database as its users see it, over any channel: in process, TCP or HTTP. */
+/** The public API of the database, over any channel: in process, TCP or HTTP. */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -57,7 +57,7 @@ export interface TrubaOptions {
   readonly opentelemetry?: OpenTelemetry;
 }
 
-const lostText = "the connection through which it was held is lost, and it has gone back";
+const lostText = "the connection was lost, so the node has reclaimed the task or session";
 
 export const trubaNames: NamesOf<TrubaOptions> = { timeout: true, opentelemetry: true };
 
@@ -66,8 +66,8 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
 }
 
 /**
- * A database: queues, sessions and records, atomic groups over all three, and documents. `open` and
- * `connect` make one. Close it, or declare it with `await using`.
+ * A database: queues, sessions, workflows, records, documents and atomic groups. Get one from
+ * `open` or `connect`. Close it, or declare it with `await using`.
  */
 export class Truba implements AsyncDisposable {
   readonly #caller: Caller;
@@ -103,7 +103,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * A queue, by its definition, or by its name without a schema. Asks nothing and makes nothing.
+   * Returns a queue by its definition, or by name without a schema. Sends no request.
    *
    * ```ts
    * await db.queue("default").push("hello");
@@ -114,20 +114,20 @@ export class Truba implements AsyncDisposable {
   ): Queue<In, Out, Result>;
   queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
   queue<In, Out>(definition: QueueDefinition<In, Out> | string): Queue<In, Out> {
-    // Called with a name it is the overload for bytes.
+    // A name selects the overload for bytes.
     const defined = definitionOf(definition, queue as (name: string) => QueueDefinition<In, Out>);
     const keeper = this.#leaseKeeper(defined.name);
     return new Queue(defined, { caller: this.#caller, keeper, running: this.#running });
   }
 
-  /** Settings and counts of queues, by name. */
+  /** Lists the queues with their settings and counters, sorted by name. */
   async queues(options?: ListOptions): Promise<readonly QueueStats[]> {
     const given = optionsOf(options, listNames, "queues");
     const request = present({ after: given.after, count: given.count });
     return (await this.#caller.call("queue.list", request, given)).queues;
   }
 
-  /** Sessions of a kind, by its definition, or by its name for records of bytes. */
+  /** Returns the sessions of a kind, by its definition, or by name for untyped records. */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): Sessions<In, Out>;
   sessions(kind: string): Sessions<RawIn, Uint8Array>;
   sessions<In, Out>(definition: SessionDefinition<In, Out> | string): Sessions<In, Out> {
@@ -149,13 +149,13 @@ export class Truba implements AsyncDisposable {
     return new Workflows(workflowGiven(definition), this.#sessionKeeper, this.#running);
   }
 
-  /** The schedules of all queues, kinds and workflows, by name. */
+  /** Lists the schedules of all queues, session kinds and workflows, sorted by name. */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");
     return (await this.#caller.call("schedule.list", request, { signal })).schedules;
   }
 
-  /** Records of a type, or of bytes. */
+  /** Returns the key-value store, typed by a definition or holding plain bytes. */
   records<In, Out>(definition: RecordDefinition<In, Out>): Records<In, Out>;
   records(): Records<RawIn, Uint8Array>;
   records(definition: RecordDefinition<unknown, unknown> = records()): Records<never, unknown> {
@@ -183,15 +183,15 @@ export class Truba implements AsyncDisposable {
     return new SharedDocument({ name, values, caller: this.#caller, running: this.#running });
   }
 
-  /** Names of documents, sorted. */
+  /** Lists the names of the documents, sorted. */
   async documents(options?: ListOptions): Promise<readonly string[]> {
     const { signal, ...request } = optionsOf(options, listNames, "documents");
     return (await this.#caller.document("doc.list", request, { signal })).names;
   }
 
   /**
-   * Slot, partition and nodes of a record's key or a queue's name, the leader first. The key need
-   * not exist. Rejects with BADKEY if it cannot be one.
+   * Returns the slot, partition and nodes (leader first) of a record key or queue name. The key
+   * need not exist. Rejects with BADKEY if it is invalid.
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {
     const limited = { signal: optionsOf(options, limitNames, "where").signal ?? undefined };
@@ -199,7 +199,7 @@ export class Truba implements AsyncDisposable {
     const { channel } = this.#caller;
     return this.#caller.read((call) => {
       if (channel.where === undefined)
-        throw new TrubaError("NOTSUPPORTED", "this channel knows no nodes");
+        throw new TrubaError("NOTSUPPORTED", "this channel does not support where");
       return channel.where(key, call);
     }, limited);
   }
@@ -241,14 +241,14 @@ export class Truba implements AsyncDisposable {
     return this.#closing;
   }
 
-  /** As {@link close}. */
+  /** Same as {@link close}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
   async #close(): Promise<void> {
     for (const one of this.#running) one.close();
-    // Handlers that heed their signals end now.
+    // Give handlers a turn to react to their abort signals.
     await nextTurn(this.#caller.clock);
     for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
     await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));

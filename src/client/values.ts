@@ -28,7 +28,7 @@ const ownBytes = (text: string): Uint8Array => encoder.encode(text);
 const toText = new TextDecoder("utf-8", { fatal: true });
 const nodeBuffer = "Buffer" in globalThis ? globalThis.Buffer : undefined;
 
-/** Faster in Node, but the bytes share their memory with others: for bytes that no user gets. */
+/** Faster in Node, but shares pooled memory, so use it only for bytes that users never see. */
 export function pooledBytes(text: string): Uint8Array {
   return nodeBuffer?.from(text, "utf8") ?? ownBytes(text);
 }
@@ -122,7 +122,9 @@ const throws = (error: unknown) => (): never => {
   throw error;
 };
 
-/** A function that gives the result of `decode` or throws its error. At once, if `decode` is. */
+/**
+ * Returns a function that returns or rethrows the outcome of `decode`. Async only if `decode` is.
+ */
 export function attempted<Value>(
   decode: () => Value | Promise<Value>,
 ): (() => Value) | Promise<() => Value> {
@@ -150,7 +152,7 @@ export function withField<Facts extends object, Name extends string, Value>(
   }
 }
 
-/** `items[2].name`; `value` for the whole. */
+/** Formats a path as `items[2].name`, or `value` for the root. */
 function pathText(path: StandardSchemaV1.Issue["path"]): string {
   let text = "";
   for (const segment of path ?? []) {

@@ -32,20 +32,20 @@ export class DocumentFeed {
   #retry: Timer | undefined;
   #open = true;
   /** The buffer overflowed: the watch is stopped until the next `take`. */
-  #overflown = false;
+  #overflowed = false;
   /** Numbers the watches, so that late events of an old watch are ignored. */
-  #round = 0;
+  #generation = 0;
 
   constructor(options: FeedParts) {
     this.#options = options;
-    // Not at once: the owner is still being made.
+    // Deferred, because the owner's constructor is still running.
     options.caller.clock.soon(() => this.#watch());
   }
 
-  /** The next event. A closed feed has none. */
+  /** Returns the next event, or `undefined` if none is buffered. */
   take(): DocumentEvent | undefined {
-    if (this.#overflown) {
-      this.#overflown = false;
+    if (this.#overflowed) {
+      this.#overflowed = false;
       this.#watch();
       return undefined;
     }
@@ -54,10 +54,10 @@ export class DocumentFeed {
     return event;
   }
 
-  /** Starts over from a snapshot, after an event that did not fit. */
+  /** Restarts from a snapshot, after an event that could not be applied. */
   restart(): void {
     this.#stop();
-    this.#again(undefined);
+    this.#scheduleRetry(undefined);
   }
 
   close(): void {
@@ -69,30 +69,30 @@ export class DocumentFeed {
   #watch(): void {
     this.#retry = undefined;
     if (!this.#open) return;
-    const round = ++this.#round;
+    const round = ++this.#generation;
     try {
       const { caller, name } = this.#options;
       const watching = caller.channel.watch(name, {
         items: (events) => {
-          if (round === this.#round) for (const event of events) this.#keep(event);
+          if (round === this.#generation) for (const event of events) this.#buffer(event);
         },
         ended: (error) => {
-          if (round === this.#round) this.#lose(error);
+          if (round === this.#generation) this.#lose(error);
         },
       });
-      // It may have ended before it was here.
-      if (round === this.#round) this.#watching = watching;
+      // The watch may have ended before `watch` returned.
+      if (round === this.#generation) this.#watching = watching;
       else watching.close();
     } catch (error) {
       this.#lose(error as Error);
     }
   }
 
-  #keep(event: DocumentEvent): void {
-    if (!this.#open || this.#overflown) return;
+  #buffer(event: DocumentEvent): void {
+    if (!this.#open || this.#overflowed) return;
     if (event.kind === "snapshot") {
       // A snapshot includes all earlier events.
-      this.#forget();
+      this.#clear();
     } else this.#failures = 0;
     this.#pending.push(event);
     this.#pendingBytes += bytesOf(event);
@@ -101,36 +101,36 @@ export class DocumentFeed {
       (this.#pending.length > 1 && this.#pendingBytes > limits.clientDocumentPendingMaxBytes);
     if (isTooMuch) {
       this.#stop();
-      this.#overflown = true;
+      this.#overflowed = true;
     }
     this.#options.ready();
   }
 
   /** Stops the watch and drops the buffered events. */
   #stop(): void {
-    this.#round++;
+    this.#generation++;
     this.#watching?.close();
     this.#watching = undefined;
-    this.#forget();
+    this.#clear();
   }
 
-  #forget(): void {
+  #clear(): void {
     this.#pending = [];
     this.#pendingBytes = 0;
   }
 
   #lose(error: Error): void {
-    this.#round++;
+    this.#generation++;
     this.#watching = undefined;
     if (!this.#open) return;
-    if (isTriedAgain(error)) this.#again(error);
+    if (isTriedAgain(error)) this.#scheduleRetry(error);
     else {
       this.#open = false;
       this.#options.ended(error);
     }
   }
 
-  #again(error: TrubaError | undefined): void {
+  #scheduleRetry(error: TrubaError | undefined): void {
     const { caller } = this.#options;
     const waitMs = caller.waitMs(++this.#failures, error);
     this.#retry = caller.clock.after(waitMs, () => this.#watch());

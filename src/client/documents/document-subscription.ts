@@ -20,7 +20,7 @@ export const subscribeNames: NamesOf<DocumentSubscribeOptions> = { signal: true 
 
 /** A document and its latest change. */
 export interface DocumentUpdate<Out> {
-  /** `snapshot`: at first, and instead of changes that were missed. */
+  /** `snapshot` for the first update, and in place of any changes that were missed. */
   readonly kind: "snapshot" | "change";
   /**
    * The document; do not modify it. Without a schema this is the live copy, which changes when the
@@ -32,7 +32,7 @@ export interface DocumentUpdate<Out> {
   /** For a change: the verdicts that are new, have changed, or have become final. */
   readonly verdicts: readonly VerdictOf[];
   readonly vclock: VectorClock;
-  /** Transactions in the order; those of them that are final; those that are rejected. */
+  /** The number of transactions: in total, final, and rejected. */
   readonly transactions: number;
   readonly final: number;
   readonly rejected: number;
@@ -52,10 +52,10 @@ export class DocumentSubscription<Out>
   readonly #parts: DocumentParts<never, Out>;
   readonly #reader: FeedReader<DocumentFeed>;
   #tree: Tree | undefined;
-  /** Steps are taken one after the other. */
+  /** Serializes calls of `next`. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** Use `subscribe` of a document. */
+  /** Internal; call `subscribe` on a document instead. */
   constructor(parts: DocumentParts<never, Out>, { signal }: DocumentSubscribeOptions) {
     this.#parts = parts;
     this.#reader = documentReader(parts, signal);
@@ -94,16 +94,16 @@ export class DocumentSubscription<Out>
         if (await this.#reader.wait()) continue;
         return { done: true, value: undefined };
       }
-      const value = this.#follow(event);
+      const value = this.#apply(event);
       if (value !== undefined) return { done: false, value: await this.#updateOf(event, value) };
-      // The event does not fit the local copy. That should not happen; the node's copy wins.
+      // The event does not apply to the local copy. That should not happen; reload from the node.
       this.#tree = undefined;
       this.#reader.feed.restart();
     }
   }
 
-  /** The document behind the event; `undefined`: it does not fit. */
-  #follow(event: DocumentEvent): Json | undefined {
+  /** Applies the event and returns the document, or `undefined` if the event does not apply. */
+  #apply(event: DocumentEvent): Json | undefined {
     if (event.kind === "snapshot") {
       if (sha256Hex(event.text) !== event.hash) return undefined;
       this.#tree = new Tree(parseJson(event.text, "the document"));

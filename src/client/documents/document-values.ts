@@ -8,9 +8,9 @@ import { SchemaValues } from "../values.ts";
 
 /** Converts a document's values according to its schema. */
 export interface DocumentValues<In, Out> {
-  /** As JSON. Throws, or rejects with, TrubaError BADVALUE. */
+  /** Serializes a value as JSON. Throws, or rejects with, TrubaError BADVALUE. */
   textOf(value: In): string | Promise<string>;
-  /** The value for users. Throws, or rejects with, TrubaError BADVALUE. */
+  /** Validates a stored value. Throws, or rejects with, TrubaError BADVALUE. */
   check(value: Json): Out | Promise<Out>;
 }
 

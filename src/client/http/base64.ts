@@ -1,6 +1,6 @@
 /** Bytes as base64 text (RFC 4648 §4, with padding), in browsers as in Node. */
 
-/** So many at once as arguments of one call. */
+/** The number of bytes passed as arguments to one `String.fromCharCode` call. */
 const pieceBytes = 8_192;
 
 export function toBase64(bytes: Uint8Array): string {

@@ -10,9 +10,9 @@ import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../truba.
 
 /** Options of `connect` in a browser. */
 export interface HttpConnectOptions extends TrubaOptions {
-  /** The token, for a node that wants one. */
+  /** The access token, if the node requires one. */
   readonly token?: string;
-  /** Instead of the platform's own. */
+  /** Replaces the global `fetch`. */
   readonly fetch?: Fetch;
   /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
   readonly discover?: boolean;
@@ -26,8 +26,8 @@ const connectNames: NamesOf<HttpConnectOptions> = {
 };
 
 /**
- * Connects to a node over HTTP; the node must allow the page's origin. Several URLs are a list, or
- * one text with commas. The client learns the other nodes of the cluster and fails over to them.
+ * Connects to a node over HTTP; the node must allow the page's origin. Pass several URLs as an
+ * array or a comma-separated string. The client discovers the other nodes and fails over to them.
  *
  * ```ts
  * await using db = await connect("https://node.example:8080", { token });
@@ -59,10 +59,10 @@ export async function connect(
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }
 
-/** `https://host:port` and a path perhaps, without a slash at its end. */
+/** Returns `https://host:port` with an optional path, without a trailing slash. */
 function originOf(text: string): string {
   const known = URL.canParse(text) ? new URL(text) : undefined;
   if (known === undefined || !/^https?:$/.test(known.protocol))
-    throw new TrubaError("BADVALUE", `${JSON.stringify(text)} is no URL of http: or https:`);
+    throw new TrubaError("BADVALUE", `${JSON.stringify(text)} is not an http: or https: URL`);
   return (known.origin + known.pathname).replace(/\/+$/, "");
 }

@@ -1,9 +1,9 @@
 /**
- * Chooses the node that a client speaks to over HTTP. After a failure the other known nodes are
- * asked for their status, and the first that is ready takes over. If none is, the client stays.
+ * Chooses the node that an HTTP client talks to. After a failure it asks the other known nodes for
+ * their status and switches to the first that is ready. If none is, it keeps the current node.
  *
- * No connection shows that a node was replaced. So after a failure or a pause, its cluster id is
- * checked again before the next request.
+ * HTTP has no lasting connection whose loss would reveal that a node was replaced. So after a
+ * failure or an idle period, the node's cluster id is checked again before the next request.
  */
 import type { Clock } from "../../base/time/clock.ts";
 import type { TrubaError } from "../../base/errors.ts";
@@ -20,17 +20,17 @@ export interface NodeStatus {
 }
 
 export interface HttpFailoverParts {
-  /** One or more, each without a slash at its end. */
+  /** Without trailing slashes. */
   readonly urls: readonly [string, ...string[]];
   readonly discover: boolean | undefined;
   readonly clock: Clock;
   status(url: string): Promise<NodeStatus>;
-  /** {@link HttpFailover.url} is another one now. */
+  /** Called when {@link HttpFailover.url} has changed. */
   moved(): void;
 }
 
 export class HttpFailover {
-  /** Why a node of another cluster was passed over, until one of the own cluster answers. */
+  /** The error for a node of another cluster. Cleared when a node of the right cluster responds. */
   foreign: TrubaError | undefined;
   readonly #parts: HttpFailoverParts;
   readonly #known: KnownNodes;
@@ -49,7 +49,7 @@ export class HttpFailover {
     return this.#url;
   }
 
-  /** Set while another node is looked for. Never rejects. */
+  /** Set during the search for another node. Never rejects. */
   get moving(): Promise<void> | undefined {
     return this.#moving;
   }
@@ -60,12 +60,12 @@ export class HttpFailover {
     return this.#known.isPinned && quietMs > limits.clientClusterCheckAfterMs;
   }
 
-  /** The node at `url` has answered a request. */
+  /** Records that the node at `url` has responded to a request. */
   answered(url: string): void {
     if (url === this.#url && !this.isInDoubt) this.#trustedMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Takes the status of the node at `url`. Rejects with TrubaError if it is of another cluster. */
+  /** Checks a node's status. Rejects with TrubaError if the node belongs to another cluster. */
   async check(url: string, status: NodeStatus): Promise<void> {
     const refusal = await this.#refusal(url, status);
     if (refusal === undefined) return this.#learn(url, status);
@@ -74,7 +74,7 @@ export class HttpFailover {
     throw refusal;
   }
 
-  /** The node at `url` did not answer, or cannot serve. */
+  /** Records that the node at `url` did not respond or cannot serve requests. */
   failed(url: string): void {
     if (url !== this.#url) return;
     this.#trustedMs = -Infinity;

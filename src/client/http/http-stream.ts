@@ -19,17 +19,17 @@ export interface HttpStreamParts {
   readonly clock: Clock;
   /** Begins the stream. */
   open(signal: AbortSignal): Promise<Response>;
-  /** Sends a request about the subscription. If it does not arrive, the stream has ended too. */
+  /** Sends a control request for the subscription. If it is lost, the stream has ended too. */
   tell(sent: HttpExchange): Promise<unknown>;
   notice(notice: Notice): void;
-  /** It brings tasks or sessions, which go back when it ends. */
+  /** True if the stream delivers tasks or sessions, which the node reclaims when it ends. */
   readonly holds: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
 }
 
-/** A stream that says nothing for so long, not even that it lives, is lost. */
+/** A stream is considered lost after this long without data or a keep-alive. */
 const silenceMaxMs = limits.eventKeepAliveMs * 2.5;
 
 export class HttpStream implements Subscription {
@@ -37,10 +37,10 @@ export class HttpStream implements Subscription {
   readonly #controller = new AbortController();
   readonly #decoder = new EventStreamDecoder();
   #id: string | undefined;
-  /** Granted before the node told the id. */
+  /** Credit not sent yet, because the subscription's id is still unknown. */
   #credit = 0;
   #ahead: number | undefined;
-  /** Resolves when the node knows that the stream ends in order, or when it has ended. */
+  /** Resolves when the node has confirmed the graceful close, or the stream has ended. */
   readonly #stopped: Promise<void>;
   #onStopped = (): void => {};
   #state: "open" | "closing" | "over" = "open";
@@ -66,21 +66,21 @@ export class HttpStream implements Subscription {
     if (this.#state !== "open") return;
     this.#ahead = ahead;
     this.#credit += count;
-    this.#tell();
+    this.#flush();
   }
 
   /** The stream stays open, because ending it would return the delivered items. */
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "closing";
-    this.#tell();
+    this.#flush();
   }
 
   release(): void {
     void this.finish();
   }
 
-  /** Ends it in order, so that items in flight go back uncounted. Waits for at most a second. */
+  /** Closes gracefully, so that items in flight are returned uncounted. Waits at most a second. */
   async finish(): Promise<void> {
     if (this.#parts.holds) {
       this.close();
@@ -101,7 +101,7 @@ export class HttpStream implements Subscription {
   }
 
   async #run(): Promise<void> {
-    this.#listen();
+    this.#resetSilenceTimer();
     const response = await this.#parts.open(this.#controller.signal);
     if (!response.ok) throw await refusalIn(response);
     if (response.body === null) throw badAnswer("a stream without a body");
@@ -109,12 +109,12 @@ export class HttpStream implements Subscription {
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return;
-      this.#listen();
-      for (const event of this.#decoder.push(value as Uint8Array)) this.#take(event);
+      this.#resetSilenceTimer();
+      for (const event of this.#decoder.push(value as Uint8Array)) this.#onEvent(event);
     }
   }
 
-  #take({ event, data }: ServerEvent): void {
+  #onEvent({ event, data }: ServerEvent): void {
     const value: unknown = JSON.parse(data);
     if (event === "subscription") this.#opened((value as { readonly id: string }).id);
     else if (event === "tasks" || event === "sessions") this.#items(itemsFrom(value));
@@ -126,15 +126,15 @@ export class HttpStream implements Subscription {
 
   #opened(id: string): void {
     this.#id = id;
-    this.#tell();
+    this.#flush();
   }
 
-  /** The node ends the stream, and the delivered items go back. */
+  /** Handles the node ending the stream; it reclaims the delivered items. */
   #ended(error: TrubaError): void {
-    const begunAnew = error.retryable
+    const reported = error.retryable
       ? new TrubaError("NOCONNECTION", `${error.code} ${error.message}`)
       : error;
-    this.end(begunAnew);
+    this.end(reported);
   }
 
   #items(items: readonly object[]): void {
@@ -143,7 +143,7 @@ export class HttpStream implements Subscription {
   }
 
   /** Sends the close or the new credit, once the id is known. */
-  #tell(): void {
+  #flush(): void {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
     const credit = { count: this.#credit, ahead: this.#ahead };
@@ -155,15 +155,15 @@ export class HttpStream implements Subscription {
     this.#ahead = undefined;
   }
 
-  /** Something came. */
-  #listen(): void {
+  /** Restarts the silence timer. */
+  #resetSilenceTimer(): void {
     this.#watch?.cancel();
     this.#watch = afterSilence(this.#parts.clock, silenceMaxMs, () => {
       this.end(new TrubaError("NOCONNECTION", `the stream was silent for ${silenceMaxMs} ms`));
     });
   }
 
-  /** Ends it, and tells the sink why. */
+  /** Ends the stream and reports the error to the sink. */
   end(error: TrubaError): void {
     const wasOpen = this.#state === "open";
     this.#abort();

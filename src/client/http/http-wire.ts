@@ -12,14 +12,14 @@ import type { CallOptions, GroupRefusal } from "../channel.ts";
 export interface HttpExchange extends CallOptions {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
-  /** Of the node that is meant. Default: the one in use. */
+  /** The base URL of the target node. Default: the current node. */
   readonly url?: string;
   /** JSON text. */
   readonly body?: string | undefined;
   readonly headers?: Readonly<Record<string, string>>;
-  /** How long the node may take to answer, beside the time that every answer may take. */
+  /** How long the node may wait before it responds, in addition to the usual timeout. */
   readonly waitMs?: number;
-  /** If no answer comes: whether something may have been changed. */
+  /** True if the request may change data, so that a lost response leaves the outcome unknown. */
   readonly changes?: boolean;
 }
 
@@ -37,7 +37,7 @@ export function post(path: string, request: object): HttpExchange {
   return { method: "POST", path: `/v1/${path}`, body: JSON.stringify(toWire(request)) };
 }
 
-/** A request as JSON has it. */
+/** Converts a request to its JSON form. */
 function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
@@ -46,31 +46,31 @@ function toWire(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }
 
-/** A response that JSON described. Throws TrubaError BADANSWER if it is none. */
+/** Converts a response from its JSON form. Throws TrubaError BADANSWER if it is not an object. */
 export function fromWire(value: unknown): object {
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw badAnswer("something else than an object");
+    throw badAnswer("a non-object");
   return Object.fromEntries(
     Object.entries(value).map(([name, each]: [string, unknown]) => [name, fieldFrom(name, each)]),
   );
 }
 
-/** Items that an event brought. */
+/** Converts the items of a server-sent event. */
 export function itemsFrom(value: unknown): object[] {
-  if (!Array.isArray(value)) throw badAnswer("something else than an array");
+  if (!Array.isArray(value)) throw badAnswer("a non-array");
   return value.map(fromWire);
 }
 
 export function badAnswer(what: string): TrubaError {
-  return new TrubaError("BADANSWER", `the node answered ${what}`);
+  return new TrubaError("BADANSWER", `the node responded with ${what}`);
 }
 
-/** The error of a refusal. A proxy may say that it forwarded nothing, and when to retry. */
+/** Decodes an error response. A proxy may report that it forwarded nothing, and when to retry. */
 export async function refusalIn(response: Response, changes = false): Promise<TrubaError> {
   const { status, headers } = response;
   const problem: unknown = await response.json().catch(() => undefined);
   const error = errorFrom(problem, status);
-  // A read has no outcome to be in doubt about.
+  // A read changes nothing, so its outcome is never in doubt.
   if (error.code === "UNKNOWNOUTCOME" && !changes)
     return new TrubaError("NOCONNECTION", error.message);
   const seconds = Number(headers.get("retry-after") ?? NaN);
@@ -79,20 +79,20 @@ export async function refusalIn(response: Response, changes = false): Promise<Tr
   return new TrubaError(code, message, { cause, retryable, retryAfterMs: seconds * 1_000 });
 }
 
-/** A server or proxy refused the request before starting it: too late, too early, too many. */
-const unbegunStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
+/** Statuses that mean the request was never started: timeout, too early, too many requests. */
+const notStartedStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
 
 /**
- * The error that a problem describes. An answer without a code comes from a proxy; if the proxy may
- * have forwarded the request, the outcome is unknown.
+ * Converts an RFC 9457 problem to an error. A response without a code comes from a proxy; if the
+ * proxy may have forwarded the request, the outcome is unknown.
  */
 export function errorFrom(problem: unknown, status: number): TrubaError {
   const { code, detail, retryAfterMs, index, cause } = (
     typeof problem === "object" && problem !== null ? problem : {}
   ) as Readonly<Record<string, unknown>>;
   if (typeof code !== "string" || !Object.hasOwn(errorTable, code)) {
-    const text = `the answer has status ${status} and is no problem of Truba's`;
-    if (unbegunStatuses.has(status)) return new TrubaError("OVERLOADED", text);
+    const text = `the response has status ${status} and is not a Truba error`;
+    if (notStartedStatuses.has(status)) return new TrubaError("OVERLOADED", text);
     return new TrubaError(status >= 500 ? "UNKNOWNOUTCOME" : "BADANSWER", text);
   }
   const text = typeof detail === "string" ? detail : code;
@@ -106,7 +106,7 @@ export function errorFrom(problem: unknown, status: number): TrubaError {
   return new TrubaError(code as ErrorCode, text, options);
 }
 
-/** With the cause that it has in the node itself. */
+/** Rebuilds a PATCHFAILED error with the same `cause` as on the node. */
 function patchFailed(problem: Readonly<Record<string, unknown>>, text: string): TrubaError {
   const { operation, op, path, reason, expected, actual } = problem;
   if (typeof operation !== "number" || [op, path, reason].some((one) => typeof one !== "string"))

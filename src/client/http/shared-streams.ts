@@ -21,21 +21,21 @@ export class SharedStreams {
   readonly #parts: SharedStreamsParts;
   #connection: Multiplex | undefined;
   /** The node lacks the route, or several nodes share one host name. */
-  #isImpossible = false;
+  #isUnsupported = false;
 
   constructor(parts: SharedStreamsParts) {
     this.#parts = parts;
   }
 
-  /** The stream at the path. Rejects when the connection is lost. */
+  /** Opens the stream at `path`. Rejects if the connection is lost. */
   async open(path: string, signal: AbortSignal): Promise<Response> {
-    if (!this.#isImpossible) {
+    if (!this.#isUnsupported) {
       this.#connection ??= new Multiplex(this.#parts, (connection) => {
         if (this.#connection === connection) this.#connection = undefined;
       });
       const answer = await this.#connection.open(path, signal);
       if (answer !== undefined) return answer;
-      this.#isImpossible = true;
+      this.#isUnsupported = true;
     }
     return this.#parts.fetch({ method: "GET", path, headers, signal });
   }
@@ -48,12 +48,12 @@ class Multiplex {
   readonly #over: (connection: Multiplex) => void;
   readonly #abort = new AbortController();
   readonly #streams = new Map<number, Controller>();
-  /** Asked for, and not begun yet. */
+  /** The number of streams requested but not open yet. */
   #waiting = 0;
   #last = 0;
   #isOver = false;
   #beatMs: number;
-  /** The connection's id, or the node's refusal. */
+  /** The connection's id, or the node's error response. */
   readonly #id: Promise<string | Response>;
 
   constructor(parts: SharedStreamsParts, over: (connection: Multiplex) => void) {
@@ -62,7 +62,7 @@ class Multiplex {
     this.#beatMs = parts.clock.monotonicMs();
     this.#id = new Promise((resolve, reject) => {
       this.#run(resolve).then(
-        () => reject(this.#end(new Error("the node ended the connection"))),
+        () => reject(this.#end(new Error("the node closed the connection"))),
         (error: unknown) => reject(this.#end(error)),
       );
     });
@@ -70,7 +70,7 @@ class Multiplex {
     this.#id.catch(() => {});
   }
 
-  /** `undefined`: streams cannot share a connection to this node. */
+  /** Resolves with `undefined` if streams cannot share a connection to this node. */
   async open(path: string, signal: AbortSignal): Promise<Response | undefined> {
     this.#waiting++;
     try {
@@ -121,7 +121,9 @@ class Multiplex {
     return undefined;
   }
 
-  /** If it does not arrive, the connection has ended, and the stream with it. */
+  /**
+   * Closes one stream. If the request is lost, the connection and its streams have ended anyway.
+   */
   #remove(id: string, number: number): void {
     this.#parts.fetch({ method: "DELETE", path: `/v1/streams/${id}/${number}` }).catch(() => {});
   }
@@ -138,13 +140,13 @@ class Multiplex {
       this.#beat();
       for (const { event, data } of decoder.push(value)) {
         if (event === "connection") opened((JSON.parse(data) as { readonly id: string }).id);
-        else this.#pass(event, data);
+        else this.#route(event, data);
       }
     }
   }
 
-  /** `7 snapshot` is `snapshot` of stream 7. */
-  #pass(event: string, data: string): void {
+  /** Routes an event to its stream: `7 snapshot` is the event `snapshot` of stream 7. */
+  #route(event: string, data: string): void {
     const [number = "", name = ""] = event.split(" ");
     const controller = this.#streams.get(Number(number));
     if (controller === undefined) return;

@@ -15,7 +15,7 @@ export interface ConsumeOptions {
    * definition has a concurrency or a rate.
    */
   readonly prefetch?: number;
-  /** How long a task is lent. Default: the lease of the queue. */
+  /** The lease duration of each task. Default: the queue's. */
   readonly lease?: Duration;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal;
@@ -26,21 +26,21 @@ export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: tr
 export interface ConsumerParts<Out> extends TaskCodecs<Out> {
   readonly caller: Caller;
   readonly keeper: LeaseKeeper;
-  /** The queue has a concurrency or a rate, which tasks fetched ahead would use up. */
+  /** True if the queue has a concurrency or rate limit, which prefetched tasks would use up. */
   readonly isLimited: boolean;
   readonly running: Set<Running>;
 }
 
 /**
- * Tasks as they come: `for await (const task of consumer)`. The iteration ends when the loop is
- * left, the signal aborts or the database is closed. It throws when the queue ends (NOQUEUE) or may
- * not be read (NOPERM). Prefetched tasks then go back; yielded tasks stay yours. Reconnects are
- * invisible to the loop.
+ * Yields tasks as they arrive: `for await (const task of consumer)`. The iteration ends when the
+ * loop exits, the signal aborts or the database is closed. It throws if the queue is deleted
+ * (NOQUEUE) or access is denied (NOPERM). Prefetched tasks then return to the queue; yielded tasks
+ * stay yours. Reconnects are invisible to the loop.
  */
 export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
   readonly #parts: ConsumerParts<Out>;
   readonly #reader: FeedReader<TaskFeed>;
-  /** Calls of `next` that wait. */
+  /** The number of pending `next` calls. */
   #waiting = 0;
   #last: HeldTask | undefined;
 

@@ -2,12 +2,12 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredTask, Int64 } from "../../protocol/requests.ts";
 
-/** `held` alone can be settled. `grouped`: an atomic group is about to. */
+/** Only a `held` task can be settled. `grouped`: an atomic group is about to settle it. */
 export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "lost";
 
-/** Hands tasks to the user, and gains room for another when a task is gone. */
+/** Hands tasks to the user, and regains credit when a task is settled or lost. */
 export interface TaskHolder {
-  /** Settled or lost; told once for each task. */
+  /** Called once per task, when it is settled or lost. */
   gone(held: HeldTask): void;
 }
 
@@ -20,26 +20,26 @@ export class HeldTask {
   readonly payload: Uint8Array;
   readonly group: string | undefined;
   readonly traceparent: string | undefined;
-  /** How long the lease was when it began. */
+  /** The original duration of the lease. */
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
   leaseEndsAtMs: number;
-  /** Length of the lease or its last extension, and the keeper's first look at it (monotonic). */
+  /** The duration of the lease or its last extension, and when it was first checked (monotonic). */
   grantedMs: number;
   seenMs: number | undefined;
   fate: TaskFate = "held";
-  /** It waits to be handed to the user: given back before its lease ends. */
+  /** True while the task is prefetched. It is given back if half of its lease passes first. */
   buffered: boolean;
-  /** Its lease begins anew as long as somebody works on it. */
+  /** True if the lease is extended automatically, because a handler is running. */
   kept = false;
-  /** An extension is on its way. */
+  /** True while an extension is in flight. */
   extending = false;
-  /** Its work is done, and this error kept its result from being stored. */
+  /** Set if the handler finished but its result could not be stored. */
   unstored: { readonly error: unknown } | undefined;
-  /** Its consumer left the loop without settling it, as it does when its code throws. */
+  /** True if the consumer's loop exited without settling the task, as when its body throws. */
   abandoned = false;
   #controller: AbortController | undefined;
-  /** Why it is lost. */
+  /** The error that caused the loss of the lease. */
   lostBy: Error | undefined;
 
   constructor(delivered: DeliveredTask, leaseMs: number, holder: TaskHolder | undefined) {
@@ -58,7 +58,7 @@ export class HeldTask {
     this.buffered = holder !== undefined;
   }
 
-  /** Made when it is asked for: most tasks never need one. */
+  /** Created lazily, because most tasks never need a signal. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
@@ -72,7 +72,7 @@ export class HeldTask {
     this.seenMs = undefined;
   }
 
-  /** Somebody else may have it from now on. */
+  /** Marks the lease as lost; another consumer may receive the task. */
   lose(error: Error): void {
     this.fate = "lost";
     this.lostBy = error;
@@ -82,7 +82,8 @@ export class HeldTask {
   /** Throws TrubaError LEASELOST unless it can be settled. */
   mustBeHeld(queue: string): void {
     if (this.fate === "held") return;
-    const what = this.fate === "grouped" ? "is part of an atomic group" : `was ${this.fate} before`;
+    const what =
+      this.fate === "grouped" ? "is part of an atomic group" : `was already ${this.fate}`;
     throw new TrubaError("LEASELOST", `task ${this.task} of queue "${queue}" ${what}`, {
       cause: this.lostBy,
     });

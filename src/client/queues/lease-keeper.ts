@@ -40,15 +40,15 @@ export class LeaseKeeper {
   readonly ends: TaskEnds;
   readonly #caller: Caller;
   readonly #held = new Set<HeldTask>();
-  /** Of this turn. */
+  /** The batches of the current event loop turn. */
   #batches: SettlementBatch[] = [];
   #acks: SettlementBatch | undefined;
   /** Log time in this turn. */
   #turnMs = 0;
-  #underWay = 0;
+  #inFlight = 0;
   #idle: (() => void)[] = [];
   #watch: Timer | undefined;
-  /** Leases seem to have ended, and the node is being asked for its time. */
+  /** True while the node is asked for its time, because leases appear to have expired. */
   #ending = false;
   #shortestLeaseMs = Infinity;
 
@@ -56,14 +56,14 @@ export class LeaseKeeper {
     this.#caller = caller;
     this.queue = queue;
     this.ends = new TaskEnds(caller, queue);
-    caller.channel.onTimeJump?.(() => this.#look());
+    caller.channel.onTimeJump?.(() => this.#checkLeases());
   }
 
   get isIdle(): boolean {
-    return this.#held.size + this.#underWay + this.#batches.length === 0;
+    return this.#held.size + this.#inFlight + this.#batches.length === 0;
   }
 
-  /** Takes note of a task that was delivered to this client. */
+  /** Starts tracking a task that was delivered to this client. */
   hold(delivered: DeliveredTask, holder: TaskHolder | undefined): HeldTask {
     const { channel } = this.#caller;
     const { leaseEndsAtMs, leaseMs } = delivered;
@@ -76,7 +76,7 @@ export class LeaseKeeper {
       this.#watch?.cancel();
       this.#watch = undefined;
     }
-    this.#watchOn();
+    this.#scheduleCheck();
     return held;
   }
 
@@ -90,7 +90,7 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     this.release(held, "acknowledged");
     if (result !== undefined) return this.#ackWithResult(held, result);
-    // With no other task in hand or on its way, a turn's wait would gather nothing.
+    // No other task is held or being settled, so waiting a turn would batch nothing.
     if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
       return new Promise(
         (resolve, reject) => void this.#sendPart(acknowledge, [{ held, resolve, reject }]),
@@ -99,22 +99,22 @@ export class LeaseKeeper {
     return this.#add(this.#acks, held);
   }
 
-  /** As {@link ack}. */
+  /** Throws and rejects like {@link ack}. */
   nack(held: HeldTask, manner: NackManner = {}): Promise<void> {
     this.#mustBeHeld(held);
     this.release(held, "given back");
     return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
   }
 
-  /** Returns an unsettled task uncounted; with an unstored result it is dead. As {@link ack}. */
+  /** Gives a task back uncounted, or marks it dead if its result could not be stored. */
   giveBack(held: HeldTask): Promise<void> {
     const { unstored } = held;
     return this.nack(held, unstored === undefined ? { uncounted: true } : deadBy(unstored.error));
   }
 
   /**
-   * The client closes, and the node will return its tasks uncounted. But a program may close
-   * because its code has thrown. So a task counts if it was popped or its loop was left.
+   * When the client closes, the node requeues its tasks uncounted. But a program may close because
+   * its code threw, so the delivery counts if the task was popped or its loop exited.
    */
   beforeClose(): void {
     const hasConnection = this.#caller.channel.onLoss !== undefined;
@@ -134,7 +134,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** The lease begins anew. Throws and rejects as {@link ack}. */
+  /** Renews the lease. Throws and rejects like {@link ack}. */
   extend(held: HeldTask, leaseMs: number): Promise<void> {
     this.#mustBeHeld(held);
     return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
@@ -147,7 +147,7 @@ export class LeaseKeeper {
     try {
       await this.#caller.call("queue.progress", { queue: this.queue, task, lease, progress });
     } catch (error) {
-      // A report that nobody awaited may arrive behind the settlement.
+      // A progress report that was not awaited may arrive after the settlement.
       if (held.fate === "acknowledged" || held.fate === "given back") return;
       if (error instanceof TrubaError && error.code === "LEASELOST") this.lose(held, error);
       throw error;
@@ -165,31 +165,31 @@ export class LeaseKeeper {
     if (wasHeld) held.holder?.gone(held);
   }
 
-  /** The tasks of one holder have gone back to the queue. */
+  /** Marks one holder's tasks as lost: the node has requeued them. */
   loseOf(holder: TaskHolder, error: Error): void {
     for (const held of this.#held)
       if (held.holder === holder) this.lose(held, leaseLost(this.queue, held, error.message));
   }
 
-  /** All that is held has gone back to the queue. */
+  /** Marks all held tasks as lost: the node has requeued them. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
   }
 
-  /** Resolves when all that was settled has been answered. */
+  /** Resolves when every pending settlement has its response. */
   settled(): Promise<void> {
-    if (this.#underWay === 0 && this.#batches.length === 0) return Promise.resolve();
+    if (this.#inFlight === 0 && this.#batches.length === 0) return Promise.resolve();
     return new Promise((resolve) => void this.#idle.push(resolve));
   }
 
   #drop(held: HeldTask, manner: NackManner): void {
     this.release(held, "given back");
     this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
-      // It comes back when its lease ends.
+      // The node requeues the task when its lease expires.
     });
   }
 
-  /** If the node has no room for the result, the task is dead, so that its work is not repeated. */
+  /** If the node cannot store the result, marks the task dead so that its work is not repeated. */
   async #ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
     try {
       await this.#add(this.#open({ ...acknowledge, result }), held);
@@ -200,22 +200,22 @@ export class LeaseKeeper {
   }
 
   #mustBeHeld(held: HeldTask): void {
-    // Asked once for all that is settled in one turn.
+    // Read the time once for all settlements of a turn.
     if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
     const hasEnded = held.fate === "held" && held.leaseEndsAtMs <= this.#turnMs;
-    // Where log time is an estimate the node decides.
-    if (hasEnded && this.#caller.channel.askTime === undefined) this.#end(held);
+    // If log time is only an estimate, let the node decide.
+    if (hasEnded && this.#caller.channel.askTime === undefined) this.#expire(held);
     held.mustBeHeld(this.queue);
   }
 
-  #end(held: HeldTask): void {
-    this.lose(held, leaseLost(this.queue, held, "its lease ended"));
+  #expire(held: HeldTask): void {
+    this.lose(held, leaseLost(this.queue, held, "its lease expired"));
   }
 
   /** The task is settled, by this keeper or by an atomic group. */
   release(held: HeldTask, fate: "acknowledged" | "given back"): void {
     held.fate = fate;
-    // A group may be answered after its task was taken for lost, which has told the holder.
+    // A group's response may arrive after its task was marked lost, which notified the holder.
     if (this.#held.delete(held)) held.holder?.gone(held);
   }
 
@@ -248,7 +248,7 @@ export class LeaseKeeper {
     const { verb, leaseMs } = manner;
     const leases: Lease[] = batch.map(({ held: { task, lease } }) => ({ task, lease }));
     const plain = { queue: this.queue, leases };
-    this.#underWay++;
+    this.#inFlight++;
     try {
       const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
       const response = await this.#caller.call(verb, request);
@@ -261,7 +261,7 @@ export class LeaseKeeper {
     } catch (error) {
       this.#fail(batch, error);
     }
-    if (--this.#underWay > 0 || this.#batches.length > 0) return;
+    if (--this.#inFlight > 0 || this.#batches.length > 0) return;
     while (this.#idle.length > 0) this.#idle.shift()?.();
   }
 
@@ -269,7 +269,7 @@ export class LeaseKeeper {
     const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
     for (const { held, resolve, reject } of batch) {
       if (lost?.has(held.task) === true) {
-        const error = leaseLost(this.queue, held, "its lease did not hold any more");
+        const error = leaseLost(this.queue, held, "its lease was lost");
         this.lose(held, error);
         reject(error);
         continue;
@@ -287,18 +287,18 @@ export class LeaseKeeper {
     }
   }
 
-  #watchOn(): void {
+  #scheduleCheck(): void {
     if (this.#watch !== undefined || this.#held.size === 0) return;
     const everyMs = Math.min(1_000, Math.max(10, this.#shortestLeaseMs / 10));
     this.#watch = this.#caller.clock.after(everyMs, () => {
       this.#watch = undefined;
-      this.#look();
+      this.#checkLeases();
       if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
-      this.#watchOn();
+      this.#scheduleCheck();
     });
   }
 
-  #look(): void {
+  #checkLeases(): void {
     const { channel } = this.#caller;
     const nowMs = channel.serverNowMs();
     const ownMs = this.#caller.clock.monotonicMs();
@@ -312,9 +312,9 @@ export class LeaseKeeper {
       else if (leftMs <= 0) hasEnded = true;
       else if (held.unstored !== undefined && !held.kept && leastMs < held.leaseMs / 4)
         this.#drop(held, deadBy(held.unstored.error));
-      else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#keep(held);
+      else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
     }
-    if (hasEnded) void this.#endAll();
+    if (hasEnded) void this.#dropExpired();
   }
 
   /**
@@ -324,19 +324,19 @@ export class LeaseKeeper {
   #stamped(stampMs: number, leaseMs: number): void {
     const { channel } = this.#caller;
     if (channel.askTime === undefined) return;
-    if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#endAll();
+    if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#dropExpired();
   }
 
-  /** Drops ended leases. Asks the node's time first, since the local clock may have been set. */
-  async #endAll(): Promise<void> {
+  /** Drops expired leases. Asks the node's time first, since the local clock may have jumped. */
+  async #dropExpired(): Promise<void> {
     if (this.#ending) return;
     this.#ending = true;
     await this.#caller.channel.askTime?.();
     this.#ending = false;
-    for (const held of this.#held) if (this.hasEnded(held)) this.#end(held);
+    for (const held of this.#held) if (this.hasEnded(held)) this.#expire(held);
   }
 
-  #keep(held: HeldTask): void {
+  #renew(held: HeldTask): void {
     if (held.fate !== "held") return;
     held.extending = true;
     const ended = (): void => {

@@ -1,4 +1,4 @@
-/** A queue's events as an async iterator. A cursor carries it over lost connections and nodes. */
+/** A queue's events as an async iterator. A cursor lets it resume after a reconnect or failover. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/requests.ts";
@@ -12,19 +12,19 @@ export const waitMs = 25_000;
 
 /** Options of `events`. */
 export interface EventsOptions {
-  /** Begin behind the event with this number; 0 = with the oldest that is kept. */
+  /** Start after the event with this number; 0 = start with the oldest retained event. */
   readonly after?: number;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Event numbers are consecutive: a gap means that events were no longer kept. */
+/** A queue event. Event numbers are consecutive, so a gap means that events were discarded. */
 export interface SeenEvent<Result> extends Omit<QueueEvent, "result" | "progress"> {
   readonly result?: Result;
   readonly progress?: unknown;
 }
 
-/** A read that outlasts any outage, as a worker does. */
+/** Retries a read through outages of any length, as a worker does. */
 export async function lastingRead<V extends "queue.events" | "queue.task" | "workflow.result">(
   caller: Caller,
   verb: V,
@@ -41,7 +41,7 @@ export async function lastingRead<V extends "queue.events" | "queue.task" | "wor
   }
 }
 
-/** Answers without end, each behind the one before. */
+/** Yields consecutive pages of events forever. */
 export async function* eventPages(
   caller: Caller,
   from: { readonly queue: string; readonly after: number },
@@ -61,7 +61,7 @@ export function eventsOf<Result>(
   { after, signal }: EventsOptions,
 ): AsyncIterableIterator<SeenEvent<Result>> {
   const queue = definition.name;
-  // Asked now, for a generator runs only from its first `next` on. That one reports an error.
+  // Fetch the cursor now, since a generator starts only at its first `next`, which reports errors.
   const start =
     after === undefined
       ? lastingRead(caller, "queue.events", { queue }, { signal })

@@ -1,4 +1,4 @@
-/** The options of the methods of a queue, and pushes as requests. */
+/** The options of queue methods, and their conversion to push requests. */
 import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
@@ -7,19 +7,22 @@ import type { InTransaction } from "./transaction.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions {
-  /** Default 0. A queue without priorities takes no other (PRIORITYOUTOFRANGE). */
+  /** Default 0, the only value that a queue without priorities accepts (PRIORITYOUTOFRANGE). */
   readonly priority?: Int64;
-  /** Not handed out before. */
+  /** How long to wait before the task can be delivered. */
   readonly delay?: Duration;
-  /** Instead of `delay`: a moment, as a Date, as RFC 3339 text or in ms since 1970. */
+  /** An absolute time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
   readonly at?: Date | string | number;
-  /** Dropped if nobody has it then. */
+  /** The task is dropped after this time, unless a consumer holds it then. */
   readonly expiry?: Duration;
   /** A second push with this id in the queue's window adds nothing and returns the first task. */
   readonly dedup?: string;
-  /** Up to 128 bytes. A group's tasks go out in order, one at a time; groups take turns. */
+  /**
+   * A group name of up to 128 bytes. A group's tasks are delivered in order, one at a time; groups
+   * take turns.
+   */
   readonly group?: string;
-  /** W3C trace context, given back with each delivery. */
+  /** A W3C trace context, passed along with each delivery. */
   readonly traceparent?: string;
 }
 
@@ -45,15 +48,15 @@ export const pushNames: NamesOf<PushOptions & InTransaction> = {
 export interface Pushed {
   /** The task's number. */
   readonly task: number;
-  /** The dedup id was known: `task` is the one pushed then, which may be gone. */
+  /** True if the dedup id was already used. `task` is then the earlier task, which may be gone. */
   readonly duplicate: boolean;
 }
 
 /** Options of `pop`. */
 export interface PopOptions extends CallLimits {
-  /** How long to wait for a task. Default: not at all. */
+  /** How long to wait for a task. Default: return immediately. */
   readonly wait?: Duration;
-  /** How long the task is lent. Default: the lease of the queue. */
+  /** The lease duration. Default: the queue's. */
   readonly lease?: Duration;
 }
 
@@ -61,15 +64,18 @@ export const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limit
 
 /** Options of `create`. */
 export interface CreateOptions extends WriteOptions {
-  /** Default true. With false a queue that is there is QUEUEEXISTS always. */
+  /** Default true. If false, an existing queue always causes QUEUEEXISTS. */
   readonly ifAbsent?: boolean;
-  /** Alters an existing queue to the definition, defaults included; tasks stay. Default false. */
+  /**
+   * Updates an existing queue to match the definition, including defaults. Tasks are kept. Default
+   * false.
+   */
   readonly alter?: boolean;
 }
 
 export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true, ...writeNames };
 
-/** Options of `move`. The task keeps whatever is not named; `delay: 0` ends its delay. */
+/** Options of `move`. Omitted settings stay unchanged; `delay: 0` ends the task's delay. */
 export interface MoveOptions extends WriteOptions, Pick<TaskOptions, "priority" | "delay" | "at"> {
   /** Another queue with the same `{tag}`, by its name or definition. */
   readonly to?: string | { readonly name: string };
@@ -85,11 +91,11 @@ export const moveNames: NamesOf<MoveOptions> = {
 
 /** Options of `peek`. */
 export interface PeekOptions extends CallLimits {
-  /** Tasks at most, 1 to 1,000. */
+  /** The maximum number of tasks, 1 to 1,000. */
   readonly count?: number;
-  /** Default: those that would be handed out next. */
+  /** Only tasks in this state. Default: the tasks that would be delivered next. */
   readonly state?: TaskState;
-  /** Behind the task with this number; with a state. */
+  /** Start after the task with this number. Requires `state`. */
   readonly after?: number;
 }
 
@@ -102,7 +108,6 @@ export const peekNames: NamesOf<PeekOptions> = {
 
 type PushFields = Omit<RequestOf<"queue.push">, "queue" | "payload">;
 
-/** A push as a request. */
 export function pushRequest(
   queue: string,
   payload: Uint8Array,

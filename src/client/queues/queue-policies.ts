@@ -1,11 +1,13 @@
-/** The settings of a queue that may be altered, from options to the fields of a request. */
+/** Converts the alterable settings of a queue from options to request fields. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import type { QueuePolicies } from "../../protocol/requests.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
-/** At most `max` deliveries in any period `per`. Default 1 s; in `alter`, the queue's period. */
+/**
+ * At most `max` deliveries per period. `per` defaults to 1 s, or in `alter` to the current period.
+ */
 export interface Rate {
   readonly max: number;
   readonly per?: Duration;

@@ -1,4 +1,4 @@
-/** A queue as its users see it. */
+/** The public API of a queue. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
@@ -115,7 +115,7 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.alter", request, limited)).altered;
   }
 
-  /** Deletes the queue with all its tasks; says whether there was one. */
+  /** Deletes the queue with all its tasks. Resolves with true if it existed. */
   async delete(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "delete");
     return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
@@ -126,7 +126,13 @@ export class Queue<In, Out, Result = unknown> {
     value: In,
     options: PushOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>>;
-  /** Adds a task exactly once, even if the request is resent. Resolves when it is durable. */
+  /**
+   * Adds a task exactly once, even if the request is resent. Resolves when it is durable.
+   *
+   * ```ts
+   * const { task } = await db.queue(emails).push({ to: "ann@example.org" }, { delay: "5m" });
+   * ```
+   */
   push(value: In, options?: PushOptions): Promise<Pushed>;
   async push(
     value: In,
@@ -158,7 +164,7 @@ export class Queue<In, Out, Result = unknown> {
       const got = Array.isArray(values) ? `${values.length} values` : shown(values);
       throw new TrubaError(
         "BADVALUE",
-        `pushMany got ${got}; it takes an array of up to ${limits.pushMaxCount}`,
+        `pushMany got ${got}; it accepts an array of up to ${limits.pushMaxCount}`,
       );
     }
     if (values.length === 0) return [];
@@ -169,7 +175,7 @@ export class Queue<In, Out, Result = unknown> {
     if (bytes > limits.pushMaxBytes)
       throw new TrubaError(
         "TOOLARGE",
-        `the values are ${bytes} bytes; pushMany takes ${limits.pushMaxBytes}`,
+        `the values are ${bytes} bytes; pushMany allows ${limits.pushMaxBytes}`,
       );
     const request = pushFields({ queue: this.name, payloads }, given);
     if (tx !== undefined) {
@@ -180,10 +186,10 @@ export class Queue<In, Out, Result = unknown> {
     return payloads.map((_, i) => ({ task: task + i, duplicate }));
   }
 
-  /** Removes a task in any state; says whether it was there. Its holder loses the lease. */
+  /** Removes a task in any state; true if it existed. Its consumer loses the lease. */
   async cancel(task: number, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "cancel");
-    return (await this.#caller.call("queue.cancel", this.#about(task), limited)).cancelled;
+    return (await this.#caller.call("queue.cancel", this.#taskRequest(task), limited)).cancelled;
   }
 
   /**
@@ -196,7 +202,7 @@ export class Queue<In, Out, Result = unknown> {
     const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
     await this.#caller.call(
       "queue.move",
-      pushFields({ ...this.#about(task), to: name }, given),
+      pushFields({ ...this.#taskRequest(task), to: name }, given),
       given,
     );
   }
@@ -205,7 +211,7 @@ export class Queue<In, Out, Result = unknown> {
   async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
     const limited = optionsOf(options, limitNames, "task");
     try {
-      const status = await this.#caller.call("queue.task", this.#about(task), limited);
+      const status = await this.#caller.call("queue.task", this.#taskRequest(task), limited);
       return await decoded<TaskStatus<Out, Result>>(status, this.#definition);
     } catch (error) {
       if (error instanceof TrubaError && error.code === "NOTASK") return undefined;
@@ -214,16 +220,20 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Waits until a task is done, in whichever process, and gives its result. Rejects with TASKFAILED
-   * if it ends otherwise, NOTASK if it is unknown, and NOEVENTS if the queue has no `keep`.
+   * Waits until any consumer completes the task, and resolves with its result. Rejects with
+   * TASKFAILED if it ends in another way, NOTASK if it is unknown, and NOEVENTS if the queue has no
+   * `keep`.
    */
   async result(task: number, options?: ResultOptions): Promise<Result> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
-    return resultOf(await this.#keeper.ends.wait(this.#about(task).task, given), this.#definition);
+    return resultOf(
+      await this.#keeper.ends.wait(this.#taskRequest(task).task, given),
+      this.#definition,
+    );
   }
 
   /**
-   * The events of a queue that has `keep`, in order, from this call on or behind `after`.
+   * Yields the queue's events in order, starting now or after `after`. Requires `keep`.
    *
    * ```ts
    * for await (const event of db.queue(emails).events()) if (event.type === "dead") alarm(event);
@@ -247,7 +257,7 @@ export class Queue<In, Out, Result = unknown> {
     const request = leaseMs === undefined ? { queue, count } : { queue, count, leaseMs };
     let tasks: readonly DeliveredTask[];
     let leftMs = optionalMs(given.wait, "wait") ?? 0;
-    // No request waits longer than the node allows: longer ones are several.
+    // The node limits how long one request waits, so split longer waits into several requests.
     do {
       const waitMs = Math.min(leftMs, limits.waitMaxMs);
       const waiting = waitMs === 0 ? request : { ...request, waitMs };
@@ -261,7 +271,7 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Tasks as they come, fetched ahead as far as `prefetch` says.
+   * Yields tasks as they arrive, holding up to `prefetch` of them at a time.
    *
    * ```ts
    * for await (const task of db.queue(emails).consume({ prefetch: 32 })) {
@@ -293,7 +303,7 @@ export class Queue<In, Out, Result = unknown> {
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
   }
 
-  /** Shows tasks without taking them: the next to be handed out, or those of a state by number. */
+  /** Lists tasks without leasing them: the next to be delivered, or those in `state` by number. */
   async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
     const given = optionsOf(options, peekNames, "peek");
     const { count, state, after } = given;
@@ -302,7 +312,7 @@ export class Queue<In, Out, Result = unknown> {
     return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
   }
 
-  /** How many tasks there are, by state. */
+  /** Counts the tasks in each state. */
   async count(options?: CallLimits): Promise<{
     readonly waiting: number;
     readonly delayed: number;
@@ -313,7 +323,7 @@ export class Queue<In, Out, Result = unknown> {
     return this.#caller.call("queue.count", { queue: this.name }, limited);
   }
 
-  /** Settings and counts. */
+  /** Returns the queue's settings and counters. */
   async stats(options?: CallLimits): Promise<QueueStats> {
     const limited = optionsOf(options, limitNames, "stats");
     return this.#caller.call("queue.stats", { queue: this.name }, limited);
@@ -326,7 +336,7 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.purge", request, given)).count;
   }
 
-  /** Stops deliveries to all consumers; all else works. False if it was paused already. */
+  /** Pauses deliveries to all consumers; other calls still work. False if already paused. */
   async pause(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "pause");
     return (await this.#caller.call("queue.pause", { queue: this.name }, limited)).changed;
@@ -345,11 +355,11 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.revive", request, given)).count;
   }
 
-  #about(task: number): { queue: string; task: number } {
+  #taskRequest(task: number): { queue: string; task: number } {
     if (Number.isSafeInteger(task) && task > 0) return { queue: this.name, task };
     throw new TrubaError(
       "BADVALUE",
-      `task is ${shown(task)}; it must be the number of a task, the field task of a push's answer`,
+      `task is ${shown(task)}; it must be a task number, as in the task field that push returns`,
     );
   }
 }

@@ -1,17 +1,17 @@
-/** Tasks as an observer sees them: payloads, results and progress decoded. */
+/** Read-only views of tasks, with payloads, results and progress decoded. */
 import { TrubaError } from "../../base/errors.ts";
 import type { PeekedTask, ResponseOf } from "../../protocol/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { readable, type ReadableValue, withValue } from "../values.ts";
 
-/** A task that was looked at, not taken. */
+/** A task as returned by `peek`, without a lease. */
 export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress">, ReadableValue {
   /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
   readonly progress?: unknown;
 }
 
-/** A task that is still there has the fields of {@link SeenTask}; an ended one has `endedAtMs`. */
+/** A pending task has the fields of {@link SeenTask}; a task that has ended has `endedAtMs`. */
 export interface TaskStatus<Out, Result>
   extends Omit<ResponseOf<"queue.task">, keyof Encoded>, Partial<ReadableValue> {
   readonly value?: Out;
@@ -25,7 +25,7 @@ interface Encoded {
   readonly progress?: string;
 }
 
-/** Of a task or an event. A value or result that does not fit its schema throws when it is read. */
+/** Decodes a task or an event. A value or result that fails its schema throws when it is read. */
 export async function decoded<Seen>(
   { payload, result, progress, ...rest }: Encoded,
   { values, results }: QueueDefinition<never, unknown>,
@@ -47,7 +47,7 @@ export function progressOf(text: string): unknown {
   }
 }
 
-/** Of an ended task. Rejects with TASKFAILED, or with BADVALUE if it does not fit the schema. */
+/** Decodes an ended task's result. Rejects with TASKFAILED, or BADVALUE if it fails the schema. */
 export async function resultOf<Result>(
   end: ResponseOf<"queue.task">,
   { name, results }: QueueDefinition<never, unknown, Result>,

@@ -1,6 +1,6 @@
 /**
- * Waits for the ends of tasks of one queue. All waiters share one reader of its events, which runs
- * while anybody waits. A waiter looks at its task after the reader has its cursor, so it misses no
+ * Waits for tasks of one queue to end. All waiters share one event reader, which runs while there
+ * are waiters. A waiter checks its task only after the reader has its cursor, so it cannot miss the
  * end.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
@@ -11,7 +11,7 @@ import { progressOf } from "./seen-task.ts";
 
 /** Options of `result`. */
 export interface ResultOptions extends CallLimits {
-  /** Told the present progress, if there is one, and each change of it. */
+  /** Called with the current progress, if any, and on each change. */
   readonly onProgress?: (progress: unknown) => void;
 }
 
@@ -19,8 +19,8 @@ type TaskReport = ResponseOf<"queue.task">;
 
 interface ResultWaiter extends ResultOptions {
   readonly task: number;
-  /** The progress that it was told last. */
-  told?: string;
+  /** The last progress passed to `onProgress`. */
+  lastProgress?: string;
   resolve(end: TaskReport): void;
   reject(error: unknown): void;
 }
@@ -50,7 +50,7 @@ export class TaskEnds {
     const waiters = this.#waiters.get(task) ?? new Set();
     this.#waiters.set(task, waiters.add(waiter));
     if (this.#reader === undefined) void this.#read();
-    else if (this.#hasCursor) void this.#look(waiter);
+    else if (this.#hasCursor) void this.#checkTask(waiter);
     try {
       return await end;
     } finally {
@@ -78,11 +78,11 @@ export class TaskEnds {
       );
       signal.throwIfAborted();
       this.#hasCursor = true;
-      for (const waiter of this.#all) void this.#look(waiter);
+      for (const waiter of this.#all) void this.#checkTask(waiter);
       for await (const page of eventPages(this.#caller, { queue, after }, { signal })) {
         for (const event of page.events)
-          for (const waiter of this.#waiters.get(event.task) ?? []) this.#tell(waiter, event);
-        if (page.missed > 0) for (const waiter of this.#all) void this.#look(waiter);
+          for (const waiter of this.#waiters.get(event.task) ?? []) this.#notify(waiter, event);
+        if (page.missed > 0) for (const waiter of this.#all) void this.#checkTask(waiter);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -97,28 +97,28 @@ export class TaskEnds {
     this.#hasCursor = false;
   }
 
-  #tell(waiter: ResultWaiter, event: QueueEvent): void {
+  #notify(waiter: ResultWaiter, event: QueueEvent): void {
     if (event.type === "done") waiter.resolve({ ...event, state: "done" });
-    else if (event.type === "progress") tellProgress(waiter, event.progress);
-    // Other ends can be undone, perhaps before the waiter came: the present state decides.
-    else if (event.type !== "failed") void this.#look(waiter);
+    else if (event.type === "progress") reportProgress(waiter, event.progress);
+    // Other outcomes can be undone, perhaps before the wait began, so check the current state.
+    else if (event.type !== "failed") void this.#checkTask(waiter);
   }
 
-  async #look(waiter: ResultWaiter): Promise<void> {
+  async #checkTask(waiter: ResultWaiter): Promise<void> {
     try {
       const request = { queue: this.#queue, task: waiter.task };
       const status = await lastingRead(this.#caller, "queue.task", request, waiter);
       if (!isPending(status.state)) waiter.resolve(status);
-      else if (waiter.told === undefined) tellProgress(waiter, status.progress);
+      else if (waiter.lastProgress === undefined) reportProgress(waiter, status.progress);
     } catch (error) {
       waiter.reject(error);
     }
   }
 }
 
-function tellProgress(waiter: ResultWaiter, progress: string | undefined): void {
-  if (progress === undefined || progress === waiter.told) return;
-  waiter.told = progress;
+function reportProgress(waiter: ResultWaiter, progress: string | undefined): void {
+  if (progress === undefined || progress === waiter.lastProgress) return;
+  waiter.lastProgress = progress;
   try {
     waiter.onProgress?.(progressOf(progress));
   } catch (error) {

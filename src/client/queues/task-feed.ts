@@ -10,10 +10,10 @@ import { LastingSubscription } from "../lasting-subscription.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
-  /** At most so many tasks are here or handed out. */
+  /** The maximum number of tasks that are buffered or handed out. */
   readonly prefetch: number;
   readonly lease: Duration | undefined;
-  /** Tasks that could start now, beside the `started` ones that are not settled. */
+  /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
 }
 
@@ -49,14 +49,14 @@ export class TaskFeed implements TaskHolder {
     });
   }
 
-  /** The next task that is still ours; `undefined` if none is here. */
+  /** Returns the next buffered task whose lease is still valid, if any. */
   take(): HeldTask | undefined {
     for (let held = this.#waiting.shift(); held !== undefined; held = this.#waiting.shift()) {
       if (held.fate !== "held") continue;
       held.buffered = false;
       this.#started++;
       if (!this.#keeper.hasEnded(held)) return held;
-      // It would be done twice: somebody else may have it already.
+      // The lease has expired, so another consumer may already have the task.
       this.#keeper.refuse(held);
     }
     return undefined;

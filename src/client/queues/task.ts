@@ -1,4 +1,4 @@
-/** A task as a consumer has it. */
+/** The consumer's handle on a delivered task. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -13,13 +13,13 @@ import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
-  /** Not handed out before. Default: at once. */
+  /** How long to wait before redelivery. Default: no delay. */
   readonly delay?: Duration;
   /** Why it failed, as text or an error. Kept with the task and shown by `peek`. */
   readonly reason?: unknown;
-  /** No further delivery: the task is dead at once. */
+  /** Marks the task dead immediately, with no further deliveries. */
   readonly dead?: boolean;
-  /** The delivery does not count, as when a service that the task needs is down. */
+  /** Does not count this delivery, for example because a service that the task needs is down. */
   readonly uncounted?: boolean;
 }
 
@@ -68,10 +68,10 @@ export class Task<Out> implements AsyncDisposable {
     this.#results = results;
   }
 
-  /** For atomic groups. */
+  /** Internal, for atomic groups. */
   static partsOf(task: Task<unknown>): TaskParts {
     if (typeof task !== "object" || task === null || !(#held in task))
-      throw new TrubaError("BADVALUE", `${shown(task)} is no task that this queue handed out`);
+      throw new TrubaError("BADVALUE", `${shown(task)} is not a task delivered by this queue`);
     return { held: task.#held, keeper: task.#keeper };
   }
 
@@ -112,7 +112,7 @@ export class Task<Out> implements AsyncDisposable {
     return jsonOf(this.#held.payload);
   }
 
-  /** Its number, the same in every delivery. */
+  /** The task's number, which is the same in every delivery. */
   get task(): number {
     return this.#held.task;
   }
@@ -135,7 +135,7 @@ export class Task<Out> implements AsyncDisposable {
     return this.#held.traceparent;
   }
 
-  /** How often it was handed out, this time included. */
+  /** How many times the task has been delivered, including this time. */
   get deliveries(): number {
     return this.#held.deliveries;
   }
@@ -149,7 +149,7 @@ export class Task<Out> implements AsyncDisposable {
     return new Date(this.#held.leaseEndsAtMs);
   }
 
-  /** Aborted with TrubaError LEASELOST when the lease is lost. Others may then have the task. */
+  /** Aborted with TrubaError LEASELOST when the lease is lost; the task may then be redelivered. */
   get signal(): AbortSignal {
     return this.#held.signal;
   }
@@ -188,11 +188,11 @@ export class Task<Out> implements AsyncDisposable {
     await this.#keeper.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
   }
 
-  /** Gives it back uncounted unless it is settled. */
+  /** Gives the task back without counting the delivery, unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
     await this.#keeper.giveBack(this.#held).catch((error: unknown) => {
-      // Lost: then it has gone back already.
+      // If the lease is lost, the task is already back in the queue.
       if (!(error instanceof TrubaError && error.code === "LEASELOST")) throw error;
     });
   }
@@ -210,7 +210,7 @@ export function nackManner(options: NackOptions | undefined): NackManner {
   };
 }
 
-/** The task that was held, with its value or why it has none. */
+/** Wraps a held task, with its decoded value or the decoding error. */
 export function taskOf<Out>(
   held: HeldTask,
   keeper: LeaseKeeper,

@@ -15,7 +15,7 @@ export interface SqlTransaction {
 /** The option of `push`, `pushMany` and `start` for a log in PostgreSQL. */
 export interface InTransaction<Tx = SqlTransaction | undefined> {
   /**
-   * The work exists if, and only if, this transaction commits.
+   * The task, session or run is created if and only if this transaction commits.
    *
    * ```ts
    * await client.query("BEGIN");
@@ -36,7 +36,7 @@ export interface InboxReceipt {
 /** {@link InboxReceipt} with a transaction; `Plain` with `tx: undefined`. */
 export type ResultIn<Tx, Plain> = Tx extends undefined ? Plain : InboxReceipt;
 
-/** A push on its way into the inbox. */
+/** A push to insert into the inbox table. */
 export interface Insertion {
   readonly tx: SqlTransaction;
   readonly asked: AnyRequest;
@@ -50,7 +50,7 @@ interface Given extends Partial<InTransaction> {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** `undefined`: the write is a plain one. Throws TrubaError BADVALUE, or the signal's reason. */
+/** Returns `undefined` without `tx`. Throws TrubaError BADVALUE, or the signal's reason. */
 export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction | undefined {
   if (tx === undefined) return undefined;
   signal?.throwIfAborted();
@@ -60,7 +60,7 @@ export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction 
     throw new TrubaError("BADVALUE", text);
   }
   if (requestId === undefined) return tx;
-  const text = "requestId cannot go with tx: the push happens once for each commit";
+  const text = "requestId cannot be used with tx: the push happens once per commit";
   throw new TrubaError("BADVALUE", text);
 }
 

@@ -12,19 +12,19 @@ import { processing } from "../traced-caller.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
-  /** Handlers at one time. Default 1. */
+  /** The maximum number of handlers running at a time. Default 1. */
   readonly concurrency?: number;
   /**
-   * The most tasks held, running ones included; at least `concurrency`. Default: twice
-   * `concurrency`, or once if the definition has a concurrency or a rate. Only first deliveries
-   * are fetched ahead.
+   * The maximum number of tasks held, including running ones; at least `concurrency`. Default:
+   * twice `concurrency`, or just `concurrency` if the definition limits concurrency or rate. Only
+   * first deliveries are prefetched.
    */
   readonly prefetch?: number;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration;
   /** After this time the handler's signal aborts and the task backs off. Default: no limit. */
   readonly timeout?: Duration;
-  /** Delay of a failed task: 1 s, doubled per delivery up to 5 min, less up to half at random. */
+  /** The retry delay. Default: 1 s, doubled per delivery up to 5 min, minus up to 50% jitter. */
   readonly backoff?: BackoffOptions;
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal;
@@ -52,12 +52,15 @@ export const workNames: NamesOf<WorkOptions> = {
  */
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
-/** Runs until it is stopped, its signal aborts, the queue ends or the database is closed. */
+/**
+ * A running worker. It stops on `stop`, when its signal aborts, when the queue is deleted, or when
+ * the database is closed.
+ */
 export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #parts: ConsumerParts<Out>;
   readonly #handler: TaskHandler<Out>;
   readonly #feed: TaskFeed;
-  #inHand = 0;
+  #activeCount = 0;
   #settling = 0;
 
   constructor(parts: ConsumerParts<Out>, options: WorkOptions, handler: TaskHandler<Out>) {
@@ -69,7 +72,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const feed = {
       prefetch: Math.max(prefetch, this.concurrency),
       lease: options.lease,
-      freeHandlers: () => this.concurrency - this.#inHand,
+      freeHandlers: () => this.concurrency - this.#activeCount,
     };
     this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
@@ -78,13 +81,13 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     this.start();
   }
 
-  /** Handlers that run now. */
+  /** The number of handlers currently running. */
   get inHand(): number {
-    return this.#inHand;
+    return this.#activeCount;
   }
 
   protected isBusy(): boolean {
-    return this.#inHand > 0 || this.#settling > 0;
+    return this.#activeCount > 0 || this.#settling > 0;
   }
 
   protected unsubscribe(): void {
@@ -96,10 +99,10 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   #fill(): void {
-    while (this.isTaking && this.#inHand < this.concurrency) {
+    while (this.isTaking && this.#activeCount < this.concurrency) {
       const held = this.#feed.take();
       if (held === undefined) return;
-      this.#inHand++;
+      this.#activeCount++;
       void this.#handle(held);
     }
   }
@@ -122,24 +125,24 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       );
       const hasResult = results !== undefined && returned !== undefined && !task.settled;
       const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
-      // Its work was in vain, and will be done again.
+      // The lease was lost, so the task will be delivered again.
       if (held.lostBy !== undefined) throw held.lostBy;
       if (!task.settled) this.#settle(task, keeper.ack(held, result));
     } catch (error) {
-      if (!task.settled) this.#settle(task, this.#putOff(held, error));
-      this.#tell(error, task);
+      if (!task.settled) this.#settle(task, this.#retryLater(held, error));
+      this.#reportFailure(error, task);
     } finally {
       attempt.end();
-      this.#inHand--;
+      this.#activeCount--;
       this.#fill();
       this.#feed.handlersChanged();
       this.maybeFinish();
     }
   }
 
-  #putOff(held: HeldTask, reason: unknown): Promise<void> {
+  #retryLater(held: HeldTask, reason: unknown): Promise<void> {
     const isDone = held.unstored !== undefined && held.unstored.error === reason;
-    // A handler that the end of the worker interrupted has not failed.
+    // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries);
     return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
@@ -149,14 +152,14 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   #settle(task: Task<Out>, settlement: Promise<void>): void {
     this.#settling++;
     settlement
-      .catch((error: unknown) => this.#tell(error, task))
+      .catch((error: unknown) => this.#reportFailure(error, task))
       .finally(() => {
         this.#settling--;
         this.maybeFinish();
       });
   }
 
-  #tell(error: unknown, task: Task<unknown>): void {
+  #reportFailure(error: unknown, task: Task<unknown>): void {
     this.report(error, task, { task: task.task, deliveries: task.deliveries });
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
- * are tried in turn, round after round, with back-off. A node that lives but cannot serve is left
- * only when another one is ready.
+ * are tried in turn, repeatedly, with back-off. The client leaves a node that is up but cannot
+ * serve only when another node is ready.
  */
 import { assert, must } from "../../base/assert.ts";
 import { type Clock, type Timer, delay } from "../../base/time/clock.ts";
@@ -25,21 +25,21 @@ export interface FailoverOptions {
   readonly addresses: readonly Address[];
   /** Whether to learn further nodes from heartbeats. Default true. */
   readonly discover?: boolean | undefined;
-  /** For a node that wants one. */
+  /** The access token, if the node requires one. */
   readonly token?: string | undefined;
   /** The connection's name in lists of clients. */
   readonly name?: string | undefined;
-  /** Default: by the limits of clients. */
+  /** Timeouts. Default: the client values in `limits`. */
   readonly patience?: Patience;
 }
 
 export interface FailoverEvents {
   connected(link: RespLink): void;
-  /** Told before the requests in flight are. */
+  /** Called before the requests in flight fail. */
   lost(link: RespLink, reason: string): void;
   /**
-   * No node was reached in a whole round. The error is that of a given address, unless a node of
-   * another cluster answered (`isForeign`).
+   * Called after a full round in which no node was reached. The error is from a configured address,
+   * unless a node of another cluster responded (`isForeign`).
    */
   unreachable(error: TrubaError, isForeign: boolean): void;
   /** The link has a new heartbeat. */
@@ -49,7 +49,7 @@ export interface FailoverEvents {
   answered?(): void;
 }
 
-const usualPatience: Patience = {
+const defaultTimeouts: Patience = {
   connectMs: limits.clientConnectMaxMs,
   beatMs: limits.clientSilenceMs,
   silentBeats: 1,
@@ -57,7 +57,7 @@ const usualPatience: Patience = {
 
 export class Failover {
   readonly time: LogTime;
-  /** For the connections to come. */
+  /** The token for future connections. */
   token: string | undefined;
   /** The addresses in the last heartbeat that may get requests and the token. */
   trusted: ReadonlySet<string> = new Set();
@@ -67,7 +67,7 @@ export class Failover {
   readonly #backoff: Backoff;
   #link: RespLink | undefined;
   #nextRound: Timer | undefined;
-  /** Before this moment of the monotonic clock no better node is looked for. */
+  /** The monotonic time before which the client does not look for a better node. */
   #staysUntilMs = -Infinity;
   #closed = false;
 
@@ -88,11 +88,11 @@ export class Failover {
   }
 
   /**
-   * A second connection to the node of `link`, without heartbeats, for requests that block theirs.
-   * Its loss ends `link` too. The caller closes it.
+   * Opens a second connection to the node of `link`, without heartbeats, for blocking requests.
+   * Losing it also closes `link`. The caller closes it.
    */
   async openBeside(link: RespLink): Promise<RespLink> {
-    const { patience = usualPatience } = this.#options;
+    const { patience = defaultTimeouts } = this.#options;
     const owner: LinkOwner = {
       lost: (reason) => link.lose(reason),
       refused: (code) => link.owner.refused(code),
@@ -111,7 +111,7 @@ export class Failover {
     return this.#checked(await this.#dial(parseAddress(address), { owner, time, signal }));
   }
 
-  /** Resolves when the connection is over. */
+  /** Resolves when the connection is closed. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#nextRound?.cancel();
@@ -122,7 +122,7 @@ export class Failover {
 
   async #connect(round: number): Promise<void> {
     let failure: TrubaError | undefined;
-    /** Of a node that answers for another cluster: it says more than a refused connection. */
+    /** Set if a node of another cluster responded; more informative than a refused connection. */
     let foreign: TrubaError | undefined;
     for (const address of this.#known.candidates()) {
       const link = await this.#open(address).catch((error: unknown) => {
@@ -134,7 +134,7 @@ export class Failover {
           this.#adopt(link);
           return;
         }
-        if (refusal === undefined) failure = connectionLost("it was closed again at once");
+        if (refusal === undefined) failure = connectionLost("it was closed immediately");
         else if (link.heartbeat === undefined) failure ??= refusal;
         else foreign ??= refusal;
         void link.close();
@@ -172,7 +172,7 @@ export class Failover {
     if (nodeTroubles.has(code)) void this.#move();
   }
 
-  /** Goes to another node of the cluster, if one is ready. */
+  /** Switches to another node of the cluster, if one is ready. */
   async #move(): Promise<void> {
     const { clock } = this.#options;
     const from = this.#link;
@@ -194,7 +194,7 @@ export class Failover {
     this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
   }
 
-  /** A document change that the move cuts off could not be repeated. */
+  /** Waits for requests in flight: a document change cut off by the switch cannot be retried. */
   async #awaitAnswers(link: RespLink): Promise<void> {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limits.stopLingerMs;
@@ -223,7 +223,7 @@ export class Failover {
   }
 
   #dial(address: Address, own: Partial<LinkOptions> & { owner: LinkOwner }): Promise<RespLink> {
-    const { network, clock, name, patience = usualPatience } = this.#options;
+    const { network, clock, name, patience = defaultTimeouts } = this.#options;
     const { time, token } = this;
     return RespLink.open({ network, clock, time, token, name, address, patience, ...own });
   }
@@ -245,7 +245,7 @@ export class Failover {
     const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
     const { clusterId } = heartbeat;
     this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
-    // An idle worker gets no refusal from a node that is cut off.
+    // An idle worker sends no requests, so only the heartbeat shows that its node is cut off.
     if (heartbeat.ready === false) void this.#move();
   }
 }

@@ -17,10 +17,10 @@ import type { LinkOwner, RespLink } from "./resp-link.ts";
 import { responseIn } from "./resp-responses.ts";
 
 export interface LeaderEvents {
-  /** {@link LeaderLinks.best} may give other answers now. */
+  /** {@link LeaderLinks.best} may now return different connections. */
   changed?(): void;
   connected?(link: RespLink): void;
-  /** Told before the requests in flight are. */
+  /** Called before the requests in flight fail. */
   lost(link: RespLink, reason: string): void;
   push?(link: RespLink, items: readonly RespReply[]): void;
   answered?(): void;
@@ -42,7 +42,7 @@ const dialWaitMs = 500;
 /** The pause before a node that has failed is dialed again; it doubles with each failure. */
 const redialMinMs = 1_000;
 const redialMaxMs = 30_000;
-/** Longer than an election: a node that misses a leader for so long is cut off from it. */
+/** Longer than an election: a node that knows no leader for this long is cut off from it. */
 const leaderlessMaxMs = 3_000;
 
 /** A node that has been dialed. */
@@ -52,9 +52,9 @@ interface Dialed {
   /** Runs while requests wait for the dial. */
   awaited: Timer | undefined;
   failures: number;
-  /** It is not dialed again before this moment of the monotonic clock. */
+  /** The monotonic time before which the node is not dialed again. */
   retryAtMs: number;
-  /** The node's own table, and since when it lacks a leader that is needed. */
+  /** The node's own placement table, and since when it has lacked a needed leader. */
   own?:
     | { readonly version: number | undefined; readonly table: readonly PartitionNodes[] }
     | undefined;
@@ -73,7 +73,7 @@ export class LeaderLinks {
   readonly #dialed = new Map<string, Dialed>();
   readonly #closing = new AbortController();
   #table: readonly PartitionNodes[] = [];
-  /** The connection and the placement number that the table was asked for. */
+  /** The connection and placement version of the last table request. */
   #asked: { readonly link: RespLink; readonly version: number } | undefined;
 
   constructor(failover: Failover, { clock, random }: FailoverOptions, events: LeaderEvents) {
@@ -88,7 +88,7 @@ export class LeaderLinks {
     return this.#table.length;
   }
 
-  /** Whether a dial is worth waiting for. `changed` is told when that ends. */
+  /** True while requests wait for a dial. `changed` is called when the wait ends. */
   get isAwaited(): boolean {
     return [...this.#dialed.values()].some(({ awaited }) => awaited !== undefined);
   }
@@ -97,7 +97,7 @@ export class LeaderLinks {
     return partitionOfSlot(slot, this.#table.length);
   }
 
-  /** The first connection is new, or has a new heartbeat. */
+  /** Called when the first connection is established or receives a heartbeat. */
   follow(link: RespLink): void {
     const version = this.#failover.trusted.size > 0 ? link.heartbeat?.placement : undefined;
     if (version === undefined) {
@@ -105,7 +105,7 @@ export class LeaderLinks {
       this.#table = this.#table.map(() => noNodes);
     } else if (this.#asked?.link !== link || this.#asked.version !== version) {
       this.#asked = { link, version };
-      this.fetched = link.ask(["TRUBA.PLACEMENT"]).then((reply) => this.#take(link, reply));
+      this.fetched = link.ask(["TRUBA.PLACEMENT"]).then((reply) => this.#onTable(link, reply));
     }
     if (this.partitions > 0) this.#events.changed?.();
   }
@@ -130,21 +130,21 @@ export class LeaderLinks {
     const leaders = new Set(this.#table.map(({ leader }) => leader));
     for (const [address, { link, isDialing }] of this.#dialed) {
       if (leaders.has(address) || isDialing || (link !== undefined && used.has(link))) continue;
-      // Its failures are remembered as long as the table names it.
+      // Remember a node's failures as long as it is in the table.
       if (link === undefined && this.#table.some(({ all }) => all.includes(address))) continue;
       this.#dialed.delete(address);
       if (link !== undefined) void this.#quit(link);
     }
   }
 
-  /** Resolves when the connections are over. */
+  /** Resolves when the connections are closed. */
   async close(): Promise<void> {
     this.#closing.abort();
     for (const { awaited } of this.#dialed.values()) awaited?.cancel();
     await Promise.all([...this.links].map((link) => this.#quit(link)));
   }
 
-  #take(link: RespLink, reply: RespReply | undefined): void {
+  #onTable(link: RespLink, reply: RespReply | undefined): void {
     if (this.#asked?.link !== link || this.#closing.signal.aborted) return;
     const table = tableIn(reply);
     if (table === undefined) {
@@ -172,14 +172,14 @@ export class LeaderLinks {
   async #dial(address: string, node: Dialed): Promise<void> {
     const { signal } = this.#closing;
     if (signal.aborted) return;
-    const goOn = (): void => {
+    const stopWaiting = (): void => {
       node.awaited?.cancel();
       node.awaited = undefined;
       this.#events.changed?.();
     };
     node.isDialing = true;
     // Requests do not wait for a node that has failed before.
-    if (node.failures === 0) node.awaited = this.#clock.after(dialWaitMs, goOn);
+    if (node.failures === 0) node.awaited = this.#clock.after(dialWaitMs, stopWaiting);
     const opening = this.#failover.openOther(address, this.#ownerFor(node), signal);
     const link = await opening.catch(() => undefined);
     node.isDialing = false;
@@ -194,7 +194,7 @@ export class LeaderLinks {
       void link?.close();
       this.#fail(node);
     }
-    if (!signal.aborted) goOn();
+    if (!signal.aborted) stopWaiting();
   }
 
   #ownerFor(node: Dialed): LinkOwner {
@@ -258,7 +258,7 @@ export class LeaderLinks {
 
   #quit(link: RespLink): Promise<void> {
     this.links.delete(link);
-    // It tells an orderly end from a crash.
+    // QUIT lets the node distinguish a graceful close from a crash.
     void link.ask(["QUIT"]);
     return link.close();
   }

@@ -1,5 +1,5 @@
 /**
- * Buffers RESP requests (arrays of bulk strings), so that those of one turn leave in one write.
+ * Buffers RESP requests (arrays of bulk strings), so that one event loop turn causes one write.
  * Only the TCP channel uses it, so it may depend on Node.
  */
 
@@ -10,13 +10,13 @@ const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 const zero = 0x30;
 
-/** The bulk string of a word, made once for words that come often. */
+/** Pre-encodes a frequently used argument as a bulk string. */
 export function fixedWord(word: string): Buffer {
   return Buffer.from(`$${Buffer.byteLength(word)}\r\n${word}\r\n`);
 }
 
 export class RequestBuffer {
-  /** Taken bytes belong to the connection; the rest of the slab is still ours. */
+  /** Bytes returned by `take` belong to the connection; the rest of the slab stays writable. */
   #slab = Buffer.allocUnsafeSlow(slabBytes);
   #start = 0;
   #at = 0;
@@ -25,7 +25,7 @@ export class RequestBuffer {
     return this.#at - this.#start;
   }
 
-  /** The next request has so many words, its verb included. */
+  /** Starts a request with this many arguments, including the verb. */
   begin(words: number): void {
     this.#reserve(16);
     this.#slab[this.#at++] = star;
@@ -53,7 +53,7 @@ export class RequestBuffer {
     for (let i = 0; i < length; i++) {
       const code = text.charCodeAt(i);
       if (code > 0x7f) {
-        // Not ASCII: its length in bytes is another.
+        // Not ASCII, so the byte length differs from the string length.
         this.#at = start;
         this.raw(Buffer.from(text, "utf8"));
         return;

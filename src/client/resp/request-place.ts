@@ -1,6 +1,6 @@
 /**
- * Where a request belongs in a spread cluster. A wrong slot costs one hop, and the node refuses a
- * bad key, so nothing is validated here.
+ * Where to send a request in a spread cluster. A wrong slot only costs one hop, and the node
+ * rejects invalid keys, so nothing is validated here.
  */
 import { slotOf, slotOfAscii } from "../../placement/slots.ts";
 import { placedRecordKey } from "../../placement/tags.ts";
@@ -8,8 +8,8 @@ import type { AnyRequest } from "../../protocol/requests.ts";
 
 export interface RequestPlace {
   /**
-   * The data that it reads or writes. `undefined`: only sessions and kinds, of no partition that
-   * its caller could name.
+   * The slot that the request reads or writes. `undefined` for a request about sessions or kinds
+   * whose partition the caller cannot know.
    */
   readonly slot: number | "all" | undefined;
   /**
@@ -34,7 +34,7 @@ export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
   return verb.startsWith("session.") ? anySession : everywhere;
 }
 
-/** A group is on one partition, or else any node refuses it. */
+/** A group must be on one partition; otherwise every node rejects it. */
 export function placeOfGroup(requests: readonly AnyRequest[]): RequestPlace {
   const places = requests.map(placeOfRequest);
   return {
@@ -47,7 +47,7 @@ export function slotOfRecord(key: string): number {
   return slotOfName(placedRecordKey(key));
 }
 
-/** Of a queue, a schedule, a session or a run. */
+/** The slot of a queue, schedule, session or run. */
 export function slotOfName(name: string): number {
   return /^[ -~]*$/.test(name) ? slotOfAscii(name) : slotOf(Buffer.from(name, "utf8"));
 }

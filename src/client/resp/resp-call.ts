@@ -19,7 +19,7 @@ export interface Unsent {
 /** The wire form of a request and of its response. */
 export interface RespExchange {
   write(link: RespLink): void;
-  /** Makes the response of the reply, or throws TrubaError. */
+  /** Converts the reply to a response, or throws TrubaError. */
   read(reply: RespReply): object;
   /** Receives a response that arrives after the caller has given up. */
   abandoned?(response: object): void;
@@ -31,7 +31,7 @@ export class RespCall implements Unsent, ReplySink {
   readonly #exchange: RespExchange;
   readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => this.refuse(this.#signal?.reason as Error);
-  /** `undefined` once the caller has its answer. */
+  /** `undefined` once the caller's promise is settled. */
   #caller: { resolve(response: object): void; reject(error: Error): void } | undefined;
 
   constructor(exchange: RespExchange, endMs: number, signal: AbortSignal | undefined) {
@@ -65,7 +65,9 @@ export class RespCall implements Unsent, ReplySink {
   }
 
   lost(): void {
-    this.refuse(new TrubaError("UNKNOWNOUTCOME", "the connection was lost before the answer came"));
+    this.refuse(
+      new TrubaError("UNKNOWNOUTCOME", "the connection was lost before the response arrived"),
+    );
   }
 
   #settled(): void {
@@ -76,7 +78,7 @@ export class RespCall implements Unsent, ReplySink {
 
 /** An atomic group: MULTI, requests, REQUEST id and EXEC in a row, with a reply each. */
 export function groupExchange(requests: readonly AnyRequest[], requestId?: string): RespExchange {
-  // If a request is refused while the group is put together, EXEC's reply says less.
+  // Keep the first error from queuing a request: it is more specific than EXEC's reply.
   let refusal: RespError | undefined;
   const queued: ReplySink = {
     reply(value) {
@@ -95,7 +97,7 @@ export function groupExchange(requests: readonly AnyRequest[], requestId?: strin
     read(reply) {
       if (reply instanceof RespError) throw errorIn(refusal ?? reply);
       if (!Array.isArray(reply)) throw badAnswer("an array", reply);
-      // Behind them stands the OK for the request id.
+      // Ignore the trailing OK for the request id.
       return requests.map((_, i) => responseIn(must(reply[i])));
     },
   };

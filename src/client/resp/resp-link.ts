@@ -18,21 +18,21 @@ import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
 export interface ReplySink {
   /** Deadline, by the monotonic clock. Absent: none. */
   readonly endMs?: number;
-  /** The reply is overdue. If it still comes, `reply` is called. */
+  /** Called when the reply is overdue. If it arrives later, `reply` is still called. */
   refuse?(error: TrubaError): void;
   reply(value: RespReply): void;
-  /** None will come: the connection is lost. */
+  /** Called when the connection is lost before the reply arrives. */
   lost?(): void;
 }
 
 export interface LinkOwner {
-  /** The node sent this unasked. */
+  /** Receives an unsolicited push from the node. */
   push?(items: readonly RespReply[]): void;
   /** A request was answered with an error of this code. */
   refused(code: string): void;
-  /** Replies have arrived, and their sinks have been told. */
+  /** Called after a batch of replies has been passed to their sinks. */
   answered?(): void;
-  /** {@link RespLink.heartbeat} is new. */
+  /** Called when {@link RespLink.heartbeat} is updated. */
   beat?(): void;
   /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
   lost(reason: string): void;
@@ -40,11 +40,11 @@ export interface LinkOwner {
 
 /** How long a link waits for its node. */
 export interface Patience {
-  /** For the connection and its greeting. */
+  /** The timeout for connecting and the handshake. */
   readonly connectMs: number;
-  /** Between two heartbeats; `Infinity`: none after the first. */
+  /** The heartbeat interval; `Infinity`: only the initial heartbeat. */
   readonly beatMs: number;
-  /** After so many heartbeats without a byte from the node, the link is lost. */
+  /** The link is lost after this many heartbeats without a byte from the node. */
   readonly silentBeats: number;
 }
 
@@ -58,18 +58,18 @@ export interface LinkOptions {
   readonly token: string | undefined;
   readonly name: string | undefined;
   readonly owner: LinkOwner;
-  /** Gives up connecting and greeting. */
+  /** Aborts connecting and the handshake. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export class RespLink {
   readonly address: Address;
-  /** HOST:PORT as it was dialed, and with the host as a number. */
+  /** HOST:PORT as dialed, and with the host resolved to an IP address. */
   readonly spellings: readonly string[];
-  /** The node's last heartbeat; or else the reason why it gives none. */
+  /** The node's last heartbeat, or the error that it returned instead. */
   heartbeat: Heartbeat | undefined;
   heartbeatError: TrubaError | undefined;
-  /** Where the next request is written; then {@link RespLink.expect}. */
+  /** Write the next request here, then call {@link RespLink.expect}. */
   readonly out = new RequestBuffer();
   readonly owner: LinkOwner;
   /** Requests so far, answered or not. */
@@ -82,16 +82,16 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
-  /** The node has announced that it stops, and has done none of the unanswered requests. */
+  /** The node has announced its shutdown and has executed none of the unanswered requests. */
   #isClosing = false;
-  /** Heartbeats asked for since the last byte came. */
+  /** The number of heartbeats requested since the last byte arrived. */
   #silentBeats = 0;
   #watch: Timer | undefined;
   #onClosed: (() => void) | undefined;
-  /** Why the other end is no node. */
+  /** Set if the peer is not a Truba node: the protocol error. */
   #foreign: string | undefined;
   readonly #time: LogTime;
-  /** Wait for the node's time. */
+  /** Callers waiting for the node's time. */
   #timeWaiters: (() => void)[] = [];
 
   private constructor(options: LinkOptions, connection: Connection) {
@@ -102,7 +102,7 @@ export class RespLink {
     this.owner = options.owner;
     this.#connection = connection;
     connection.bind({
-      data: (chunk) => this.#take(chunk),
+      data: (chunk) => this.#onData(chunk),
       drained() {},
       ended: () => this.lose("the node closed the connection"),
       closed: () => {
@@ -113,7 +113,7 @@ export class RespLink {
   }
 
   /**
-   * Connects and greets. Rejects with TrubaError: NOCONNECTION, or the node's code (NOAUTH,
+   * Connects with HELLO. Rejects with TrubaError: NOCONNECTION, or the node's code (NOAUTH,
    * WRONGPASS, MAXCONNECTIONS, …).
    */
   static async open(options: LinkOptions): Promise<RespLink> {
@@ -131,13 +131,13 @@ export class RespLink {
       onAbort(signal, giveUp);
       timer = afterSilence(clock, patience.connectMs, () => {
         void link?.close();
-        reject(noConnection(address, `no answer within ${patience.connectMs} ms`));
+        reject(noConnection(address, `no response within ${patience.connectMs} ms`));
       });
     });
     const connected = options.network.connect(address, attempt.signal).then(
       (connection) => {
         link = new RespLink(options, connection);
-        return link.#greet(options).then(() => link as RespLink);
+        return link.#handshake(options).then(() => link as RespLink);
       },
       (error: unknown) => {
         // A retry does not fix a TLS or certificate error.
@@ -150,7 +150,7 @@ export class RespLink {
     } catch (error) {
       attempt.abort();
       void link?.close();
-      // A connection that comes later is closed; its greeting then fails unheard.
+      // Close a connection that is established late, and ignore its handshake error.
       connected.then(
         (late) => late.close(),
         () => {},
@@ -175,7 +175,7 @@ export class RespLink {
     return this.out.bytes + this.#connection.bufferedBytes;
   }
 
-  /** Resolves when the node has told its time, or the connection is lost. */
+  /** Resolves when the node has reported its time, or the connection is lost. */
   askTime(): Promise<void> {
     return new Promise((resolve) => {
       this.#timeWaiters.push(resolve);
@@ -192,7 +192,7 @@ export class RespLink {
     this.#clock.soon(() => this.#send());
   }
 
-  /** Sends a request as words. Gives its reply, or `undefined` if the link is lost first. */
+  /** Sends a command. Resolves with its reply, or `undefined` if the link is lost first. */
   ask(words: readonly (string | Uint8Array)[]): Promise<RespReply | undefined> {
     if (!this.#open) return Promise.resolve(undefined);
     this.write(words);
@@ -201,7 +201,7 @@ export class RespLink {
     );
   }
 
-  /** Writes a request as words; then {@link RespLink.expect}. */
+  /** Buffers a command. Call {@link RespLink.expect} next. */
   write(words: readonly (string | Uint8Array)[]): void {
     this.out.begin(words.length);
     for (const word of words) {
@@ -210,7 +210,7 @@ export class RespLink {
     }
   }
 
-  /** Breaks the connection, and tells the owner and then the sinks. */
+  /** Destroys the connection, and notifies the owner and then the sinks. */
   lose(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
@@ -218,13 +218,13 @@ export class RespLink {
     this.destroy();
   }
 
-  /** Breaks the connection, and tells the sinks only. */
+  /** Destroys the connection, and notifies only the sinks. */
   destroy(): void {
     this.#end();
     this.#connection.destroy();
   }
 
-  /** Refuses the requests whose deadline has passed. */
+  /** Fails the requests whose deadline has passed. */
   refuseOverdue(nowMs: number, error: () => TrubaError): void {
     for (let i = this.#answered; i < this.#sinks.length; i++) {
       const sink = this.#sinks[i];
@@ -250,7 +250,7 @@ export class RespLink {
     });
   }
 
-  #greet({ token, name, patience }: LinkOptions): Promise<void> {
+  #handshake({ token, name, patience }: LinkOptions): Promise<void> {
     const asked = this.#time.moment();
     const words = ["HELLO", "3"];
     if (token !== undefined) words.push("AUTH", "default", token);
@@ -261,16 +261,16 @@ export class RespLink {
         reply: (value) => {
           try {
             const time: unknown = Reflect.get(responseIn(value), "time_ms");
-            if (typeof time !== "number") throw badAnswer("time_ms, its time,", time);
+            if (typeof time !== "number") throw badAnswer("time_ms", time);
             this.#time.stamped(time, asked);
-            if (patience.beatMs !== Infinity) this.#watchOn(patience);
+            if (patience.beatMs !== Infinity) this.#scheduleHeartbeat(patience);
             resolve(this.askTime());
           } catch (error) {
             reject(error);
           }
         },
         lost: () => {
-          const why = this.#foreign ?? "the connection was closed before its greeting";
+          const why = this.#foreign ?? "the connection was closed during the handshake";
           reject(noConnection(this.address, why, this.#foreign === undefined));
         },
       });
@@ -282,7 +282,7 @@ export class RespLink {
     if (this.#open && this.out.bytes > 0) this.#connection.writeBytes(this.out.take());
   }
 
-  #take(chunk: Uint8Array): void {
+  #onData(chunk: Uint8Array): void {
     this.#silentBeats = 0;
     const decoder = this.#decoder;
     decoder.push(chunk);
@@ -290,7 +290,7 @@ export class RespLink {
       const event = decoder.next();
       if (event === "none") break;
       if (event === "error") {
-        this.#foreign = `what answers does not speak RESP: ${decoder.errorText}`;
+        this.#foreign = `the server's reply is not valid RESP: ${decoder.errorText}`;
         this.lose(this.#foreign);
         return;
       }
@@ -299,7 +299,7 @@ export class RespLink {
       else if (textIn(value.items[0]) === "truba.closing") this.#isClosing = true;
       else this.owner.push?.(value.items);
     }
-    // The sinks of this chunk are done with: room for the next ones.
+    // Drop the sinks that this chunk has answered.
     if (this.#answered === this.#sinks.length) this.#sinks = [];
     else this.#sinks.splice(0, this.#answered);
     this.#answered = 0;
@@ -309,9 +309,9 @@ export class RespLink {
   #answer(value: RespReply): void {
     const sink = this.#sinks[this.#answered];
     if (sink === undefined) {
-      // Nothing was asked: the node says why it closes the connection.
+      // No request is pending, so the node is explaining why it closes the connection.
       const why =
-        value instanceof RespError ? `${value.code} ${value.text}` : "an answer to nothing";
+        value instanceof RespError ? `${value.code} ${value.text}` : "an unexpected reply";
       this.lose(`the node sent ${why}`);
       return;
     }
@@ -320,8 +320,8 @@ export class RespLink {
     if (value instanceof RespError) this.owner.refused(value.code);
   }
 
-  /** Asks for a heartbeat now and then, and finds out when the node is silent. */
-  #watchOn(patience: Patience): void {
+  /** Requests heartbeats periodically, and detects a silent node. */
+  #scheduleHeartbeat(patience: Patience): void {
     this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
       if (!this.#open) return;
       if (this.#silentBeats++ === patience.silentBeats) {
@@ -329,7 +329,7 @@ export class RespLink {
         return;
       }
       this.#askTime();
-      this.#watchOn(patience);
+      this.#scheduleHeartbeat(patience);
     });
   }
 
@@ -339,12 +339,12 @@ export class RespLink {
     this.expect({
       reply: (value) => {
         const heartbeat = this.#takeHeartbeat(value);
-        // An answer that lay here while the process stood still says nothing of now.
+        // A response that sat in a buffer while this process was stalled has a stale time.
         if (heartbeat !== undefined && !this.#time.stamped(heartbeat.timeMs, asked, again))
           this.#askTime(true);
-        else this.#timeTold();
+        else this.#wakeTimeWaiters();
       },
-      lost: () => this.#timeTold(),
+      lost: () => this.#wakeTimeWaiters(),
     });
   }
 
@@ -362,7 +362,7 @@ export class RespLink {
     return this.heartbeat;
   }
 
-  #timeTold(): void {
+  #wakeTimeWaiters(): void {
     for (const resolve of this.#timeWaiters.splice(0)) resolve();
   }
 

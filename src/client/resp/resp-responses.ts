@@ -10,7 +10,7 @@ import type { GroupRefusal } from "../channel.ts";
 /** Fields of responses that are bytes, or arrays of them. */
 const bytesFields = responseNames("bytes");
 
-/** Fields that come often: making text of their names again and again would be dear. */
+/** Frequent field names, cached because decoding them for every reply is expensive. */
 const frequentNames =
   "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted"
     .split(" ")
@@ -34,14 +34,14 @@ export function itemsIn(reply: RespReply | undefined): object[] {
   return reply.map(responseIn);
 }
 
-/** Text of a bulk or a status. */
+/** Decodes a bulk string or a simple string. */
 export function textIn(reply: RespReply | undefined): string {
   if (typeof reply === "string") return reply;
   if (reply instanceof Uint8Array) return reply.toString("utf8");
   throw badAnswer("text", reply);
 }
 
-/** The error that a reply is. */
+/** Converts an error reply to a TrubaError. */
 export function errorIn(reply: RespError): TrubaError {
   if (reply.code === "EXECABORT") return groupError(reply.text);
   const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
@@ -101,5 +101,5 @@ function isEqual(a: Buffer, b: Buffer): boolean {
 
 export function badAnswer(wanted: string, got: unknown): TrubaError {
   const kind = got === null ? "null" : typeof got === "object" ? got?.constructor.name : typeof got;
-  return new TrubaError("BADANSWER", `the node answered ${kind} where ${wanted} belongs`);
+  return new TrubaError("BADANSWER", `expected ${wanted} from the node, got ${kind}`);
 }

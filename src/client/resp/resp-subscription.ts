@@ -12,7 +12,7 @@ import { badAnswer, codeOf, errorIn, itemsIn, textIn } from "./resp-responses.ts
 export interface RespSubscriptionParts {
   /** The command that opens it, without the credit. */
   readonly words: readonly string[];
-  /** Of a subscription to tasks or events. */
+  /** The queue, for a subscription to tasks or events. */
   readonly queue?: string;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
@@ -33,9 +33,9 @@ export class RespSubscription implements Subscription, Unsent {
   readonly #registry: SubscriptionRegistry;
   #link: RespLink | undefined;
   #id: number | undefined;
-  /** Granted before it could be told. */
+  /** Credit that has not been sent yet. */
   #credit: number;
-  /** Changed, and not told yet. */
+  /** A changed prefetch share that has not been sent yet. */
   #ahead: number | undefined;
   #state: "open" | "closing" | "over" = "open";
   #drained: (() => void) | undefined;
@@ -69,14 +69,14 @@ export class RespSubscription implements Subscription, Unsent {
     if (this.#state !== "open") return;
     this.#ahead = ahead;
     this.#credit += count;
-    this.#tell();
+    this.#flush();
   }
 
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "closing";
     if (this.#link === undefined) this.#end();
-    else this.#tell();
+    else this.#flush();
   }
 
   /** Closes, but passes late items to the sink. Calls `drained` when no more can come. */
@@ -86,14 +86,14 @@ export class RespSubscription implements Subscription, Unsent {
     else this.close();
   }
 
-  /** Takes a push of the node. Throws TrubaError BADANSWER. */
+  /** Handles a push from the node. Throws TrubaError BADANSWER. */
   pushed(kind: string, [content, text]: readonly RespReply[]): void {
     if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
     else if (kind === "truba.document") this.#deliver([documentAnswerIn(content ?? null)]);
     else if (/^truba\.(tasks|sessions|events|result)$/.test(kind)) this.#deliver(itemsIn(content));
   }
 
-  /** The node, or the connection, ended it. */
+  /** Ends the subscription with an error from the node or the connection. */
   refuse(error: Error): void {
     if (this.#state === "over") return;
     if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.ended(error);
@@ -112,12 +112,12 @@ export class RespSubscription implements Subscription, Unsent {
     else {
       this.#id = value;
       this.#registry.opened(link, value);
-      this.#tell();
+      this.#flush();
     }
   }
 
   /** Sends the close or the new credit, once the id is known. */
-  #tell(): void {
+  #flush(): void {
     const link = this.#link;
     if (link === undefined || this.#id === undefined) return;
     if (!link.isOpen) {
@@ -172,13 +172,13 @@ export class RespSubscriptions {
     return this.#byId.get(link)?.get(id);
   }
 
-  /** Of the subscriptions that have been sent. */
+  /** The queues of the subscriptions that have been sent. */
   *queues(): Iterable<string> {
     for (const { link, queue } of this.#all)
       if (link !== undefined && queue !== undefined) yield queue;
   }
 
-  /** Ends those of one connection, or all. */
+  /** Ends the subscriptions of one connection, or of all connections. */
   end(error: TrubaError, link?: RespLink): void {
     for (const one of this.#all) if (link === undefined || one.link === link) one.refuse(error);
   }
@@ -202,7 +202,7 @@ export function firstItems(
 ): Promise<readonly object[]> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const came: object[] = [];
+    const received: object[] = [];
     let isClosing = false;
     const stopWaiting = (): void => {
       timer.cancel();
@@ -213,10 +213,10 @@ export function firstItems(
       isClosing = true;
       stopWaiting();
       // Hand out the received items even if the node hangs: they are leased already.
-      if (timeoutMs !== undefined) timer = clock.after(timeoutMs, () => resolve(came));
+      if (timeoutMs !== undefined) timer = clock.after(timeoutMs, () => resolve(received));
       subscription.closeDrained(() => {
         timer.cancel();
-        resolve(came);
+        resolve(received);
       });
     };
     const ended = (error: Error): void => {
@@ -232,7 +232,7 @@ export function firstItems(
     onAbort(signal, abort);
     const subscription = subscribe({
       items: (items) => {
-        came.push(...items);
+        received.push(...items);
         finish();
       },
       ended,

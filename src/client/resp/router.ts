@@ -5,11 +5,11 @@
  *    waits, and later ones wait behind it, so they take effect in the order of their calls. A
  *    request that its caller has given up counts until the node answers it.
  * 2. A partition's leases and subscriptions are all on one connection, which stays until they end.
- *    So the loss of a connection tells exactly which tasks have gone back.
+ *    So the loss of a connection shows exactly which tasks were requeued.
  * 3. Requests that need the first connection keep their order.
  *
- * Request ids are made above the channel, in one sequence for all connections. So the lowest
- * unanswered number that an id carries holds for every partition, whichever way a repeat takes.
+ * Request ids are issued above the channel, in one sequence for all connections. So the lowest
+ * unanswered number that an id carries holds for every partition, however a retry is routed.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
@@ -27,17 +27,19 @@ export interface RouterParts {
   leasedQueues(): Iterable<string>;
 }
 
-/** The way of one partition's requests. */
+/** The routing state of one partition. */
 interface Lane {
   readonly partition: number;
   /** Owns the partition's leases. */
   link: RespLink | undefined;
   /** `link` must be chosen again before it is used. */
   isStale: boolean;
-  /** The connection of the last request, and its count of requests then. */
+  /** The connection of the last request, and that connection's request count at the time. */
   lastLink: RespLink | undefined;
   lastCount: number;
-  /** Requests may follow one about a session on the first connection: a hop beats a wait. */
+  /**
+   * Requests may follow a session request onto the first connection: a hop is cheaper than a wait.
+   */
   mayFollow: boolean;
   hasWaiting: boolean;
 }
@@ -79,7 +81,7 @@ export class Router {
     return this.#lanes.filter((lane) => lane.link === link).map(({ partition }) => partition);
   }
 
-  /** Sends at once, or when the invariants allow it. */
+  /** Sends the request as soon as the invariants allow it. */
   send(unsent: Unsent, place: RequestPlace): void {
     if (this.#maybeSend(unsent, place, false)) return;
     this.#hold({ unsent, place });
@@ -100,8 +102,8 @@ export class Router {
   }
 
   /**
-   * Sends what has waited. It takes a turn of its own: the tasks of a pop that has just been
-   * answered count as leased only after its promises have run.
+   * Sends the waiting requests in a later event loop turn, because the tasks of a pop that was just
+   * answered count as leased only after its promise callbacks have run.
    */
   advanceSoon(): void {
     if (this.#isAdvancingSoon || (this.#waiting.length === 0 && !this.#hasChanged)) return;
@@ -109,7 +111,7 @@ export class Router {
     this.#parts.clock.soon(() => this.#advance());
   }
 
-  /** Refuses the waiting requests whose deadline is not after `nowMs`; by default all. */
+  /** Fails the waiting requests whose deadline is at or before `nowMs`; by default, all of them. */
   refuse(error: () => TrubaError, nowMs = Infinity): void {
     for (const one of this.#waiting.splice(0)) {
       if ((one.unsent.endMs ?? Infinity) > nowMs) this.#waiting.push(one);

@@ -15,14 +15,14 @@ import type { ValueCodec } from "../values.ts";
 
 /** Options of `handle`. */
 export interface HandleOptions {
-  /** Sessions at one time. Default 1. */
+  /** The maximum number of sessions handled at a time. Default 1. */
   readonly concurrency?: number;
   /**
    * The time limit for one operation. On timeout the handler's signal aborts and the session is
    * stored with back-off. Default: none.
    */
   readonly timeout?: Duration;
-  /** Delay of a failed session: 1 s, doubled per failure in a row up to 5 min, with jitter. */
+  /** The retry delay. Default: 1 s, doubled per consecutive failure up to 5 min, with jitter. */
   readonly backoff?: BackoffOptions;
   /** Stops the handling: running steps finish, and their sessions go back uncounted. */
   readonly signal?: AbortSignal;
@@ -71,7 +71,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
       const { kinds } = await parts.keeper.caller.call("session.kinds", {});
       const named = kinds.filter(({ kind }) => kind === parts.kind);
       if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
-      throw new TrubaError("NOKIND", `the node knows no kind of sessions "${parts.kind}"`);
+      throw new TrubaError("NOKIND", `session kind "${parts.kind}" does not exist`);
     });
   }
 
@@ -84,12 +84,12 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
         session = await this.#sessionOf(held, delivered);
         do await this.#step(session, held);
         while (!session.settled && (this.isTaking || !keeper.caller.hasLevel2));
-        // The handling stops, and another one goes on with the next step.
+        // This handler is stopping, so let another handler continue with the next step.
         if (!session.settled) await keeper.release(held);
       } catch (error) {
         const failure = error instanceof Unstored ? error.cause : error;
-        await this.#putOff(held, delivered, error).catch((last: unknown) => {
-          // The node stores it after its silence.
+        await this.#retryLater(held, delivered, error).catch((last: unknown) => {
+          // The node stores the session when its silence timeout expires.
           keeper.lose(held, last as Error);
           this.report(last, session, { session: id });
         });
@@ -110,7 +110,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
 
-  /** Calls the handler once and applies its answer. */
+  /** Calls the handler once and applies the operation that it returns. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
     const attempt = this.attempt([held]);
     try {
@@ -143,12 +143,16 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
     await (write === undefined ? send() : keeper.recordStep(held, send, onFull));
   }
 
-  async #putOff(held: HeldSession, delivered: DeliveredSession, failure: unknown): Promise<void> {
+  async #retryLater(
+    held: HeldSession,
+    delivered: DeliveredSession,
+    failure: unknown,
+  ): Promise<void> {
     if (held.fate !== "held") return;
     const { keeper } = this.#parts;
     const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered));
     if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
-    // A step that a stop has interrupted has not failed.
+    // A step that was interrupted by shutdown does not count as failed.
     else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);
     else await keeper.fail(held, afterMs, failure);
   }

@@ -25,10 +25,10 @@ import {
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
-/** `held` alone can be written to. `grouped`: an atomic group is about to end it. */
+/** Only a `held` session can be written to. `grouped`: an atomic group is about to end it. */
 export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
-/** Signs of life per silence period of a kind. */
+/** The number of heartbeats per silence timeout. */
 export const signsInSilence = 3;
 const fullNodeRetryMs = 500;
 
@@ -46,19 +46,19 @@ export class HeldSession implements SessionHandle {
   readonly detached: boolean;
   readonly traceparent: string | undefined;
   fate: SessionFate = "held";
-  /** When the node last heard of it, by log time. */
+  /** The log time of the session's last write or heartbeat. */
   signMs: number;
-  /** The interval of automatic signs of life; `undefined` = the owner sends them. */
+  /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
   touchEveryMs: number | undefined;
   #controller: AbortController | undefined;
-  /** Why it is lost. */
+  /** The error that caused the loss of the session. */
   lostBy: Error | undefined;
-  /** It was stored at its repeat limit, or given up. */
+  /** True if the session reached its repeat limit or was marked dead. */
   isDead = false;
-  /** The signals that wait for the end of this delivery, as far as they are known. */
+  /** The signals known to have arrived during this delivery. */
   readonly signals: WaitingSignal[] = [];
   onSignal: ((signal: WaitingSignal) => void) | undefined;
-  /** Of a workflow's run: a signal waits at the node. */
+  /** For a workflow run: called when a signal is waiting at the node. */
   onNudge: (() => void) | undefined;
 
   constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
@@ -77,14 +77,16 @@ export class HeldSession implements SessionHandle {
     return this.#controller.signal;
   }
 
-  /** Notices and answers repeat each other. After a gap, the next answer brings them all. */
+  /**
+   * Skips duplicates from notices and responses. After a gap, the next response has all signals.
+   */
   signalled(index: number, signal: WaitingSignal): void {
     if (index !== this.signals.length) return;
     this.signals.push(signal);
     this.onSignal?.(signal);
   }
 
-  /** Takes note of the answer to one of its writes. */
+  /** Updates the state from the response to a write. */
   answered({ status, signals = [] }: Partial<ResponseOf<"session.turn">>): void {
     this.isDead ||= status === "dead";
     for (const [index, signal] of signals.entries()) this.signalled(index, signal);
@@ -100,7 +102,7 @@ export class HeldSession implements SessionHandle {
   mustBeHeld(): void {
     if (this.fate === "held") return;
     const what =
-      this.fate === "grouped" ? "is ended by an atomic group" : `was ${this.fate} before`;
+      this.fate === "grouped" ? "is ended by an atomic group" : `was already ${this.fate}`;
     throw new TrubaError("FENCED", `session ${this.session} ${what}`, { cause: this.lostBy });
   }
 }
@@ -109,13 +111,13 @@ export class HeldSession implements SessionHandle {
 export class SessionKeeper {
   readonly caller: Caller;
   readonly #held = new Set<HeldSession>();
-  /** Those of them that are given signs of life. */
+  /** The held sessions that get automatic heartbeats. */
   readonly #touched = new Set<HeldSession>();
   #watch: Timer | undefined;
 
   constructor(caller: Caller) {
     this.caller = caller;
-    caller.channel.onTimeJump?.(() => this.#look());
+    caller.channel.onTimeJump?.(() => this.#sendHeartbeats());
   }
 
   hold(
@@ -124,7 +126,7 @@ export class SessionKeeper {
   ): HeldSession {
     const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
     held.touchEveryMs = options.touchEveryMs;
-    this.#keep(held);
+    this.#track(held);
     return held;
   }
 
@@ -158,7 +160,7 @@ export class SessionKeeper {
     return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
   }
 
-  /** Ends the delivery as a handler has answered. Its last record is written too, or nothing. */
+  /** Ends the delivery as the handler requested, atomically with the last record. */
   finish(
     held: HeldSession,
     end: NonNullable<Answer<never>["end"]>,
@@ -178,7 +180,7 @@ export class SessionKeeper {
     return this.#send(held, async () => (await this.caller.atomic(requests))[1] as StoredResponse);
   }
 
-  /** Stores it, with a record perhaps, and resets its repeats. Needs feature level 2. */
+  /** Stores the session with an optional record, and resets its repeats. Needs feature level 2. */
   sleep(
     held: HeldSession,
     { afterMs, last }: { readonly afterMs: number; readonly last?: LastRecord | undefined },
@@ -208,24 +210,24 @@ export class SessionKeeper {
     }
   }
 
-  /** Which failure in a row the end of this delivery would be, for the back-off. */
+  /** The number of consecutive failures if this delivery fails too, for the back-off. */
   failureNumber({ repeats, failures = 0 }: DeliveredSession): number {
     return this.caller.hasLevel2 ? failures + 1 : repeats;
   }
 
-  /** Stores it, and keeps the error's text as its last error. */
+  /** Stores the session, with the error's text as its last error. */
   fail(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
     return this.#leaveOrStore(held, "retry", { afterMs, reason: reasonOf(error) });
   }
 
-  /** Its step is done, but cannot be recorded. It is dead, so that the step is not repeated. */
+  /** Marks the session dead when a finished step cannot be recorded, so it is not repeated. */
   failToStore(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
     if (!this.caller.hasLevel2) return this.fail(held, afterMs, error);
     const reason = `its result cannot be stored: ${reasonOf(error)}`;
     return this.#leave(held, { next: "dead", reason });
   }
 
-  /** Stores it without counting this delivery. */
+  /** Stores the session without counting this delivery. */
   release(held: HeldSession, afterMs = 0): Promise<unknown> {
     return this.#leaveOrStore(held, "release", { afterMs });
   }
@@ -245,7 +247,7 @@ export class SessionKeeper {
     if (held.fate !== "lost") held.lose(error);
   }
 
-  /** A connection was lost: its sessions were stored for repeat. */
+  /** A connection was lost, so the node has stored its sessions for redelivery. */
   loseConnected(error: Error): void {
     for (const held of this.#held) if (!held.detached) this.lose(held, error);
   }
@@ -262,10 +264,10 @@ export class SessionKeeper {
     this.#touched.delete(held);
   }
 
-  #keep(held: HeldSession): void {
+  #track(held: HeldSession): void {
     this.#held.add(held);
     if (held.touchEveryMs !== undefined) this.#touched.add(held);
-    this.#watchOn();
+    this.#scheduleHeartbeats();
   }
 
   #leave(held: HeldSession, turn: Turn, options?: WriteOptions): Promise<unknown> {
@@ -273,7 +275,9 @@ export class SessionKeeper {
     return this.#write(held, "session.turn", turn, options);
   }
 
-  /** Below feature level 2 there is only `store`, which counts and rounds up to a second. */
+  /**
+   * Below feature level 2 there is only `store`, which counts a repeat and rounds up to a second.
+   */
   #leaveOrStore(
     held: HeldSession,
     next: "retry" | "release",
@@ -311,49 +315,49 @@ export class SessionKeeper {
       else if (isLast && held.fate === fate) {
         // The owner keeps the session and may retry.
         held.fate = "held";
-        this.#keep(held);
+        this.#track(held);
       }
       throw error;
     }
   }
 
-  #watchOn(): void {
+  #scheduleHeartbeats(): void {
     if (this.#watch !== undefined || this.#touched.size === 0) return;
     this.#watch = this.caller.clock.after(250, () => {
       this.#watch = undefined;
-      this.#look();
-      this.#watchOn();
+      this.#sendHeartbeats();
+      this.#scheduleHeartbeats();
     });
   }
 
-  #look(): void {
+  #sendHeartbeats(): void {
     const { channel } = this.caller;
     const nowMs = channel.serverNowMs();
     for (const held of this.#touched) {
       const { touchEveryMs = Infinity } = held;
       const silentMs = nowMs - held.signMs;
       if (silentMs < touchEveryMs) continue;
-      // Where log time is an estimate the node decides.
+      // If log time is only an estimate, let the node decide.
       if (silentMs >= touchEveryMs * signsInSilence && channel.askTime === undefined) {
         const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
         this.lose(held, new TrubaError("FENCED", text));
         continue;
       }
-      // The next one is due after the same time again, also if this one fails.
+      // The next heartbeat is due after a full interval, even if this one fails.
       held.signMs = nowMs;
       this.touch(held).catch(() => {
-        // Fenced: the signal says so. Anything else: the node stores it after its silence.
+        // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
       });
     }
   }
 }
 
-/** Whether an error says that the session is somebody else's, or gone. */
+/** Whether an error code means that the session has another owner, is dead or was deleted. */
 export function isSessionLoss(code: string | undefined): boolean {
   return code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT";
 }
 
-/** The report of a session that its handler stored without a failure, and that died of it. */
+/** The error for a session that reached its repeat limit although its handler did not fail. */
 export function repeatsUsedUp({ session, repeats }: DeliveredSession): TrubaError {
   const text = `session ${session} is dead: it was stored after ${repeats} deliveries, the limit of its kind; a sleep does not count`;
   return new TrubaError("REPEATLIMIT", text);

@@ -1,4 +1,4 @@
-/** The answer of a session's handler, in the library and over HTTP. */
+/** The operation that a session handler returns, in the library and over HTTP. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
@@ -8,12 +8,13 @@ type Write<In> = { readonly append: In } | { readonly replace: In };
 type End = { readonly delete: true } | { readonly sleep: Duration } | { readonly store: Duration };
 
 /**
- * A handler's next step. After `append` or `replace` alone it is called again with the updated
- * records. `delete`, `sleep` and `store` end its turn; with a record, both are done or neither.
+ * A handler's next step. After `append` or `replace` alone, the handler is called again with the
+ * updated records. `delete`, `sleep` and `store` end the delivery; combined with a record, both
+ * apply atomically.
  */
 export type NextOperation<In> = Write<In> | End | (Write<In> & End);
 
-/** A checked answer. It has at least one of its two parts. */
+/** A validated operation. At least one of its two parts is set. */
 export interface Answer<In> {
   readonly write?: { readonly how: "append" | "replace"; readonly record: In };
   readonly end?:
@@ -21,7 +22,7 @@ export interface Answer<In> {
     | { readonly how: "sleep" | "store"; readonly afterMs: number };
 }
 
-/** A handler has done its step, and `cause` kept its record from being stored. */
+/** A handler finished its step, but `cause` prevented storing the record. */
 export class Unstored extends Error {
   constructor(cause: unknown) {
     super("its result cannot be stored", { cause });
@@ -33,8 +34,8 @@ const ends = ["delete", "sleep", "store"] as const;
 const names: readonly string[] = [...writes, ...ends];
 
 /**
- * Members that are `undefined` do not count, nor does an end that is `null` or `false`. Throws
- * TrubaError BADVALUE.
+ * Validates a handler's result. Ignores members that are `undefined`, and a `delete`, `sleep` or
+ * `store` that is `null` or `false`. Throws TrubaError BADVALUE.
  */
 export function answerOf<In>(given: object): Answer<In> {
   const members: Readonly<Record<string, unknown>> = { ...given };

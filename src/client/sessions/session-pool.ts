@@ -1,4 +1,6 @@
-/** Takes due sessions of one kind and keeps them alive, for handlers and workers of workflows. */
+/**
+ * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
+ */
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { Running } from "../feed-reader.ts";
@@ -22,7 +24,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     this.#parts = parts;
   }
 
-  /** Sessions that are handled now. */
+  /** The number of sessions currently being handled. */
   get inHand(): number {
     return this.#held.size;
   }
@@ -38,7 +40,10 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     this.#subscription?.close();
   }
 
-  /** Subscribes once `silenceOf` has given the kind's silence in ms. Its error ends the pool. */
+  /**
+   * Subscribes once `silenceOf` resolves with the silence timeout in ms. A rejection stops the
+   * pool.
+   */
   protected begin(silenceOf: () => Promise<number>): void {
     this.start();
     silenceOf().then(

@@ -1,4 +1,4 @@
-/** A session as its owner has it. */
+/** The owner's handle on a session. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { StoredResponse, WaitingSignal } from "../../protocol/requests.ts";
@@ -31,15 +31,15 @@ export interface SessionParts<In, Out> {
 }
 
 /**
- * A session that you own. It collects records durably until you delete it. If you store it or
- * vanish, its kind's handler gets it with all records. With `await using`, leaving the scope stores
- * it, due at once. Writes reject with TrubaError FENCED once it has another owner.
+ * A session that you own. It collects records durably until you delete it. If you store it or your
+ * process dies, its kind's handler receives it with all records. With `await using`, leaving the
+ * scope stores it, due immediately. Writes reject with TrubaError FENCED once it has another owner.
  */
 export class Session<In, Out> implements AsyncDisposable {
   readonly #parts: SessionParts<In, Out>;
   readonly #facts: SessionFacts<Out>;
   #records: readonly Out[];
-  /** The records by their place. Parallel appends leave holes until all are answered. */
+  /** The records by index. Parallel appends leave holes until all have their responses. */
   #placed: Out[];
   #signals: readonly SessionSignal<Out>[] = [];
   /** Set while an asynchronous schema decodes signals. */
@@ -56,10 +56,10 @@ export class Session<In, Out> implements AsyncDisposable {
     for (const signal of parts.held.signals) this.#addSignal(signal);
   }
 
-  /** For atomic groups. */
+  /** Internal, for atomic groups. */
   static partsOf<In, Out>(session: Session<In, Out>): SessionParts<In, Out> {
     if (typeof session !== "object" || session === null || !(#parts in session))
-      throw new TrubaError("BADVALUE", `${shown(session)} is no session that you own`);
+      throw new TrubaError("BADVALUE", `${shown(session)} is not a session that you own`);
     return session.#parts;
   }
 
@@ -74,12 +74,12 @@ export class Session<In, Out> implements AsyncDisposable {
     session.#placed = [];
   }
 
-  /** `{tag}` and 16 hexadecimal digits. */
+  /** The session's id: a `{tag}` and 16 hexadecimal digits. */
   get id(): string {
     return this.#parts.held.session;
   }
 
-  /** Of this ownership; it grows with each. */
+  /** The fencing number, which increases each time the session gets an owner. */
   get epoch(): number {
     return this.#parts.held.epoch;
   }
@@ -88,7 +88,7 @@ export class Session<In, Out> implements AsyncDisposable {
     return this.#facts.kind;
   }
 
-  /** How often it was handed to a handler, this time included; 0 for a new one. */
+  /** How many times a handler has received the session, including this time; 0 if it is new. */
   get repeats(): number {
     return this.#facts.repeats;
   }
@@ -114,7 +114,9 @@ export class Session<In, Out> implements AsyncDisposable {
     return this.#signals;
   }
 
-  /** Aborted when the session is lost: it was stored, removed or given to somebody else. */
+  /**
+   * Aborted when the session is lost: the node stored it, removed it or gave it to another owner.
+   */
   get signal(): AbortSignal {
     return this.#parts.held.signal;
   }
@@ -130,7 +132,7 @@ export class Session<In, Out> implements AsyncDisposable {
     await this.#track(this.#write("append", record, limited, this.#replacing));
   }
 
-  /** Drops the records so far and keeps this one. */
+  /** Replaces all records with this one. */
   async replace(record: In, options?: WriteOptions): Promise<void> {
     const limited = optionsOf(options, writeNames, "replace");
     const earlier = this.#writes.size === 0 ? undefined : Promise.allSettled(this.#writes);
@@ -138,7 +140,7 @@ export class Session<In, Out> implements AsyncDisposable {
     await this.#track(this.#replacing);
   }
 
-  /** Tells that its owner is alive: its silence begins anew. Every other write tells it too. */
+  /** Sends a heartbeat, which restarts the silence timeout. Every other write does so too. */
   async touch(options?: WriteOptions): Promise<void> {
     const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "touch");
@@ -147,7 +149,7 @@ export class Session<In, Out> implements AsyncDisposable {
     await this.#decoding;
   }
 
-  /** The session is done; it goes. */
+  /** Deletes the finished session and its records. */
   async delete(options?: WriteOptions): Promise<void> {
     const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "delete");
@@ -177,18 +179,18 @@ export class Session<In, Out> implements AsyncDisposable {
     await keeper.sleep(held, { afterMs: delayMsOf(duration, "sleep") }, limited);
   }
 
-  /** Stores it, due at once, unless it is settled. */
+  /** Stores the session, due immediately, unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
     const { held, keeper } = this.#parts;
     await keeper.store(held, 0).catch((error: unknown) => {
-      // Lost: then somebody else has it already.
+      // If the session is lost, there is nothing left to store.
       const { fate } = held;
       if (!(error instanceof TrubaError && fate === "lost")) throw error;
     });
   }
 
-  /** Appends run in parallel, since each answer names its place. A replacement runs alone. */
+  /** Appends run in parallel, since each response has the record's index. A replace runs alone. */
   async #write(
     how: "append" | "replace",
     record: In,

@@ -1,4 +1,4 @@
-/** Sessions of one kind as their users see them. */
+/** The public API for the sessions of one kind. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -41,7 +41,7 @@ export interface NewSessionOptions extends WriteOptions {
    * 1 to 64 bytes, without braces.
    */
   readonly tag?: string;
-  /** It does not end with the connection, only by its kind's silence. */
+  /** Keeps the session yours after a disconnect, until its kind's `silence` timeout expires. */
   readonly detached?: boolean;
 }
 
@@ -53,7 +53,7 @@ const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
 
 /** Options of `start`. */
 export interface StartOptions extends Pick<NewSessionOptions, "tag"> {
-  /** Its handler gets it after this time. Default 0. */
+  /** The delay before the handler receives the session. Default 0. */
   readonly after?: Duration;
 }
 
@@ -76,13 +76,13 @@ export function signalRequest(
 
 /** Options of `create`. */
 export interface CreateKindOptions extends WriteOptions {
-  /** Alters an existing kind to the definition, defaults included. Default false. */
+  /** Updates an existing kind to match the definition, including defaults. Default false. */
   readonly alter?: boolean;
 }
 
 /** Options of `list`. */
 export interface SessionListOptions extends CallLimits {
-  /** Default: all. */
+  /** Only sessions in this state. Default: all. */
   readonly state?: SessionState;
   /** Only those with this tag. */
   readonly tag?: string;
@@ -90,11 +90,11 @@ export interface SessionListOptions extends CallLimits {
   readonly failed?: boolean;
   /** Only those opened before this moment. */
   readonly createdBefore?: Date;
-  /** With their records. A page then ends at 4 MiB, so go on until one is empty. */
+  /** Includes the records. Pages are then limited to 4 MiB, so continue until one is empty. */
   readonly steps?: boolean;
-  /** Behind the session with this id. */
+  /** Start after the session with this id. */
   readonly after?: string;
-  /** Sessions at most, 1 to 1,000. Default 100. */
+  /** The maximum number of sessions, 1 to 1,000. Default 100. */
   readonly count?: number;
 }
 
@@ -109,11 +109,11 @@ const listNames: NamesOf<SessionListOptions> = {
   ...limitNames,
 };
 
-/** A session that was looked at. */
+/** A read-only view of a session. */
 export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
   /** Throws TrubaError BADVALUE if one of them does not fit the schema. */
   readonly records: readonly Out[];
-  /** Of an active session: the signals that wait, if any. */
+  /** For an active session: its pending signals, if any. */
   readonly signals?: readonly SessionSignal<Out>[];
 }
 
@@ -205,9 +205,10 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Wakes a stored session, with one more record perhaps. Resolves with false if the session is
-   * active: its owner finds the record in `signals`, and both happen when it stores the session.
-   * Rejects with NOSESSION (also for another kind), REPEATLIMIT (it is dead) or SESSIONTOOLONG.
+   * Wakes a stored session, optionally appending a record. Resolves with false if the session is
+   * active: its owner sees the record in `signals`, and the append and wake-up happen when it is
+   * stored. Rejects with NOSESSION (also for another kind), REPEATLIMIT (it is dead) or
+   * SESSIONTOOLONG.
    */
   async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "signal");
@@ -217,8 +218,8 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Removes a session in any state; says whether it was there. Its owner's signal aborts. Rejects
-   * with NOSESSION if it has another kind.
+   * Removes a session in any state and aborts its owner's signal. Resolves with true if it existed.
+   * Rejects with NOSESSION if it has another kind.
    */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     const request = { session: nameGiven(id, "the id of a session"), kind: this.kind };
@@ -231,14 +232,13 @@ export class Sessions<In, Out> {
    * all records and returns the next operation, until the session is deleted or stored.
    *
    * ```ts
-   * await using handling = db.sessions(checkout).handle({ concurrency: 8 }, async (session, {
-   * signal }) => {
-   *   if (session.records.at(-1)?.step === "reserved") return { append: { step: "charged", charge:
-   *   await pay({ signal }) } }; return { delete: true };
+   * await using handling = db.sessions(checkout).handle(async (session, { signal }) => {
+   *   if (session.records.at(-1)?.step !== "reserved") return { delete: true };
+   *   return { append: { step: "charged", charge: await pay({ signal }) } };
    * });
    * ```
    *
-   * The options may be left out.
+   * Options such as `{ concurrency: 8 }` may precede the handler.
    */
   handle(handler: SessionHandler<In, Out>): Handling<In, Out>;
   handle(options: HandleOptions, handler: SessionHandler<In, Out>): Handling<In, Out>;
@@ -262,7 +262,7 @@ export class Sessions<In, Out> {
     return this.#seen(await caller.call("session.get", request, limited));
   }
 
-  /** Sessions of this kind that pass all given filters, by id behind `after`. */
+  /** Lists the sessions of this kind that match all filters, sorted by id. */
   list(options: SessionListOptions & { steps: true }): Promise<readonly SeenSession<Out>[]>;
   list(options?: SessionListOptions): Promise<readonly SessionInfo[]>;
   async list(options?: SessionListOptions): Promise<readonly (SessionInfo | SeenSession<Out>)[]> {
@@ -279,7 +279,7 @@ export class Sessions<In, Out> {
     return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
   }
 
-  /** A dead session is stored again, due at once, as if never repeated. */
+  /** Revives a dead session: it is due immediately, with its repeat count reset. */
   async revive(id: string, options?: WriteOptions): Promise<StoredResponse> {
     const request = { session: nameGiven(id, "the id of a session") };
     const limited = optionsOf(options, writeNames, "revive");
@@ -293,8 +293,9 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Refuses new sessions of this kind until it is created again, or a node that names it starts.
-   * Existing sessions are still delivered. False if it was closed already. Rejects with NOKIND.
+   * Rejects new sessions of this kind until it is created again, or a node configured with it
+   * starts. Existing sessions are still delivered. False if it was already closed. Rejects with
+   * NOKIND.
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");

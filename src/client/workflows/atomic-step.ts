@@ -1,6 +1,7 @@
 /**
- * `ctx.atomic`: a group that is applied exactly once. On the run's partition the record joins the
- * group. Elsewhere a receipt does, and the record follows (machines/workflows/receipts.ts).
+ * `ctx.atomic`: a group that is applied exactly once. On the run's partition, the history record is
+ * written as part of the group. On another partition the group includes a receipt instead, and the
+ * record is written afterward (machines/workflows/receipts.ts).
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -20,7 +21,7 @@ interface AtomicParts {
   readonly keeper: SessionKeeper;
   readonly turns: Turns;
   readonly history: HistoryWriter;
-  /** Names a call among those of all runs. */
+  /** Returns a key for the call that is unique across all runs. */
   readonly keyOf: (call: CallName) => string;
 }
 
@@ -47,7 +48,7 @@ export class AtomicSteps {
       await history.give(entry);
       return true;
     } catch (error) {
-      if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") throw blamed(error);
+      if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") throw classifyError(error);
     }
     const receipt = this.#receipt(call, slotOfGroup(requests));
     try {
@@ -55,15 +56,15 @@ export class AtomicSteps {
       await turns.persistently(() => keeper.caller.atomic([first, ...requests]));
     } catch (error) {
       const refusal = refusalOf(error);
-      if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw blamed(error);
+      if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw classifyError(error);
     }
     await this.#record(call, done.startedAtMs, receipt.slot);
     return true;
   }
 
   /**
-   * For a call that the history leaves open. A former worker may have applied its group, which is
-   * then recorded. Or it may still send it, which must be refused, since the call may yet fail.
+   * Takes over a call that has no outcome in the history. If a previous worker applied its group,
+   * that is recorded. Otherwise that worker is fenced off, since the call may still fail.
    */
   async takeOver(call: Call<AtomicAsk>): Promise<void> {
     const { keeper, turns } = this.#parts;
@@ -78,7 +79,7 @@ export class AtomicSteps {
     }
   }
 
-  /** Only once the call's record is durable. No later record is written before this is done. */
+  /** Call only once the call's record is durable, and before writing any later record. */
   async expireReceipt(call: CallName, slot: number): Promise<void> {
     const { keeper, turns } = this.#parts;
     // The expiry must count from a time at which the record was written.
@@ -87,7 +88,7 @@ export class AtomicSteps {
     await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
   }
 
-  /** Of a group that has its receipt. */
+  /** Writes the history record of a group whose receipt exists. */
   async #record(call: CallName, startedAtMs: number, slot: number): Promise<void> {
     const { turns, history } = this.#parts;
     const entry = history.entry(call, { event: "done", startedAtMs, slot });
@@ -120,7 +121,7 @@ async function requestsOf(call: Call<AtomicAsk>, keeper: SessionKeeper): Promise
 }
 
 /** The error as a {@link GroupFailure}, if the user's operations caused it. */
-function blamed(thrown: unknown): unknown {
+function classifyError(thrown: unknown): unknown {
   const error = thrown instanceof Unstored ? thrown.cause : thrown;
   if (!(error instanceof TrubaError)) return thrown;
   const refusal = refusalOf(error);

@@ -1,4 +1,4 @@
-/** The calls of `ctx` as data: what each asks for, checked. Functions throw TrubaError BADVALUE. */
+/** The calls of `ctx` as validated data. The functions throw TrubaError BADVALUE. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
@@ -47,7 +47,7 @@ export interface ChildAsk {
 
 export type Ask = { readonly name: string } & (StepAsk | AtomicAsk | WaitAsk | ChildAsk);
 
-/** A call whose outcome the code has not got yet. */
+/** A call whose outcome the workflow code has not received yet. */
 export type Call<Asked = unknown> = Ask &
   Asked & {
     readonly occurrence: number;

@@ -1,4 +1,4 @@
-/** What the code of a workflow sees. */
+/** The API that workflow code sees. */
 import type { Json } from "../../base/json.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import type { Duration } from "../duration.ts";
@@ -20,29 +20,31 @@ type DataName<Value, Name extends keyof Value> = Value[Name] extends Function ? 
 
 /** The argument of a step, and the second argument of its undo. */
 export interface StepContext {
-  /** 1 for the first attempt. A crash does not use one up. */
+  /** The attempt number, from 1. A crash does not count as an attempt. */
   readonly attempt: number;
   /** Aborted on timeout or cancel, when the run is lost, and when the database is closed. */
   readonly signal: AbortSignal;
-  /** The same in every attempt of this step, and of no other: an idempotency key for services. */
+  /**
+   * An idempotency key for external services: unique to this step and the same in every attempt.
+   */
   readonly key: string;
 }
 
 /** Options of `ctx.step`. Its undo has the same attempts, back-off and timeout. */
 export interface StepOptions<Result> {
-  /** 1 to 1,000. Default 10. */
+  /** The maximum number of attempts, 1 to 1,000. Default 10. */
   readonly attempts?: number;
   /** Delay after a failed attempt: 1 s, doubled each time up to 5 min, with jitter. */
   readonly backoff?: BackoffOptions;
-  /** After this time an attempt has failed, and its signal aborts. Default: no limit. */
+  /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
   readonly timeout?: Duration;
-  /** Reverses the step, if that is done, in `ctx.rollback()` and after a cancel. */
+  /** Compensates for the completed step, in `ctx.rollback()` and after a cancel. */
   readonly undo?: (result: Result, step: StepContext) => unknown;
 }
 
 /** Options of `ctx.waitFor`. */
 export interface WaitOptions {
-  /** After this time, or at this date, the wait gives `undefined`. */
+  /** After this time, or at this date, the wait resolves with `undefined`. */
   readonly timeout: Duration | Date;
 }
 
@@ -59,9 +61,9 @@ type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> =
 }[Names];
 
 /**
- * The first argument of a workflow. Its code runs again from the start after every wait or crash,
- * and these calls then give their recorded outcomes. So the code may await nothing else, and must
- * read clocks, random numbers and the outside world in steps only.
+ * The first argument of a workflow. The workflow's code is replayed from the start after every wait
+ * or crash, and these calls then return their recorded outcomes. So the code must await nothing
+ * else, and must use clocks, random numbers and I/O only inside steps.
  */
 export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /** The id of the run. */
@@ -70,7 +72,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   readonly version: number;
   /**
    * Runs `work` at least once, and records its result once. If the last attempt fails, it throws
-   * an Error with the name, message and code of that attempt's.
+   * an Error with the name, message and code of that attempt's error.
    *
    * ```ts
    * const paid = await ctx.step("charge", ({ key }) => charge(cents, key), { undo: refund });
@@ -81,11 +83,13 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     work: (step: StepContext) => Result | PromiseLike<Result>,
     options?: StepOptions<Recorded<Result>>,
   ): Promise<Recorded<Result>>;
-  /** Waits for a time or until a date, at most ten years. The run holds no worker meanwhile. */
+  /** Waits for a duration or until a date, at most ten years. A sleeping run occupies no worker. */
   sleep(until: Duration | Date): Promise<void>;
-  /** Gives the value of the oldest unused signal of this name, which may have come before. */
+  /**
+   * Waits for a signal and returns its value. Consumes the oldest one, even if it arrived earlier.
+   */
   waitFor<Name extends SignalName<Types>>(name: Name): Promise<SignalValue<Types, Name>>;
-  /** Gives `undefined` unless the signal was sent before the timeout. */
+  /** Waits for a signal; resolves with `undefined` if none was sent before the timeout. */
   waitFor<Name extends SignalName<Types>>(
     name: Name,
     options: WaitOptions,
@@ -94,31 +98,31 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   waitFor<Name extends SignalName<Types>>(
     names: readonly Name[],
   ): Promise<NamedSignal<Types, Name>>;
-  /** The same, with a timeout. */
+  /** Waits for the first of several signals; resolves with `undefined` on timeout. */
   waitFor<Name extends SignalName<Types>>(
     names: readonly Name[],
     options: WaitOptions,
   ): Promise<NamedSignal<Types, Name> | undefined>;
-  /** Starts a run of another workflow once, and gives its result or throws its error. */
+  /** Starts a child workflow exactly once, and returns its result or throws its error. */
   child<Child extends WorkflowTypes = WorkflowTypes>(
     name: string,
     workflow: WorkflowDefinition<Child> | string,
     ...input: ValueArguments<Child["input"]["in"]>
   ): Promise<Child["result"]["out"]>;
   /**
-   * Applies an atomic group exactly once, on any one partition. If the group is refused, it throws
-   * an Error with the refusal's code; only QUEUEFULL is tried again, as a step would be.
+   * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
+   * an Error with the failed operation's code; only QUEUEFULL is retried, like a step.
    *
    * ```ts
    * await ctx.atomic("mail", (group) => group.queue(mails).push({ parcel }));
    * ```
    */
   atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;
-  /** Runs the undos of the finished steps, last first. It throws if one of them fails. */
+  /** Runs the undos of the completed steps in reverse order. Throws if one of them fails. */
   rollback(): Promise<void>;
   /**
-   * Starts the run again with this input, an empty history and the present version. Its id and
-   * unused signals stay. It never resolves: `return ctx.restart(input)`.
+   * Restarts the run with this input, an empty history and the current version. It keeps its id and
+   * unused signals. Never resolves: write `return ctx.restart(input)`.
    */
   restart(...input: ValueArguments<Types["input"]["in"]>): Promise<never>;
 }

@@ -19,7 +19,7 @@ interface ValueTypes {
   readonly out: unknown;
 }
 
-/** Tests for a member, since without `strict` `undefined` passes for a schema. */
+/** Tests for a member because, without `strict`, `undefined` matches any type. */
 type TypesOf<S> = "~standard" extends keyof S
   ? {
       readonly in: StandardSchemaV1.InferInput<Extract<S, StandardSchemaV1>>;
@@ -44,17 +44,21 @@ export interface WorkflowOptions<
   readonly input?: Input;
   /** The schema of its result. */
   readonly result?: Result;
-  /** The schemas of its signals, by name. With them, other names are refused. */
+  /** The schemas of its signals, by name. If set, other signal names are rejected. */
   readonly signals?: Signals;
   /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
   readonly version?: number;
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
   readonly keep?: Duration;
-  /** Bytes of finished histories that each partition keeps; the oldest go first. Default 4 MiB. */
+  /**
+   * Bytes of finished histories kept per partition; the oldest are dropped first. Default 4 MiB.
+   */
   readonly keepBytes?: number;
-  /** Bytes of one history, at most; beyond them the run fails. Default 4 MiB, at most 14 MiB. */
+  /**
+   * The maximum history size in bytes; a run that exceeds it fails. Default 4 MiB, at most 14 MiB.
+   */
   readonly maxBytes?: number;
-  /** Time without a sign of life after which a worker loses its runs. Default 30 s. */
+  /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
   readonly silence?: Duration;
 }
 
@@ -81,7 +85,7 @@ export class WorkflowValue {
     this.#name = name;
   }
 
-  /** `undefined` has no text. The schema checks the value as it will be read. */
+  /** Returns `undefined` for `undefined`. The schema checks the value after a JSON round trip. */
   async encode(value: unknown): Promise<string | undefined> {
     const text = value === undefined ? value : jsonText(value, this.#name);
     await this.#values?.check(parsed(text));
@@ -149,7 +153,7 @@ export function workflow<
   };
 }
 
-/** A definition as it is. A name stands for plain JSON, and starts runs of the stored version. */
+/** Passes a definition through. A name means plain JSON values and the stored version. */
 export function workflowGiven<Types extends WorkflowTypes>(
   given: WorkflowDefinition<Types> | string,
 ): WorkflowDefinition<Types> {

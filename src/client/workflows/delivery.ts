@@ -1,9 +1,9 @@
 /**
  * One delivery of a run: replays its history, then does the new work until the run ends or waits.
  *
- * The code gets an outcome before its record is durable, which is safe since the code has no
- * effects of its own. The rule is here: no step starts, and no group is sent, while a record that
- * led to it is unwritten. A run that only waits is stored, and its function is dropped.
+ * The code receives an outcome before its record is durable, which is safe because the code has no
+ * side effects of its own. This file enforces that no step starts, and no group is sent, while a
+ * record that led to it is unwritten. A run that only waits is stored, and its function is dropped.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -60,7 +60,7 @@ export class Delivery {
   /** The atomic group that is being applied, if any. */
   #applying: Call[] = [];
   #wake: (() => void) | undefined;
-  #hasNews = false;
+  #isNotified = false;
 
   constructor(host: DeliveryHost, held: HeldSession, delivered: DeliveredSession) {
     const { keeper, definition, code } = host;
@@ -99,7 +99,7 @@ export class Delivery {
       attempt: host.attempt,
       keyOf,
       nowMs,
-      wake: this.#news,
+      wake: this.#notify,
     });
     this.#waits = new Waits({ caller, definition, replay, turns, history, keys, report });
     this.#atomics = new AtomicSteps({ keeper, turns, history, keyOf });
@@ -107,18 +107,18 @@ export class Delivery {
     replay.onStrayCall = () => this.#strayCall();
   }
 
-  /** Resolves when the run is given up and its steps have ended. It never rejects. */
+  /** Resolves when the run is released and its steps have ended. Never rejects. */
   async run(): Promise<void> {
     try {
       await this.#work();
     } catch (error) {
       await this.#giveUp(error).catch((last: unknown) => {
-        // The node stores the run after its silence.
+        // The node stores the run when its silence timeout expires.
         this.#host.keeper.lose(this.#held, last as Error);
       });
       this.#steps.abort(error);
       while (this.#steps.running.size > 0)
-        if (this.#steps.takeEnded() === undefined) await this.#nextNews(Infinity);
+        if (this.#steps.takeEnded() === undefined) await this.#waitForChange(Infinity);
     }
   }
 
@@ -131,21 +131,21 @@ export class Delivery {
       await this.#atomics.takeOver(call);
       this.#applying = [];
     }
-    // A turn shows that it is no longer blocked.
+    // Force a write, which clears the run's blocked state.
     if (this.#run.state === "blocked") this.#turns.isStale = true;
     for (;;) {
       this.#held.mustBeHeld();
       // Callbacks of running steps must not run together with the code's: see `onStrayCall`.
       if (this.#steps.running.size > 0) await microtasksDone();
-      this.#hasNews = false;
+      this.#isNotified = false;
       if (await this.#advance()) continue;
       if (await this.#startWork()) continue;
-      if (this.#steps.running.size > 0) await this.#nextNews(this.#deadlineMs());
+      if (this.#steps.running.size > 0) await this.#waitForChange(this.#deadlineMs());
       else if (await this.#leave()) return;
     }
   }
 
-  /** Gives the code one more outcome, if there is one. */
+  /** Passes the next outcome to the code, if there is one. */
   async #advance(): Promise<boolean> {
     const cancel = this.#cancelRequest;
     const ended = this.#steps.takeEnded();
@@ -161,7 +161,7 @@ export class Delivery {
     if (happened.event !== "done" && wasAborted) return;
     if (happened.event === "attempt") this.#host.report(ended.error, this.#run.id, call);
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
-    // After the code's end, a step whose outcome does not fit must not start again either.
+    // A step whose outcome cannot be recorded must not start again, even after the code has ended.
     if (unrecordable !== undefined || !(await this.#history.add(call, happened)))
       this.#replay.open.delete(call.key);
   }
@@ -209,7 +209,7 @@ export class Delivery {
     const isBusy = due.length > 0 || this.#steps.running.size > 0;
     const writes = turns.isStale || (isBusy && turns.hasUnwritten);
     if (writes) await turns.flush();
-    // After a stall the run may be another worker's, which may have recorded these steps.
+    // After a stall, another worker may own the run and may have recorded these steps.
     if (due.length > 0 && turns.nowMs - turns.heldAtMs >= this.#host.settings.silenceMs) {
       turns.isStale = true;
       return true;
@@ -219,7 +219,7 @@ export class Delivery {
     if (!this.#host.isTaking()) return writes;
     for (const call of starting) {
       if (call.type !== "step" && call.type !== "undo") continue;
-      // Its outcome must find a place, or the step would act without a record.
+      // Reserve history space for the outcome, or the step would run without being recorded.
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
       else this.#replay.open.delete(call.key);
     }
@@ -256,14 +256,14 @@ export class Delivery {
     if (!isRecorded) this.#replay.open.delete(call.key);
   }
 
-  /** Nothing runs. Returns false if the node has news that must be considered first. */
+  /** Releases the idle run. Returns false if new signals must be processed first. */
   async #leave(): Promise<boolean> {
     const { end } = this.#replay;
     if (this.#due().length > 0) return this.#turns.leave({ next: "release" });
     if (end !== undefined && this.#pending().length === 0 && this.#cancelRequest === undefined)
       return this.#finish(end);
     const deadlineMs = this.#deadlineMs();
-    // A date may be any time away, and a run that wakes early only waits again.
+    // A date may be arbitrarily far away; a run that wakes early just waits again.
     const untilMs = deadlineMs < this.#turns.nowMs + limits.delayMaxMs ? deadlineMs : undefined;
     return this.#turns.leave({ next: "waiting", ...present({ untilMs }) });
   }
@@ -300,7 +300,7 @@ export class Delivery {
     await this.#turns.leave({ next: "blocked", data: errorJson(error), untilMs });
   }
 
-  /** After an error that is not the code's. */
+  /** Releases or fails the run after an error that did not come from the workflow code. */
   async #giveUp(error: unknown): Promise<void> {
     const { keeper } = this.#host;
     const cause = error instanceof Unstored ? error.cause : error;
@@ -308,7 +308,7 @@ export class Delivery {
     if (!wasRemoved && !(error instanceof NewerRun)) this.#host.report(cause, this.#run.id);
     if (this.#held.fate !== "held") return;
     if (error instanceof Blocked) return this.#block(error);
-    // The same write would be refused again, after its step had run again.
+    // A retry would run the step again, only to have the same write rejected.
     if (isPermanent(error)) return this.#turns.failAfterRefusal(errorJson(cause));
     await keeper.release(this.#held, this.#host.isTaking() ? limits.clientRetryMaxMs : 0);
     keeper.lose(this.#held, cause as Error);
@@ -327,12 +327,12 @@ export class Delivery {
     this.#replay.overrule(error);
     // A step that awaits the call would never end.
     this.#steps.abandon(error);
-    this.#news();
+    this.#notify();
   }
 
   /** Resolves when a step has ended, or the node should be asked. */
-  async #nextNews(deadlineMs: number): Promise<void> {
-    if (this.#hasNews) return void (this.#hasNews = false);
+  async #waitForChange(deadlineMs: number): Promise<void> {
+    if (this.#isNotified) return void (this.#isNotified = false);
     const delayMs = Math.min(Math.max(1, deadlineMs - this.#turns.nowMs), limits.runCheckMs);
     const timer = this.#host.keeper.caller.clock.after(delayMs, this.#askNode);
     await new Promise<void>((resolve) => {
@@ -341,14 +341,14 @@ export class Delivery {
     timer.cancel();
   }
 
-  readonly #news = (): void => {
-    this.#hasNews = true;
+  readonly #notify = (): void => {
+    this.#isNotified = true;
     this.#wake?.();
   };
 
   readonly #askNode = (): void => {
     this.#turns.isStale = true;
-    this.#news();
+    this.#notify();
   };
 }
 
@@ -356,7 +356,7 @@ function errorJson(error: unknown): string {
   return JSON.stringify(recordedError(error));
 }
 
-/** Whether the node has refused a write for what it contains. */
+/** Whether the node rejected a write because of its contents. */
 function isPermanent(error: unknown): boolean {
   if (error instanceof Unstored) return true;
   return error instanceof TrubaError && (refusalOf(error)?.index ?? 0) > 0;

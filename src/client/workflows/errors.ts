@@ -1,7 +1,7 @@
 /** The errors that a workflow's code throws or catches. */
 
 /**
- * Thrown by a step, it skips the remaining attempts.
+ * Throw this in a step to fail it without further attempts.
  *
  * ```ts
  * await ctx.step("charge", () => { throw new FatalError("the card was declined"); });
@@ -11,7 +11,7 @@ export class FatalError extends Error {
   override readonly name = "FatalError";
 }
 
-/** What the calls of a cancelled run throw. Its finished steps are undone when its code ends. */
+/** Thrown by `ctx` calls in a cancelled run. Completed steps are undone when the code ends. */
 export class Cancelled extends Error {
   override readonly name = "Cancelled";
 

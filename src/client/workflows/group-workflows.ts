@@ -20,7 +20,9 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     this.#record = record;
   }
 
-  /** As `start` of a workflow. A run without an id is on the group's partition. */
+  /**
+   * Starts a run, like `Workflows.start`. A run without an id is placed on the group's partition.
+   */
   start(
     ...[input, options]: ValueArguments<Types["input"]["in"], { readonly id?: string }>
   ): Later<ResponseOf<"workflow.start">> {
@@ -30,7 +32,9 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     return this.#record({ verb: "workflow.start", request, key });
   }
 
-  /** As `signal` of a workflow. The group is not applied if the run is missing or finished. */
+  /**
+   * Sends a signal, like `Workflows.signal`. Aborts the group if the run is missing or finished.
+   */
   signal<Name extends keyof Types["signals"] & string>(
     id: string,
     name: Name,
@@ -41,7 +45,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
   }
 }
 
-/** If the callback throws first, nobody awaits the request. */
+/** Avoids an unhandled rejection if the callback throws before the commit awaits the request. */
 function reportedByCommit<Request>(request: Promise<Request>): Promise<Request> {
   request.catch(() => {});
   return request;

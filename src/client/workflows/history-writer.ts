@@ -42,7 +42,7 @@ export class HistoryWriter {
     this.#parts = parts;
   }
 
-  /** Records it for a later write, and gives it to the code at once. False if it does not fit. */
+  /** Buffers an event and passes it to the code immediately. False if the history is full. */
   async add(
     call: CallName,
     happened: Happened,
@@ -61,14 +61,14 @@ export class HistoryWriter {
     await this.give(entry);
   }
 
-  /** `undefined` if the history has no capacity for it; the run has then failed. */
+  /** Encodes an event. If the history is full, fails the run and returns `undefined`. */
   entry({ type, name, occurrence }: CallName, { value, ...happened }: Happened): Entry | undefined {
     const event = { type, name, occurrence, atMs: this.#parts.turns.nowMs, ...happened };
     const entry = entryOf(event, value);
     return this.reserve(event, 1, entry.record.length) ? entry : undefined;
   }
 
-  /** Whether so many more records and bytes fit. If not, the run fails. Undos have a reserve. */
+  /** Checks that this many more records and bytes fit, or else fails the run. Undos always fit. */
   reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
     const { replay, turns, maxBytes } = this.#parts;
     const count = turns.recordsCount + addedCount;
@@ -85,8 +85,8 @@ export class HistoryWriter {
   }
 
   /**
-   * Gives the last counted entry to the code. It is decoded as in a replay, or else a Date would
-   * turn into text only after a crash.
+   * Passes the most recently counted entry to the code. It is decoded as in a replay; otherwise a
+   * Date would turn into a string only after a crash.
    */
   give({ text, record }: Entry): Promise<void> {
     const { replay, turns, maxBytes, logger, of } = this.#parts;

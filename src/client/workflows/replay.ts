@@ -1,10 +1,10 @@
 /**
- * Runs a workflow's code against its history. It has no effects and reads no clock.
+ * Runs a workflow's code against its history, without side effects or clocks.
  *
- * A call of `ctx` only registers a promise. Outcomes settle them one at a time, in recorded order,
- * and the microtasks run out after each. New outcomes take the same way, so the code cannot tell a
- * replay from its first pass, and races have the same winner in both. Looking outcomes up by name
- * would not do: parallel branches could then make their calls in another order.
+ * A `ctx` call only registers a promise. Outcomes settle the promises one at a time, in recorded
+ * order, and microtasks are drained after each. New outcomes take the same path, so the code cannot
+ * tell a replay from its first pass, and races have the same winner in both. Looking outcomes up by
+ * name would let parallel branches make their calls in a different order.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
@@ -47,19 +47,19 @@ export interface End {
   readonly value?: unknown;
 }
 
-/** The code does not fit the history. */
+/** The code does not match the history. */
 export class Blocked extends Error {
   override readonly name = "Blocked";
 }
 
-/** Usual during a deploy: another worker has the newer code. */
+/** The run has a newer version than this worker's code, which is normal during a deploy. */
 export class NewerRun extends Blocked {}
 
-/** Code that catches `Cancelled` in a loop is dropped after so many calls. */
+/** Code that catches `Cancelled` in a loop is abandoned after this many calls. */
 const callsAfterCancelMaxCount = 100;
 
 export class Replay {
-  /** By key, in the order of their calls. */
+  /** The pending calls by key, in call order. */
   readonly open = new Map<string, Call>();
   end: End | undefined;
   isCancelled = false;
@@ -67,14 +67,14 @@ export class Replay {
   onStrayCall: (() => void) | undefined;
   readonly #parts: ReplayParts;
   readonly #occurrences = new Map<string, number>();
-  /** Of finished steps, last on top. */
+  /** The stack of undos for completed steps. */
   readonly #undos: { readonly ask: Ask; readonly occurrence: number }[] = [];
   #lastRollback: Promise<unknown> = Promise.resolve();
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
   /** The code has ended or was dropped, and its further calls never settle. */
   #isOver = false;
-  /** The errors that the code has got. */
+  /** The errors thrown into the code, each with its call. */
   readonly #errors = new Map<unknown, Call>();
   /** The calls that have failed since the code made its last call. */
   #lastFailures: Call[] = [];
@@ -91,14 +91,14 @@ export class Replay {
   get retrySkips(): number[] | undefined {
     const origin = this.#originOf(this.end?.value);
     // Code that throws an error of its own after a rollback has caught one too.
-    const hasGoneOn =
+    const hasContinued =
       origin === undefined
         ? this.#hasRolledBack && this.#errors.size > 0 && this.#lastFailures.length === 0
         : !this.#lastFailures.includes(origin);
-    return hasGoneOn ? undefined : this.#lastFailures.flatMap(({ places }) => places);
+    return hasContinued ? undefined : this.#lastFailures.flatMap(({ places }) => places);
   }
 
-  /** Calls the code, and gives it the events, which it returns. Rejects with {@link Blocked}. */
+  /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
   async run(records: readonly Uint8Array[]): Promise<readonly HistoryEvent[]> {
     const { definition, code, version } = this.#parts;
     const own = definition.settings.version ?? 1;
@@ -172,13 +172,13 @@ export class Replay {
     };
   }
 
-  /** Calls that are misuse, or come after the end, never settle. */
+  /** A call made outside the workflow's code, or after its end, never settles. */
   #guarded<T>(call: () => Promise<T>): Promise<T> {
     try {
       if (!this.#isInCode) this.onStrayCall?.();
       if (!this.#isInCode || this.#isOver) return never();
       const promise = call();
-      // The code may await it only after another call, or never.
+      // Avoid an unhandled rejection: the code may await the promise later, or never.
       promise.catch(() => {});
       return promise;
     } catch (error) {
@@ -253,7 +253,7 @@ export class Replay {
     );
   }
 
-  /** Returns whether there was a call to reject. Undos go on. */
+  /** Rejects the pending calls except undos. Returns whether there were any. */
   #rejectOpen(): boolean {
     const calls = [...this.open.values()].filter(({ type }) => type !== "undo");
     for (const { key, reject } of calls) {
@@ -270,7 +270,7 @@ export class Replay {
     call.untilMs = event.untilMs ?? Infinity;
   }
 
-  /** The schemas read a signal or a child's result in every replay. */
+  /** Signals and child results are validated against their schemas in every replay. */
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
     if (isWork(call) || call.type === "sleep") return event.value;
     try {
@@ -300,7 +300,7 @@ export class Replay {
     call.reject(error);
   }
 
-  /** The call whose error this is, or has as its cause. */
+  /** Finds the call that threw this error or its `cause`. */
   #originOf(error: unknown): Call | undefined {
     return this.#errors.get(error) ?? this.#errors.get((Object(error) as Error).cause);
   }

@@ -1,6 +1,6 @@
 /**
- * Names that are derived from a run. An id comes again after `keep`, and calls come again after a
- * restart, so each name has the number of the run's session and the count of its restarts.
+ * Keys derived from a run. An id can be reused after `keep`, and calls repeat after a restart, so
+ * each key includes the run's session number and restart count.
  */
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
@@ -13,19 +13,19 @@ export class RunKeys {
   readonly traceparent: string | undefined;
   readonly #tag: string;
   /** Unique in its partition. */
-  readonly #life: string;
-  /** Unique everywhere: the slot tells partitions apart, and the time databases. */
+  readonly #incarnation: string;
+  /** Globally unique: the slot distinguishes partitions, and the creation time databases. */
   readonly #run: string;
 
   constructor({ session, createdAtMs, traceparent }: DeliveredSession, run: DeliveredRun) {
     this.session = session;
     this.traceparent = traceparent;
     this.#tag = tagOfRun(run.id);
-    this.#life = `${session.slice(-16).replace(/^0+/, "")}.${run.restarts}`;
-    this.#run = `${createdAtMs.toString(36)}.${slotOfName(session)}.${this.#life}`;
+    this.#incarnation = `${session.slice(-16).replace(/^0+/, "")}.${run.restarts}`;
+    this.#run = `${createdAtMs.toString(36)}.${slotOfName(session)}.${this.#incarnation}`;
   }
 
-  /** Printable ASCII, for a header. An undo has another key than its step. */
+  /** Printable ASCII, for use in a header. An undo's key differs from its step's. */
   ofCall({ type, name, occurrence }: CallName): string {
     const isPlain = /^[\w-]+$/.test(name);
     const label = isPlain ? name : `~${Buffer.from(name).toString("base64url")}`;
@@ -34,6 +34,6 @@ export class RunKeys {
 
   /** The tag puts a child on its parent's partition. */
   ofChild({ name, occurrence }: CallName): string {
-    return `{${this.#tag}}${name}.${occurrence}.${this.#life}`;
+    return `{${this.#tag}}${name}.${occurrence}.${this.#incarnation}`;
   }
 }

@@ -1,4 +1,4 @@
-/** The attempts of one run's steps: starts them, and turns their ends into events. */
+/** Runs the step attempts of one run, and turns their outcomes into history events. */
 import { errorText, TrubaError } from "../../base/errors.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../attempt.ts";
@@ -31,11 +31,11 @@ export interface EndedAttempt {
 }
 
 export class Steps {
-  /** Steps stay here until their end is taken, so that none starts twice. */
+  /** A step stays here until `takeEnded` returns it, so that it cannot start twice. */
   readonly running = new Set<Call>();
   readonly #parts: StepsParts;
   readonly #ended: EndedAttempt[] = [];
-  /** Node makes its signal only when that is read. */
+  /** Node creates the controller's signal lazily. */
   readonly #cancel = new AbortController();
 
   constructor(parts: StepsParts) {
@@ -62,7 +62,7 @@ export class Steps {
     if (this.running.size > 0) this.#cancel.abort(reason ?? new Cancelled());
   }
 
-  /** As {@link abort}, and their ends are ignored. */
+  /** Like {@link abort}, but also discards the steps' outcomes. */
   abandon(reason: unknown): void {
     this.abort(reason);
     this.running.clear();
@@ -106,7 +106,7 @@ interface Times {
   readonly atMs: number;
 }
 
-/** Another bundle of the library has another class, so a fatal error is known by its name. */
+/** Recognizes FatalError by name, because another bundle of the library has its own class. */
 export function failedAttempt(
   call: Call<Retries>,
   thrown: unknown,
@@ -127,7 +127,7 @@ function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt 
   try {
     const of = `the result of ${callText(call)}`;
     const value = jsonText(result, of);
-    // Such as the Response of fetch: the code would read its members, and find none.
+    // Catches objects such as a fetch Response, which would be replayed as an empty object.
     if (value === "{}" && Symbol.toStringTag in Object(result))
       throw new TrubaError("BADVALUE", `${of} is ${kindOf(result)}; return its data, or nothing`);
     checkValueSize(value, of);

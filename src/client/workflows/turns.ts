@@ -1,7 +1,7 @@
 /**
- * A worker's view of one run at the node: the records that it has yet to write, and the signals
- * that it knows. Records gather here until something depends on their being durable, so the last
- * step of a run shares a write with its end, and a sleep with the turn that stores it.
+ * A worker's view of one run: its unwritten records and known signals. Records are buffered until
+ * something needs them to be durable. So a run's last step shares a write with its end, and a sleep
+ * with the turn that stores the run.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -29,22 +29,24 @@ export interface Unwritten {
   readonly child?: RequestOf<"workflow.start"> | undefined;
 }
 
-/** One write has at most so many records, and ends with the record that passes so many bytes. */
+/**
+ * A write holds at most this many records, and ends with the record that exceeds the byte limit.
+ */
 const writeMaxCount = 256;
 const writeMaxBytes = limits.valueMaxBytes;
 
 export class Turns {
   /** Unused signals, oldest first. */
   readonly signals = new Set<RunSignal>();
-  /** Log time up to which all signals are known. Only it decides that a deadline has passed. */
+  /** The log time up to which all signals are known. Deadlines are compared only with this time. */
   knownAtMs: number;
-  /** By {@link nowMs}: the run was held at this time, so for a silence after it. */
+  /** When ownership was last confirmed, by {@link nowMs}. It lasts for one silence timeout. */
   heldAtMs: number;
-  /** Signals that were sent to the run and are known here, used ones included. */
+  /** The number of signals received so far, including used ones. */
   seen: number;
   /** The node may know more than {@link signals} and {@link knownAtMs} show. */
   isStale = false;
-  /** Of the history, with the records that are not written yet. */
+  /** The size of the history, including unwritten records. */
   recordsCount: number;
   bytes: number;
   readonly #keeper: SessionKeeper;
@@ -95,7 +97,7 @@ export class Turns {
     while (this.hasUnwritten);
   }
 
-  /** Writes the record in one group with `requests`, and gives their responses. Flush first. */
+  /** Writes the record in one group with `requests`, and returns their responses. Flush first. */
   async writeWith(entry: Unwritten, requests: readonly AnyRequest[]): Promise<readonly unknown[]> {
     const responses = await this.#send([entry], {}, requests);
     this.#count(entry);
@@ -103,11 +105,11 @@ export class Turns {
   }
 
   /**
-   * Writes all records and gives up the run. Returns false if the node refuses that because of an
-   * unseen signal. `last` is written only with the end.
+   * Writes all records and releases the run. Returns false if the node rejects that because of an
+   * unseen signal. `last` is written only together with the end.
    */
   async leave(end: TurnEnd, last?: Unwritten): Promise<boolean> {
-    // The caller has decided by these signals, not by those that earlier writes bring.
+    // The caller's decision rests on the signals seen so far, not on those the next writes fetch.
     const { seen } = this;
     while (this.#nextEntries().length < this.#unwritten.length) await this.#writeNext();
     try {
@@ -188,7 +190,7 @@ export class Turns {
       if (child !== undefined) requests.push({ verb: "workflow.start", request: child });
     const sentAtMs = this.nowMs;
     const wasStale = this.isStale;
-    // A notice that arrives from now on may be newer than the answer.
+    // A notice that arrives from now on may be newer than the response.
     this.isStale = false;
     try {
       const [answer, ...responses] = await this.persistently(async () => {
@@ -205,7 +207,7 @@ export class Turns {
     }
   }
 
-  /** The answer to a repeated request has no signals, so the next turn must bring them. */
+  /** The response to a retried request has no signals, so the next turn must fetch them. */
   #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
     this.#held.signMs = this.#caller.channel.serverNowMs();
     if (signals === undefined && sent > this.seen) {

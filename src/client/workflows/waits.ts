@@ -1,6 +1,6 @@
 /**
- * The sleeps, signals and children of one run: begins them, and finds the one that ends next. Log
- * time decides that, so a late worker finds the same outcome as a prompt one.
+ * Starts the sleeps, signal waits and children of one run, and finds the one that ends next. Log
+ * time decides the order, so the outcome does not depend on when the worker runs.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
@@ -34,7 +34,7 @@ interface EndedWait {
 
 export class Waits {
   readonly #parts: WaitsParts;
-  /** The answer of {@link cancelChildren}, which holds until another signal comes. */
+  /** The cached result of {@link cancelChildren}, valid until another signal arrives. */
   #cancelled: { readonly seen: number; readonly hasChildren: boolean } | undefined;
 
   constructor(parts: WaitsParts) {
@@ -57,7 +57,7 @@ export class Waits {
     const { caller, replay, turns, keys } = this.#parts;
     if (this.#cancelled?.seen === turns.seen) return this.#cancelled.hasChildren;
     const children = [...replay.open.values()].filter((call) => call.type === "child");
-    // A child must not start after its cancel has found nothing.
+    // Flush first, or a child could start after its cancel found nothing to cancel.
     if (children.length > 0 && turns.hasUnwritten) await turns.flush();
     const { seen } = turns;
     const gone = [...turns.signals].filter(({ type }) => type === "done" || type === "cancelled");
@@ -102,7 +102,7 @@ export class Waits {
       parent: keys.session,
       ...present({ traceparent: keys.traceparent }),
     };
-    // Somebody may have retried the failed child before its parent, and it may have expired since.
+    // The failed child may have been retried before its parent, and may have expired since.
     const hasEnded = [...turns.signals].some(({ type, name }) => type !== "signal" && name === id);
     const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
@@ -131,14 +131,14 @@ export class Waits {
       await this.#parts.definition.signal(name).check(parsed(value));
       return { event: "done", signal: name, value };
     } catch (error) {
-      // Anybody can send a signal without the schema, which must not fail the run for good.
+      // A client without the schema can send an invalid signal, which must not fail the run.
       this.#parts.report(error, call);
       return { event: "ignored", error: recordedError(error) };
     }
   }
 }
 
-/** `signals`: all that were sent up to `knownAtMs` and are unused, oldest first. */
+/** `signals` holds all unused signals sent up to `knownAtMs`, oldest first. */
 function firstEndedWait(
   calls: Iterable<Call>,
   signals: ReadonlySet<RunSignal>,
@@ -153,7 +153,7 @@ function firstEndedWait(
       first = { call, signal: undefined, atMs };
   }
   for (const signal of signals) {
-    // Of a signal and a deadline in one millisecond, the signal wins.
+    // If a signal and a deadline fall in the same millisecond, the signal wins.
     if (signal.atMs > (first?.atMs ?? Infinity)) break;
     const call = waits.find((each) => awaits(each, signal));
     if (call !== undefined) return { call, signal, atMs: signal.atMs };
@@ -161,7 +161,7 @@ function firstEndedWait(
   return first;
 }
 
-/** The error that a parent gets for a child that is not done. */
+/** The error that a parent receives when its child failed, was cancelled or was removed. */
 function childError({ type, name, data }: RunSignal): RecordedError {
   if (type === "failed") return parsed(data) as RecordedError;
   const code = type === "removed" ? "NORUN" : "RUNFAILED";

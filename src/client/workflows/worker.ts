@@ -27,9 +27,9 @@ interface Failing {
   readonly step?: string;
 }
 
-/** Options of `work` of a workflow. */
+/** Options of `Workflows.work`. */
 export interface WorkflowWorkOptions {
-  /** Runs that are worked on at one time. Waiting runs do not count. Default 16. */
+  /** The maximum number of runs executing at a time. Waiting runs do not count. Default 16. */
   readonly concurrency?: number;
   /** Delay of a blocked run: 1 s, doubled each time up to 5 min, with jitter. */
   readonly backoff?: BackoffOptions;
@@ -49,10 +49,10 @@ const workNames: NamesOf<WorkflowWorkOptions> = {
   onError: true,
 };
 
-/** A run that `check` has found not to fit the code. */
+/** A run whose history does not match the code passed to `check`. */
 export interface BlockedRun {
   readonly id: string;
-  /** Such as: history has step "charge", code asks for step "pay". */
+  /** For example: history has step "charge", code asks for step "pay". */
   readonly reason: string;
 }
 
@@ -107,7 +107,7 @@ export async function checkRuns(parts: CodeParts, options?: CallLimits): Promise
   const { caller } = parts.keeper;
   const workflow = parts.definition.name;
   const blocked: BlockedRun[] = [];
-  // Runs change state meanwhile, so a list for each state could miss one.
+  // List all states together: runs change state meanwhile, so separate lists could miss one.
   let page: readonly RunInfo[] = [];
   do {
     const after = page.at(-1)?.cursor;

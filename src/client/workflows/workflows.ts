@@ -1,4 +1,4 @@
-/** The runs of one workflow as their users see them. */
+/** The public API for the runs of one workflow. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
@@ -45,8 +45,8 @@ import {
 /** Options of `start`. */
 export interface RunOptions extends WriteOptions {
   /**
-   * Unique in its workflow, until `keep` after the run's end. Up to 64 bytes, or 200 with a `{tag}`
-   * that decides its partition. Default: a new one.
+   * The run's id, unique in its workflow until `keep` after the run ends. Up to 64 bytes, or 200
+   * with a `{tag}` that decides its partition. Default: a generated id.
    */
   readonly id?: string;
 }
@@ -56,11 +56,11 @@ export type Started = ResponseOf<"workflow.start">;
 
 /** Options of `list`. */
 export interface RunListOptions extends CallLimits {
-  /** Default: all. */
+  /** Only runs in this state. Default: all. */
   readonly state?: RunState;
   /** The `cursor` of the last run of the previous page. */
   readonly after?: string;
-  /** Runs at most, 1 to 1,000. Default 100. */
+  /** The maximum number of runs, 1 to 1,000. Default 100. */
   readonly count?: number;
 }
 
@@ -70,12 +70,12 @@ export interface SeenStep extends Omit<RunStep, "output"> {
   readonly result: unknown;
 }
 
-/** A run with its history. Values are as stored: no schema has read them. */
+/** A run with its history. Values are returned as stored, without schema validation. */
 export interface SeenRun extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals"> {
   readonly input: unknown;
-  /** Of a run that is done. */
+  /** The result, if the run is done. */
   readonly result: unknown;
-  /** `undefined` once the history of a finished run is dropped; the input goes with it. */
+  /** `undefined` once the history of a finished run has been dropped, along with its input. */
   readonly steps: readonly SeenStep[] | undefined;
 }
 
@@ -133,12 +133,19 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     input: Types["input"]["in"],
     options: RunOptions & InTransaction<Tx>,
   ): Promise<Tx extends undefined ? Started : InboxReceipt & Pick<Started, "id">>;
-  /** Starts a run, unless one has this id. Rejects with EXISTS if that one has another input. */
+  /**
+   * Starts a run, unless one has this id. Rejects with EXISTS if that run's input differs.
+   *
+   * ```ts
+   * const { id } = await db.workflows(order).start({ sku: "pear" }, { id: "order-7" });
+   * const result = await db.workflows(order).result(id);
+   * ```
+   */
   start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
     const given = optionsOf(options, { id: true, ...writeNames, tx: true }, "start");
     const tx = transactionOf(given);
-    // A repeat under one request id must be the same request, so then the node chooses the id.
+    // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
       given;
     const request = await startRequest(this.#definition, input, id);
@@ -146,7 +153,10 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
   }
 
-  /** Sends a signal, which waits until the run asks for it. A finished run gives RUNSTATE. */
+  /**
+   * Sends a signal, which is kept until the run waits for it. Rejects with RUNSTATE if the run has
+   * finished.
+   */
   async signal<Name extends keyof Types["signals"] & string>(
     id: string,
     name: Name,
@@ -184,7 +194,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
   }
 
-  /** Runs by partition, oldest first. */
+  /** Lists runs by partition, oldest first. */
   async list(options?: RunListOptions): Promise<readonly RunInfo[]> {
     const { signal, ...page } = optionsOf(options, { state: true, ...listNames }, "list");
     const request = { workflow: this.name, ...present(page) };
@@ -192,22 +202,22 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Asks a run, also a failed one, to stop and to undo its finished steps. False if it has
-   * finished, or was asked before. `result` rejects when the undos are done.
+   * Asks a run, even a failed one, to stop and undo its completed steps. False if it has finished
+   * or was already cancelled. `result` rejects once the undos are done.
    */
   async cancel(id: string, options?: WriteOptions): Promise<boolean> {
     return (await this.#ask("cancel", id, options, writeNames)).cancelled;
   }
 
   /**
-   * Resumes a failed run at its failed step or child, with fresh attempts; or tries a blocked run
-   * now. Rejects with RUNSTATE in other states, and if the code caught the error and went on.
+   * Resumes a failed run at its failed step or child, with fresh attempts, or retries a blocked run
+   * now. Rejects with RUNSTATE in other states, or if the code caught the error and continued.
    */
   async retry(id: string, options?: WriteOptions): Promise<void> {
     await this.#ask("retry", id, options, writeNames);
   }
 
-  /** Removes a run in any state, without undoing anything; says whether it was there. */
+  /** Removes a run in any state, without undoing anything. Resolves with true if it existed. */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     return (await this.#ask("remove", id, options, writeNames)).removed;
   }
