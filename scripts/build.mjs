@@ -1,6 +1,6 @@
 /**
- * `npm run build`: makes dist/ from nothing. `--within`, for npm's own steps `prepare` and
- * `prepack`: only if it is older than the sources, and with the installed packages.
+ * `npm run build`: builds dist/ from scratch. With `--within`, used by npm's `prepare` and
+ * `prepack` steps, it builds only if dist/ is older than the sources, and installs nothing.
  */
 import "./node-version.mjs";
 

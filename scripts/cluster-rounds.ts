@@ -1,6 +1,7 @@
 /**
- * `node --import tsx scripts/cluster-rounds.ts --faults kill,pause --rounds 20 --seed N`: faults of
- * leaders and followers under load. For cuts it runs itself in a network namespace of its own.
+ * `node --import tsx scripts/cluster-rounds.ts --faults kill,pause --rounds 20 --seed N`: injects
+ * leader and follower faults under load. For network cuts it reruns itself in its own network
+ * namespace.
  */
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
@@ -12,7 +13,7 @@ import { faults, type Round, runClusterRounds } from "../test/processes/fixtures
 import { noShim } from "../test/processes/fixtures/fault-shim.ts";
 import { noCuts, OwnNetwork } from "../test/processes/fixtures/one-way-cut.ts";
 
-/** After the death of a process. */
+/** The target downtime after a process is killed. */
 const targets = { medianMs: 1_000, maxMs: 3_000 };
 
 const { values } = parseArgs({
@@ -26,7 +27,7 @@ const { values } = parseArgs({
 const named = values.faults.split(",");
 const chosen = faults.filter((fault) => named.includes(fault));
 if (chosen.length < named.length || !/^[1-9]\d*$/.test(values.rounds)) {
-  console.error(`--faults takes some of ${faults.join()}, and --rounds a whole number from 1`);
+  console.error(`--faults must be a subset of ${faults.join()}, and --rounds a positive integer`);
   process.exit(2);
 }
 const cuts = chosen.some((fault) => fault.startsWith("cut"));

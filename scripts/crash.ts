@@ -1,7 +1,7 @@
 /**
- * `npm run crash -- --rounds 200 --seed N`: the crash test of test/processes for as long as wanted.
- * The same seed draws the same load and the same moments; when the process dies within its work is
- * the machine's.
+ * `npm run crash -- --rounds 200 --seed N`: runs the crash test of test/processes for any number of
+ * rounds. The seed fixes the load and the kill times, but the exact point at which the process dies
+ * depends on the machine.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -28,7 +28,7 @@ export function finishDeclarations(root) {
       open.push(path.join(path.dirname(file), `${target}.d.ts`));
     const changed = text
       .replaceAll(specifier, "$1$2.js")
-      // Inferred types have this default spelled out, which compilers before 5.7 refuse.
+      // Inferred types spell out this default, which TypeScript before 5.7 rejects.
       .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array");
     fs.writeFileSync(
       file,

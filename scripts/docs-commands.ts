@@ -1,4 +1,4 @@
-/** The table of docs/reference/commands.md, made from the command table itself. */
+/** Generates the table in docs/reference/commands.md from the command table. */
 import { commandTable } from "../src/server/command-table.ts";
 import type { Command, CommandGroup } from "../src/server/command.ts";
 
@@ -77,7 +77,7 @@ function row(name: string, usage: string, help: string): string {
   return `| \`${cell(call)}\` | ${cell(help)} |`;
 }
 
-/** Breaks prose at blanks into lines of at most 100 columns. */
+/** Wraps prose at spaces into lines of at most 100 columns. */
 function wrapped(text: string): readonly string[] {
   return text.match(/\S.{0,99}(?=\s|$)|\S+/g) ?? [];
 }

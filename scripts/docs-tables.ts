@@ -1,8 +1,7 @@
 /**
- * The tables of the reference pages; here those of docs/reference/errors.md and
- * docs/reference/limits.md, made from src/base/error-table.ts and src/base/limits.ts: values from
- * the code itself, explanations from the comments that stand before them. `npm run docs` writes
- * them, a test compares them.
+ * Generates the tables in docs/reference/errors.md and docs/reference/limits.md from
+ * src/base/error-table.ts and src/base/limits.ts. Values come from the code, and explanations from
+ * the doc comments. `npm run docs` writes the tables, and a test checks that they are current.
  */
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment } from "oxc-parser";
@@ -38,10 +37,7 @@ export const documents = [
 const begin = "<!-- The table is made by `npm run docs`. -->";
 const end = "<!-- End of the table. -->";
 
-/**
- * The document with the table between the two markers replaced. Throws an Error when the markers
- * are not there.
- */
+/** Replaces the table between the document's two markers. Throws if the markers are missing. */
 export function withTable(document: string, table: string): string {
   const from = document.indexOf(begin);
   const to = document.indexOf(end);
@@ -70,7 +66,7 @@ function errorsTable(source: string): string {
   );
 }
 
-/** The same error in the systems whose users know it by a number. */
+/** The equivalent numeric error codes in other systems. */
 function elsewhere({ taskFlux, mpy6a }: ErrorKind): string {
   const codes: string[] = [];
   if (taskFlux !== undefined)
@@ -95,7 +91,7 @@ function limitsTable(source: string): string {
 }
 
 interface Described {
-  /** The `// Heading` that the entry stands under. */
+  /** The `// Heading` above the entry. */
   readonly heading: string;
   /** The text of its doc comment, on one line. */
   readonly text: string;
@@ -122,10 +118,7 @@ function grouped<Name extends string>(
   return `${lines.join("\n")}\n`;
 }
 
-/**
- * The entries of the object literal that the constant `constant` is made of, with the comments
- * before each.
- */
+/** The entries of the object literal assigned to `constant`, each with its preceding comments. */
 function describedEntries(file: string, source: string, constant: string): Map<string, Described> {
   const parsed = parseSync(file, source);
   if (parsed.errors.length > 0) throw new Error(`${file}: ${parsed.errors[0]?.message}`);
@@ -170,7 +163,7 @@ function commentText(comment: Comment | undefined): string {
     .trim();
 }
 
-/** The number with its unit, which the end of the name tells: `1,048,576 bytes (1 MiB)`. */
+/** Formats a number with the unit that its name's suffix implies: `1,048,576 bytes (1 MiB)`. */
 function quantity(name: string, value: number): string {
   const digits = Number.isInteger(value) ? value.toLocaleString("en-US") : String(value);
   if (name.endsWith("Bytes")) return `${digits} bytes${binary(value)}`;

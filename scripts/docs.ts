@@ -1,4 +1,4 @@
-/** `npm run docs`: writes the tables of the documents that are made from the code. */
+/** `npm run docs`: regenerates the documentation tables that are derived from the code. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";

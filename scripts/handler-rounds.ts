@@ -1,5 +1,5 @@
 /**
- * Sessions through a misbehaving handler under kill -9, on one node and on three. Build first.
+ * Sends sessions through a misbehaving handler under kill -9, on 1 and 3 nodes. Build first.
  *
  *     node --import tsx scripts/handler-rounds.ts [--rounds 10]      1,000 sessions in each round
  */
@@ -9,6 +9,6 @@ import { handlerRounds } from "../test/processes/fixtures/handler-rounds.ts";
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "10" } } });
 const rounds = Number(values.rounds);
 if (!Number.isSafeInteger(rounds) || rounds < 1)
-  throw new Error(`--rounds is a whole number from 1 on, not ${values.rounds}`);
+  throw new Error(`--rounds must be a positive integer, not ${values.rounds}`);
 for (const nodes of [1, 3])
   console.log(await handlerRounds({ nodes, rounds, sessions: rounds * 1_000 }));

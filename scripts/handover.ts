@@ -1,15 +1,15 @@
 /**
  * `node --import tsx scripts/handover.ts --by pm2 --rounds 20`: a program under load is replaced
- * again and again, the next process being there before the last has gone. In the end every
- * acknowledged task must be there, none may have been acknowledged twice, and never may two have
- * had the folder.
+ * repeatedly, and each new process starts before the old one exits. At the end every
+ * acknowledged task must exist and none may be acknowledged twice. No two processes may ever have
+ * owned the data directory at the same time.
  *
- *     --by cluster      two workers of `node:cluster` that open the folder, replaced one by one
+ *     --by cluster      two workers of `node:cluster` that open the directory, replaced one by one
  *     --by containers   processes with networks of their own (`unshare -n`); every second one is killed (kill -9), the others are told to stop
- *     --by pm2          `pm2 reload` of two workers that open the folder; the command is `PM2` or found by PATH
- *     --by pm2-serve    `pm2 reload` of two workers that run `truba serve --wait-for-data 60`, with a client that goes on
+ *     --by pm2          `pm2 reload` of two workers that open the directory; the command is `PM2` or found by PATH
+ *     --by pm2-serve    `pm2 reload` of two workers that run `truba serve --wait-for-data 60`, with a client that keeps running
  *
- * Exit code 0 also where the program that it takes is missing: it says so. PM2 is no dependency of
+ * If a required program is missing, it reports a skip and exits with 0. PM2 is not a dependency of
  * this project:
  *
  *     npm install --prefix /tmp/pm2 pm2; PM2=/tmp/pm2/node_modules/.bin/pm2 npm run test:long -- --only pm2,pm2-serve
@@ -53,7 +53,7 @@ if (way === undefined || !Number.isInteger(rounds) || rounds < 1) {
   process.exit(2);
 }
 const directory = mkdtempSync(join(tmpdir(), "truba-handover-"));
-/** The daemon of PM2, its logs and its list are of this run only. */
+/** Isolates the PM2 daemon, its logs and its process list to this run. */
 const pm2Home = join(directory, "pm2");
 const twoWorkers = ["-i", "2", "--kill-timeout", "30000", "--listen-timeout", "500"];
 try {
@@ -136,7 +136,8 @@ async function reloadServer(handover: Handover): Promise<void> {
 }
 
 /**
- * Counts the nodes that have opened the folder. Throws when one did before the last had stopped.
+ * Counts the nodes that opened the data directory. Throws if one did so before the previous one had
+ * stopped.
  */
 function serversIn(log: string): number {
   let owner: string | undefined;

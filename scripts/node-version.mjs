@@ -1,6 +1,6 @@
 /**
- * Ends the process with one clear line when Node is older than Truba needs. Imported first by every
- * script, so it must parse and run on old versions: no new syntax here.
+ * Exits with a one-line message if Node is older than Truba requires. Every script imports this
+ * first, so it must parse and run on old versions: use no new syntax here.
  */
 const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
 

@@ -1,5 +1,5 @@
 /**
- * Runs the suites of the package, the sockets and the direct writes on another version of Node:
+ * Runs the package, socket and direct-write suites on another version of Node:
  * `node --import tsx scripts/other-node.ts 24`. The binary comes from the npm package `node`. The
  * package must have been built.
  */

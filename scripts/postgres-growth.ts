@@ -1,7 +1,7 @@
 /**
  * Checks that a log's tables do not grow under load. Three `truba serve` share a PostgreSQL with
  * default settings. Half of the live data is records and half is tasks, and both are replaced all
- * the time. Every 90 s the instances are replaced in turn, with empty folders, a third by SIGKILL.
+ * the time. Every 90 s the instances are replaced in turn, with empty disks, a third by SIGKILL.
  *
  *     npm run build && node --import tsx scripts/postgres-growth.ts [--minutes 20] [--data 120]
  *
@@ -22,7 +22,7 @@ import {
 } from "../test/processes/fixtures/program.ts";
 
 const valueBytes = 10_000;
-/** A step replaces so many records and so many tasks: 2 MB/s in all. */
+/** Each step replaces this many records and this many tasks: 2 MB/s in total. */
 const stepCount = 10;
 const stepMs = 100;
 const redeployEveryMs = 90_000;
@@ -34,7 +34,7 @@ const { values } = parseArgs({
 });
 const minutes = positive("minutes", 0.1, 10_000);
 const liveBytes = positive("data", 1, 2_000) * 1e6;
-/** Of the records, and of the tasks. */
+/** The number of records, and also the number of tasks. */
 const liveCount = Math.ceil(liveBytes / 2 / valueBytes / stepCount) * stepCount;
 const boundBytes = 3 * liveBytes + 256 * 2 ** 20;
 
@@ -45,12 +45,12 @@ interface Instance {
 }
 
 class Deployment implements AsyncDisposable {
-  /** Those that take requests, oldest first. */
+  /** The instances that accept requests, oldest first. */
   readonly instances: Instance[] = [];
   replaced = 0;
   readonly #url: string;
   readonly #started: Omit<Instance, "db">[] = [];
-  /** The step of the load that is under way. */
+  /** The load step in progress. */
   #step: Promise<void> | undefined;
 
   constructor(url: string) {
@@ -83,7 +83,7 @@ class Deployment implements AsyncDisposable {
     const { server, folder, db } = must(this.instances.shift());
     await this.#step;
     await db.close();
-    // 0, 4, 8, … of nine: each of the three places of a round in turn.
+    // Kills replacements 0, 4, 8, … of every nine, so each position in a round gets its turn.
     const signal = (this.replaced++ % 9) % 4 === 0 ? "SIGKILL" : "SIGTERM";
     const { code, stderr } = await server.end(signal);
     assert.ok(signal === "SIGKILL" || code === 0, `an instance ended with ${code}:\n${stderr}`);

@@ -28,7 +28,7 @@ if (binaries === undefined) {
   console.log(`skipped: the suites on the newest PostgreSQL # ${reason}`);
 } else runAll(binaries);
 
-/** The folder of the programs, or `undefined` without micromamba. */
+/** Returns the directory of the binaries, or `undefined` without micromamba. */
 function install(): string | undefined {
   if (spawnSync("micromamba", ["--version"]).status !== 0) return undefined;
   // Under root, the server runs as another user.
@@ -43,7 +43,7 @@ function runAll(programs: string): void {
   const version = execFileSync(join(programs, "postgres"), ["--version"], { encoding: "utf8" });
   console.log(`On ${version.trim()}, with TLS`);
   using certificates = new Certificates();
-  // PostgreSQL's own programs read the authority's file. The keys remain private.
+  // PostgreSQL's own programs must read the CA certificate. The keys remain private.
   chmodSync(certificates.directory, 0o755);
   const { certificateFile } = certificates.authority;
   const env = {

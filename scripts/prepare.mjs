@@ -14,7 +14,7 @@ import { fileURLToPath } from "node:url";
 import { bundle } from "./bundle.mjs";
 import { finishDeclarations } from "./declarations.mjs";
 
-/** The repository's folder. */
+/** The repository root. */
 export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
 const dist = path.join(root, "dist");
@@ -25,7 +25,7 @@ const installedList = path.join(root, "node_modules", ".package-lock.json");
 const unreachable =
   /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTCACHED|ERR_SOCKET_TIMEOUT|SELF_SIGNED_CERT|UNABLE_TO_/;
 
-/** A problem whose text is for the user as it stands. */
+/** An error whose message is shown to the user verbatim. */
 export class PrepareError extends Error {}
 
 /** Installs and builds as needed. Throws {@link PrepareError}. */
@@ -38,10 +38,9 @@ export async function prepare({ build = true } = {}) {
 }
 
 /**
- * Builds if a source has changed, and installs nothing: npm asks for it in the middle of an
- * installation, which must not begin another one. Where the tools for it were left out, as by
- * `npm install --omit=dev`, it says so and leaves the building to `npm start`. Throws
- * {@link PrepareError}.
+ * Builds if a source has changed, but installs nothing, because npm calls this during an
+ * installation. If the build tools were omitted, as by `npm install --omit=dev`, it prints a notice
+ * and leaves the build to `npm start`. Throws {@link PrepareError}.
  */
 export async function buildWithin() {
   if (built()) return;
@@ -49,12 +48,12 @@ export async function buildWithin() {
   else console.error("Truba is not built: that needs its development dependencies.");
 }
 
-/** Makes an empty dist/ and all of the package in it. Throws {@link PrepareError}. */
+/** Empties dist/ and builds the whole package into it. Throws {@link PrepareError}. */
 export async function compile() {
   fs.rmSync(dist, { recursive: true, force: true });
   const started = Date.now();
   const made = await Promise.allSettled([declare(), bundle(root)]);
-  // The compiler's complaint first: it says more of the same mistake.
+  // Report the compiler's error first: it describes the same mistake in more detail.
   for (const each of made) if (each.status === "rejected") throw each.reason;
   finishDeclarations(root);
   // A file changed meanwhile must count as newer than the build.
@@ -117,7 +116,7 @@ function install() {
  * @param {string[]} command
  */
 function npm(...command) {
-  // Without scripts: this very script is one of them.
+  // Skip lifecycle scripts, because this script is one of them.
   const quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
   const args = [...command, "--include=dev", ...quiet];
   const own = process.env["npm_execpath"];
@@ -140,8 +139,8 @@ function built() {
 }
 
 /**
- * A hash of all that decides how the sources are built. Its parts go by their content: npm writes
- * the lock file anew without changing it.
+ * A hash of everything that affects the build. It uses file contents instead of times, because npm
+ * rewrites the lock file without changing it.
  */
 function ways() {
   const hash = createHash("sha256");
@@ -164,7 +163,7 @@ function modified(file) {
 }
 
 /**
- * When a file below the folder was last changed, added or removed (a folder's own time tells the
+ * When a file in the directory was last changed, added or removed (a directory's mtime covers the
  * last two).
  * @param {string} folder
  * @returns {number}
@@ -202,7 +201,7 @@ function taken(lock) {
   const own = `${lock}.${process.pid}`;
   fs.writeFileSync(own, String(process.pid));
   try {
-    // A link appears with its content in one step, so no one reads a lock without an owner.
+    // A hard link appears atomically with its content, so a lock always names its owner.
     fs.linkSync(own, lock);
     return true;
   } catch (error) {

@@ -11,5 +11,5 @@ const { values } = parseArgs({
 });
 const rounds = Number(values.rounds);
 if (!(Number.isInteger(rounds) && rounds >= 1 && rounds <= 1_000))
-  throw new Error(`--rounds is a whole number from 1 to 1,000, not ${values.rounds}`);
+  throw new Error(`--rounds must be a whole number from 1 to 1,000, not ${values.rounds}`);
 console.log(await replaceRounds({ rounds, signal: values.kill ? "SIGKILL" : "SIGTERM" }));

@@ -38,11 +38,11 @@ export function readSteps(given, names) {
 }
 
 /**
- * Keeps `width` runs going, in their order, and prints the output of each in one piece. After a
+ * Executes up to `width` runs at a time, in order, and prints each output as one block. After a
  * failure no further run starts. Failed runs are printed last, and then PrepareError is thrown.
  * @param {readonly Run[]} runs
  * @param {number} width
- * @param {(line: string) => void} onLine Gets each line of the standard outputs.
+ * @param {(line: string) => void} onLine Receives each line of the standard outputs.
  */
 export async function executeAll(runs, width, onLine) {
   const waiting = [...runs];
@@ -71,8 +71,8 @@ export async function executeAll(runs, width, onLine) {
  * Runs Node on the arguments. Throws PrepareError unless it succeeds in time. The child leads a
  * process group, so the processes that it leaves behind end with it.
  * @param {Run} run
- * @param {(line: string) => void} [onLine] Gets each line of the standard output.
- * @param {(text: string) => void} [print] Gets both outputs.
+ * @param {(line: string) => void} [onLine] Receives each line of the standard output.
+ * @param {(text: string) => void} [print] Receives stdout and stderr.
  */
 export async function execute(
   { title, args, limitMinutes, env },

@@ -1,5 +1,5 @@
 /**
- * Grows a spread cluster from 3 nodes to 6 under load, loses two for good in turn, and shrinks it
+ * Grows a spread cluster from 3 nodes to 6 under load, loses two, one at a time, and shrinks it
  * to 3. Build first. A failing run leaves histories and logs in test-artifacts/.
  *
  *     node --import tsx scripts/scale-rounds.ts [--rounds 3] [--mebibytes 80]
@@ -17,7 +17,7 @@ const { values } = parseArgs({
 function whole(name: keyof typeof values, max: number): number {
   const number = Number(values[name]);
   if (Number.isInteger(number) && number >= 1 && number <= max) return number;
-  throw new Error(`--${name} is a whole number from 1 to ${max}, not ${values[name]}`);
+  throw new Error(`--${name} must be a whole number from 1 to ${max}, not ${values[name]}`);
 }
 
 const [rounds, mebibytes] = [whole("rounds", 100), whole("mebibytes", 4_096)];

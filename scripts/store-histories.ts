@@ -1,6 +1,6 @@
 /**
  * Stores histories of workflows as this version writes them, with every kind of event. Every later
- * version must replay and show them. A file that is stored is never written again.
+ * version must replay and show them. A stored file is never regenerated.
  *
  *     node --import tsx scripts/store-histories.ts test/stored/histories-1.json
  */

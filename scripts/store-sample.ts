@@ -1,12 +1,12 @@
 /**
- * Stores data as a built Truba writes it, for test/stored/: a folder, the folders of a cluster, a
- * PostgreSQL schema or a backup. A released version's data must open whole in every later one.
+ * Stores data as a built Truba writes it, for test/stored/: a data directory, a cluster's, a
+ * PostgreSQL schema or a backup. A released version's data must open intact in every later one.
  *
  *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node --import tsx scripts/store-sample.ts test/stored/0.4.0 [KIND]
  *
- * The node is killed while it serves. Behind its checkpoint the log has enough operations for two
+ * The node is killed while it serves. After its checkpoint the log has enough operations for two
  * digests, so that a replay is checked against the writer's state. `said.json` beside the files has
- * each request with an id and its answer, and the same version's reads after a restart.
+ * each request with an id and its response, and the same version's reads after a restart.
  */
 import assert from "node:assert/strict";
 import {
@@ -35,7 +35,7 @@ import {
 import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
 import { TemporaryDirectory, run } from "../test/processes/fixtures/program.ts";
 
-/** Commands sent in one piece, and the answer to the last. */
+/** Commands sent together, and the response to the last one. */
 interface Said {
   readonly send: readonly (readonly string[])[];
   readonly answer: string;
@@ -72,8 +72,8 @@ class Writer {
   }
 
   /**
-   * Sends a write, or a group, once with an id of version 7, once with a foreign one and once with
-   * one of the library.
+   * Sends a write or a group three times: with a version 7 UUID, with an arbitrary request id, and
+   * with an id in the library's format.
    */
   async once(commands: (n: number) => readonly (readonly string[])[]): Promise<void> {
     const number = ++this.#number;
@@ -101,7 +101,10 @@ class Writer {
     assert.ok(answer.ok, `${path}: ${answer.status} ${await answer.text()}`);
   }
 
-  /** Groups with a turn, a rate window, a result, a dead letter with notes, and a moment. */
+  /**
+   * Writes task groups, a rate window, a result, a dead letter with notes, and an absolute due
+   * time.
+   */
   async #tasks(queue: string): Promise<void> {
     const policies = ["RATE", "9", "PER", "30d", "KEEP", "30d", "DEADLETTER", `{${queue}}.dead`];
     await this.call("QUEUE.CREATE", queue, ...policies);
@@ -118,7 +121,7 @@ class Writer {
     await this.call("QUEUE.CANCEL", queue, textAt(unwanted, "task"));
   }
 
-  /** Something of every sort; `part` keeps the two halves apart. */
+  /** Writes every kind of data; `part` distinguishes the two halves. */
   async everything(part: string): Promise<void> {
     const jobs = `${part}-jobs`;
     await this.call("QUEUE.CREATE", jobs, "TYPE", "priority", "MAXDELIVERIES", "1");
@@ -140,7 +143,8 @@ class Writer {
     ]);
     await this.call("SET", keyOf(900), part, "EX", years);
     await this.call("QUEUE.PUSH", jobs, "delayed", "DELAY", years);
-    // One is dead, one is leased by nobody for half a day, one by a connection that ends.
+    // One task is dead, one has a half-day lease with no owner, and one is leased by a connection
+    // that closes.
     const { task, lease } = taskOf(await this.#client.call("QUEUE.POP", jobs));
     await this.call("QUEUE.NACK", jobs, task, lease);
     await this.post("/v1/queue.pop", "POST", "application/json", {
@@ -181,7 +185,7 @@ class Writer {
     await sleep(500);
   }
 
-  /** As many operations as there are between so many digests. */
+  /** Writes enough operations to span this many digests. */
   async digests(count: number): Promise<void> {
     const commands: Words[] = Array.from({ length: 8_192 }, () => ["DEL", keyOf(998)]);
     for (let sent = 0; sent < limits.digestEveryOperations * count; sent += commands.length)

@@ -1,11 +1,11 @@
 /**
- * `npm run test:long`: the long rounds, in order, all of them also when one fails, with a summary
- * at the end. It takes some hours.
+ * `npm run test:long`: runs the long rounds in order, even after a failure, and prints a summary
+ * at the end. It takes several hours.
  *
  *   npm run test:long                              all steps
  *   npm run test:long -- --only simulate,mutants   some steps
  *   npm run test:long -- --size 10                 a tenth, in percent of the rounds and seeds
- *   npm run test:long -- --seed 1766102400         the seeds of an earlier run, whose summary names it
+ *   npm run test:long -- --seed 1766102400         repeat an earlier run; its summary names the seed
  *   npm run test:long -- --list                    the names of the steps
  */
 import "./node-version.mjs";
@@ -13,7 +13,7 @@ import "./node-version.mjs";
 const { prepare, PrepareError } = await import("./prepare.mjs");
 const { execute, readSteps, secondsSince } = await import("./runs.mjs");
 
-/** `summary` finds the lines of its output that belong into the summary.
+/** `summary` matches the output lines that belong in the summary.
  * @typedef {import("./runs.mjs").Run & { summary: RegExp }} LongRun */
 
 // Every suite that a step runs inherits this: see test/round.ts.
@@ -21,7 +21,7 @@ process.env["TRUBA_TEST_ROUND"] = "long";
 
 const given = process.argv.slice(2);
 const size = numberBehind("--size", 100, 10_000) / 100;
-/** By the second: seeds that nobody has played. */
+/** Defaults to the current second, so that each run uses new seeds. */
 const seed = numberBehind("--seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
 
 const source = ["--import", "tsx", "--enable-source-maps"];
@@ -290,7 +290,7 @@ const steps = {
 
 const chosen = readSteps(given, Object.keys(steps));
 if (chosen.words.length > 0) {
-  console.error(`Not known: ${chosen.words.join(" ")}.`);
+  console.error(`Unknown argument: ${chosen.words.join(" ")}.`);
   process.exit(2);
 }
 const started = Date.now();
@@ -329,7 +329,7 @@ console.log(told.join("\n"));
 if (failed > 0) process.exitCode = 1;
 
 /**
- * Takes an option and its number out of the arguments.
+ * Removes a numeric option from the arguments and returns its value.
  * @param {string} option
  * @param {number} otherwise
  * @param {number} max

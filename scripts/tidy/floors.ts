@@ -1,6 +1,6 @@
 /**
- * The floors: which folder may import which. A file imports its own folder and lower floors;
- * nothing imports in a circle.
+ * Import layers ("floors"): a file may import its own directory and lower floors. Import cycles are
+ * forbidden.
  */
 import type { Finding, ImportOf, Source } from "./source.ts";
 
@@ -33,26 +33,29 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * Folders that load another one when it is asked for, by `import()`, and never before: the door of
- * the library is one file, without the servers.
+ * Directories that may load another one only lazily, by `import()`, so that the library's entry
+ * point stays one file without the servers.
  */
 const onDemand: Readonly<Record<string, string>> = { embedded: "server" };
 
 /**
- * src/index.ts and src/browser.ts, the users' doors, and simulator/ stand on the node; a door opens
- * to the database in the process, too.
+ * The entry points src/index.ts and src/browser.ts, and simulator/, rank above the node. An entry
+ * point may also import the embedded database.
  */
 const nodeFloor = 6;
 const doors = ["src/index.ts", "src/browser.ts"];
 const behindDoors = "embedded";
 
-/** The demo is an application: it imports the library by its door. */
+/** The demo is an application, so it imports the library only through its entry point. */
 const demo = /^src\/cli\/(demo\/|commands\/dev-demo\.ts$)/;
 
 /** Folders beside src/ that may import anything. */
 const free = ["test", "bench", "scripts"];
 
-/** Imports that climb, cross a floor, or leave src/. */
+/**
+ * Finds imports from a higher floor, from another directory on the same floor, or from outside
+ * src/.
+ */
 export function checkFloors(source: Source): Finding[] {
   const findings: Finding[] = [];
   const [place = "", folder = ""] = source.path.split("/");
@@ -80,7 +83,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
   }
   if (demo.test(from) && to === "src/index.ts") return undefined;
   const toFloor = floors[toFolder];
-  if (toFloor === undefined) return `nothing imports ${to}; import the file that has the thing`;
+  if (toFloor === undefined) return `${to} must not be imported; import the defining file`;
   if (fromPlace !== "src" || doors.includes(from)) {
     if (toFloor <= nodeFloor || (doors.includes(from) && toFolder === behindDoors))
       return undefined;
@@ -92,17 +95,17 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
     return `src/${fromFolder} may import ${only.join(", ")} only, not src/${toFolder}`;
   }
   if (onDemand[fromFolder] === toFolder && !isOnDemand)
-    return `src/${fromFolder} loads src/${toFolder} by import() only, when it is asked for`;
+    return `src/${fromFolder} loads src/${toFolder} only lazily, by import()`;
   const fromFloor = floors[fromFolder] ?? 0;
   if (toFloor < fromFloor) return undefined;
   const how = toFloor === fromFloor ? "the same floor" : `the higher floor ${toFloor}`;
   return (
     `src/${fromFolder} (floor ${fromFloor}) must not import src/${toFolder} on ${how}; ` +
-    `declare a port in src/${fromFolder}, or move the thing down`
+    `declare a port in src/${fromFolder}, or move the code to a lower floor`
   );
 }
 
-/** Circles of imports, type imports included; each is told once, with its whole way. */
+/** Finds import cycles, including type imports. Each is reported once, with its full path. */
 export function checkCycles(sources: readonly Source[]): Finding[] {
   const byPath = new Map(sources.map((source) => [source.path, source]));
   const findings: Finding[] = [];
@@ -127,6 +130,6 @@ export function checkCycles(sources: readonly Source[]): Finding[] {
 }
 
 function cycle(source: Source, closing: ImportOf, way: readonly string[]): Finding {
-  const text = `imports in a circle: ${way.join(" → ")}; move what both need into a file of its own`;
+  const text = `import cycle: ${way.join(" → ")}; move what both need into a file of its own`;
   return { path: source.path, line: closing.line, rule: "cycle", text };
 }

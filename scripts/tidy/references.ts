@@ -1,7 +1,7 @@
 /**
- * References to the project's pages: every page, heading, promise (`P1` to `P10`) and numbered
- * statement that code, tests and pages name is there. In code a heading is written as
- * `docs/inside/raft.md#invariants`, a promise or statement by its number alone.
+ * Checks that every page, heading, promise (`P1` to `P10`) and numbered statement cited by code,
+ * tests or docs exists. Code cites a heading as `docs/inside/raft.md#invariants`, and a promise or
+ * statement by its number alone.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -94,7 +94,7 @@ export class Pages {
     return text;
   }
 
-  /** As GitHub makes links of them, and named places within tables. */
+  /** The anchors that GitHub generates for headings, plus named anchors within tables. */
   headings(path: string): ReadonlySet<string> {
     const places = [...this.text(path).matchAll(/<a id="([^"]+)">/g)].map(([, id = ""]) => id);
     const titles = [...this.text(path).matchAll(/^#+ (.*)$/gm)].map(([, title = ""]) => title);

@@ -1,7 +1,7 @@
 /**
- * Access to the world: time, timers, randomness, files, the network, the process. Only the seams in
- * src/base and the surfaces on the upper floors have it, so that the simulator can run everything
- * else.
+ * Restricts access to the environment: time, timers, randomness, files, the network and the
+ * process. Only the seams in src/base and the outer layers may use it, so that the simulator can
+ * run everything else.
  */
 import { Visitor } from "oxc-parser";
 import type { Finding, Source } from "./source.ts";
@@ -91,11 +91,11 @@ const instead: Readonly<Record<Reach, string>> = {
   random: "take a Random (src/base/random.ts)",
   files: "take a FileSystem (src/base/files/file-system.ts)",
   network: "take a Network (src/base/network/network.ts)",
-  process: "pass the value in; only src/cli knows the process",
+  process: "pass the value in; only src/cli may use the process",
   console: "take a Logger (src/base/logger.ts)",
 };
 
-/** Uses of the world outside the seams. */
+/** Finds uses of the environment outside the seams. */
 export function checkSeams(source: Source): Finding[] {
   if (!source.path.startsWith("src/") && !source.path.startsWith("simulator/")) return [];
   const may = reachOf(source.path);
@@ -135,7 +135,7 @@ interface Use {
 function globalUses(source: Source): Use[] {
   const uses: Use[] = [];
   const names = new Map<number, { name: string; start: number }>();
-  // Names behind a dot and keys are not references: `clock.setTimeout`, `{ process: 1 }`.
+  // Property names and keys are not references: `clock.setTimeout`, `{ process: 1 }`.
   const notReferences = new Set<number>();
   const key = (node: { computed: boolean; key: { start: number } }): void => {
     if (!node.computed) notReferences.add(node.key.start);

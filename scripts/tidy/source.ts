@@ -6,10 +6,10 @@ import { posix } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment, Program } from "oxc-parser";
 
-/** Something that breaks the style. */
+/** A style violation. */
 export interface Finding {
   readonly path: string;
-  /** From 1. */
+  /** 1-based. */
   readonly line: number;
   readonly rule: string;
   /** The fault and its remedy. */
@@ -17,14 +17,14 @@ export interface Finding {
 }
 
 export interface ImportOf {
-  /** As written. */
+  /** The specifier as written in the source. */
   readonly specifier: string;
   /** The path inside the repository; `undefined` for a package or a part of Node. */
   readonly target: string | undefined;
   /** The imported names; `*` for all of them and for a default. */
   readonly names: readonly string[];
   readonly line: number;
-  /** By `import()`: loaded when it is asked for. */
+  /** True for a dynamic `import()`. */
   readonly onDemand: boolean;
 }
 
@@ -34,7 +34,7 @@ interface At {
 }
 
 export class Source {
-  /** From the repository's folder, with forward slashes. */
+  /** Relative to the repository root, with forward slashes. */
   readonly path: string;
   readonly text: string;
   readonly lines: readonly string[];

@@ -1,10 +1,10 @@
-/** Names, lengths, headers, and the parts of TypeScript that this repository does without. */
+/** Checks names, lengths, file headers, and the TypeScript features that this repository avoids. */
 import { posix } from "node:path";
 import { Visitor } from "oxc-parser";
 import type { Finding, Source } from "./source.ts";
 
 const fileMaxLines = 400;
-/** They own state, or are one table, that is worse apart than long. */
+/** Files that may be longer, because splitting their state or table would hurt readability. */
 const stateOwners: ReadonlySet<string> = new Set([
   "src/documents/document.ts",
   "src/documents/documents.ts",
@@ -16,13 +16,13 @@ const stateOwners: ReadonlySet<string> = new Set([
   "src/wal/wal.ts",
 ]);
 const stateOwnerMaxLines = 700;
-/** Without blank lines and lines that are comments only. */
+/** Excludes blank lines and comment-only lines. */
 export const functionMaxLines = 90;
 
 const kebabCase = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+)*$/;
 const emptyNames = ["utils", "util", "helpers", "helper", "common", "misc", "types"];
 
-/** Everything about one file that needs no other file. */
+/** Runs all checks that need only a single file. */
 export function checkStyle(source: Source): Finding[] {
   if (source.parseError !== undefined) {
     return [{ path: source.path, line: 1, rule: "syntax", text: source.parseError }];
@@ -45,11 +45,11 @@ function checkName(source: Source): Finding[] {
   for (const part of source.path.split("/")) {
     if (!kebabCase.test(part)) report(`"${part}" is not kebab-case; rename it`);
     const bare = part.replace(/\..*$/, "");
-    if (emptyNames.includes(bare)) report(`"${bare}" says nothing; name it after what it holds`);
+    if (emptyNames.includes(bare)) report(`"${bare}" is too vague; name it after what it holds`);
   }
   const index = posix.basename(source.path) === "index.ts" && source.path.startsWith("src/");
   if (index && source.path !== "src/index.ts") {
-    report("src/index.ts is the only door; import the files themselves");
+    report("only src/index.ts may be an index file; import the files directly");
   }
   return findings;
 }
@@ -86,7 +86,7 @@ function checkComments(source: Source): Finding[] {
       comment.value,
     )?.[0];
     if (silence !== undefined) {
-      findings.push(source.finding(comment, "comment", `${silence}: mend the cause instead`));
+      findings.push(source.finding(comment, "comment", `${silence}: fix the cause instead`));
     }
   }
   return findings;
@@ -110,7 +110,7 @@ function checkConstructs(source: Source): Finding[] {
   for (const node of source.program.body) {
     const declared = node.type === "ExportNamedDeclaration" ? node.declaration : node;
     if (declared?.type !== "VariableDeclaration" || declared.kind === "const") continue;
-    report(declared, `${declared.kind} of a module: state belongs to an object with an owner`);
+    report(declared, `${declared.kind} at module level: keep mutable state in an object`);
   }
   return findings;
 }
@@ -149,7 +149,7 @@ export function functionsOf(source: Source): { line: number; lines: number }[] {
   return found;
 }
 
-/** For each line whether it has more than blanks and comments. */
+/** For each line, whether it has anything besides whitespace and comments. */
 function codeLines(source: Source): boolean[] {
   let text = source.text;
   for (const { start, end } of source.comments) {

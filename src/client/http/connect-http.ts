@@ -34,7 +34,7 @@ const connectNames: NamesOf<HttpConnectOptions> = {
  * await db.queue("default").push("hello");
  * ```
  *
- * Rejects with TrubaError NOCONNECTION (no answer), NOAUTH or WRONGPASS (missing or wrong token),
+ * Rejects with TrubaError NOCONNECTION (no response), NOAUTH or WRONGPASS (missing or wrong token),
  * or BADVALUE (invalid URL). A consumer keeps one connection open for its stream.
  */
 export async function connect(
