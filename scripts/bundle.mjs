@@ -164,7 +164,6 @@ export async function bundle(root) {
   const { build } = require("esbuild");
   const manifest = require("../package.json");
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
-  /** @type {import("esbuild").BuildResult<{ metafile: true }>[]} */
   const results = await Promise.all(
     builds(external).map((options) =>
       build({
@@ -182,6 +181,6 @@ export async function bundle(root) {
   );
   listBundledPackages(
     root,
-    results.flatMap(({ metafile }) => Object.keys(metafile.inputs)),
+    results.flatMap(({ metafile }) => Object.keys(metafile?.inputs ?? {})),
   );
 }

@@ -1,10 +1,12 @@
-/** Certificates made by openssl: a trusted authority, a stranger, and some that they signed. */
+/**
+ * Certificates made by openssl: a trusted authority, an untrusted one, and some that they signed.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Why there can be no certificates, or false. */
+/** The reason to skip tests that need certificates, or false. */
 export const noOpenssl: string | false =
   spawnSync("openssl", ["version"]).status === 0 ? false : "not installed: openssl";
 
@@ -22,7 +24,7 @@ const curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-no
 export class Certificates implements Disposable {
   readonly directory = mkdtempSync(join(tmpdir(), "truba-certificates-"));
   readonly authority = this.#authority("authority");
-  /** Nothing below it may be trusted. */
+  /** An authority whose certificates must not be trusted. */
   readonly stranger = this.#authority("stranger");
   /** For `localhost` and 127.0.0.1. */
   readonly server = this.#signed("server", this.authority);
@@ -34,7 +36,7 @@ export class Certificates implements Disposable {
     return this.#signed("expired", this.authority, -1);
   }
 
-  /** A file of this text among the certificates. */
+  /** Writes a file with this text into the certificates' directory. */
   file(name: string, text: string): string {
     const path = join(this.directory, name);
     writeFileSync(path, text);

@@ -1,6 +1,4 @@
-/**
- * docs/reference/configuration.md shows every option once, in a file that is taken as it stands.
- */
+/** The example file in docs/reference/configuration.md is valid, and shows every option once. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
@@ -10,11 +8,11 @@ import { load } from "./cli/config/configuration-fixture.ts";
 
 const page = readFileSync(new URL("../docs/reference/configuration.md", import.meta.url), "utf8");
 const file = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? "";
-/** What it names is not on this machine. */
+/** The files that the example names do not exist on this machine. */
 const withoutFiles = file.replaceAll(/^ *(tls-[\w-]+|peer-token-file): .*$/gm, "");
 
 suite("docs/reference/configuration.md", () => {
-  test("the whole truba.yaml is taken, and only its files are missing", () => {
+  test("the example truba.yaml is valid apart from its missing files", () => {
     const missing = load({ file }).problems.map(({ text }) => text);
     assert.deepEqual(missing, [
       "/etc/truba/node.crt does not exist",
@@ -26,7 +24,7 @@ suite("docs/reference/configuration.md", () => {
     assert.deepEqual(load({ file: withoutFiles }).problems, []);
   });
 
-  test("it has every option of the table, at its default where there is one", () => {
+  test("the example has every option, with its default if it has one", () => {
     const shown = load({ file });
     const { values } = load({ file: withoutFiles });
     const defaults = load({}).values;
@@ -38,7 +36,7 @@ suite("docs/reference/configuration.md", () => {
     }
   });
 
-  test("its kind of sessions has the defaults", () => {
+  test("the example's session kind shows the defaults", () => {
     const [kind] = load({ file: withoutFiles }).sections.sessions ?? [];
     assert.deepEqual(kind, { ...kindDefaults, name: "checkout", number: 1 });
   });

@@ -1,12 +1,8 @@
-/**
- * Plays both tables of docs/reference/queues-and-sessions.md, and finds the tests of its
- * guarantees.
- */
+/** Checks the state tables of docs/reference/queues-and-sessions.md against the machines. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { titlesOf } from "../scripts/tidy/references.ts";
 import { must } from "../src/base/assert.ts";
 import type { Outcome } from "../src/machines/outcome.ts";
 import { kindsOperation } from "../src/machines/sessions/session-operation.ts";
@@ -25,7 +21,7 @@ import {
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "reference", "queues-and-sessions.md"), "utf8");
 
-/** The cells of the first table behind a heading, its head first. */
+/** The cells of the first table after a heading, starting with its header row. */
 function tableBehind(heading: string): readonly (readonly string[])[] {
   const from = page.indexOf(`\n${heading}\n`);
   assert.ok(from >= 0, `the page has no heading ${heading}`);
@@ -40,7 +36,9 @@ function tableBehind(heading: string): readonly (readonly string[])[] {
   return rows.filter((row) => row[0] !== "---");
 }
 
-/** Plays the row's event in the column's state. Page and test must have the same cells. */
+/**
+ * Applies each row's event in each column's state. The page and the test must have the same cells.
+ */
 function play(
   heading: string,
   known: { states: readonly string[]; events: readonly string[] },
@@ -60,7 +58,7 @@ function play(
     }
 }
 
-// Of three times of a task or session one is short, that of the event; the others do not come.
+// Only the timeout that the event is about is short. The other two never expire.
 const shortMs = 10_000;
 const longMs = 3_600_000;
 
@@ -151,7 +149,7 @@ interface SessionStory {
 const usedUp = "active, repeats used up";
 const sessionStates = ["gone", "active", usedUp, "stored", "dead"];
 
-/** A session of alice in a state of the table, with the last epoch that she had of it. */
+/** A session that alice opened, in a state of the table, with her last epoch. */
 function sessionThatIs(state: string, event: string): SessionStory {
   const silenceMs = event === "its owner is silent for too long" ? shortMs : longMs;
   const replica = new SessionReplica({ kinds: [kind("k", { maxRepeats: 1, silenceMs })] });
@@ -210,7 +208,7 @@ const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | 
   "its kind is closed": ({ replica }) => void replica.apply(kindsOperation([], 1)),
 };
 
-/** The code of a refusal, which must have changed nothing, or the state that the event led to. */
+/** The error code of a rejected event, which must have changed nothing, or the resulting state. */
 function answerOf(
   outcome: Outcome | void,
   digests: { readonly before: number; readonly after: number },
@@ -222,7 +220,7 @@ function answerOf(
 }
 
 suite("docs/reference/queues-and-sessions.md", () => {
-  test("every cell of a task's life is as the page says", () => {
+  test("Q2: tasks follow every transition of the page's state table", () => {
     const known = { states: taskStates, events: Object.keys(taskEvents) };
     play("### Life of a task", known, (event, state) => {
       const story = taskThatIs(state, event);
@@ -233,7 +231,7 @@ suite("docs/reference/queues-and-sessions.md", () => {
     });
   });
 
-  test("every cell of a session's life is as the page says", () => {
+  test("S2: sessions follow every transition of the page's state table", () => {
     const known = { states: sessionStates, events: Object.keys(sessionEvents) };
     play("### Life of a session", known, (event, state) => {
       const story = sessionThatIs(state, event);
@@ -242,31 +240,5 @@ suite("docs/reference/queues-and-sessions.md", () => {
       const after = story.replica.state.digest;
       return answerOf(outcome, { before, after }, sessionState(story));
     });
-  });
-
-  const tests = tableBehind("## Tests").slice(1);
-
-  test("every guarantee names its tests, and no other is named", () => {
-    const [prose = ""] = page.split("\n## Tests\n");
-    const mentions = prose.matchAll(/\*\*([QS]\d+)\*\*/g);
-    const numbers = [...new Set([...mentions].map(([, number = ""]) => number))];
-    const named = [...new Set(tests.map(([number = ""]) => number))];
-    assert.deepEqual(numbers, named, "in the order of the page");
-    for (const letter of ["Q", "S"]) {
-      const own = named.filter((number) => number.startsWith(letter));
-      assert.deepEqual(
-        own,
-        own.map((_, i) => `${letter}${i + 1}`),
-        "without gaps",
-      );
-    }
-  });
-
-  test("the tests that it names are there", () => {
-    const missing = tests.filter(
-      ([, file = "", title = ""]) =>
-        !titlesOf(readFileSync(join(root, file.replaceAll("`", "")), "utf8")).includes(title),
-    );
-    assert.deepEqual(missing, []);
   });
 });

@@ -48,7 +48,7 @@ suite("the reference pages", () => {
   });
 
   for (const { path, source, table } of documents) {
-    test(`${path} is what ${source} makes`, async () => {
+    test(`${path} is up to date with ${source}`, async () => {
       const page = read(path);
       assert.equal(
         withTable(page, await table(read(source))),
@@ -72,14 +72,14 @@ suite("the reference pages", () => {
     );
   });
 
-  test("every limit and every error says what it means", () => {
+  test("every limit and every error has a description", () => {
     const silent = [...rows("docs/reference/errors.md"), ...rows("docs/reference/limits.md")]
       .filter((cells) => (cells.at(-1) ?? "").length < 8)
       .map(([name]) => name);
     assert.deepEqual(silent, [], "give each a doc comment in its source, then npm run docs");
   });
 
-  test("a table replaces what stands between the markers and nothing else", () => {
+  test("regenerating a table replaces only the text between the markers", () => {
     const page = withTable(read("docs/reference/errors.md"), "first");
     assert.equal(withTable(page, "second"), page.replace("first", "second"));
     assert.throws(() => withTable("no markers", "x"), /has no/);

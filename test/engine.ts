@@ -1,6 +1,6 @@
 /**
- * The engine of the library's suites and acceptance tests: the own log, or the PostgreSQL that
- * TRUBA_TEST_LOG names. A test with a clock of its own always runs on the own log.
+ * The engine that the library's suites run on: the built-in log, or the PostgreSQL that
+ * TRUBA_TEST_LOG names. A test with its own clock always runs on the built-in log.
  */
 import type { EmbeddedTruba } from "../src/embedded/embedded-truba.ts";
 import { silentLogger } from "../src/base/logger.ts";

@@ -1,6 +1,6 @@
-/** Other code in the place of a method of the product, for as long as a test wants it. */
+/** Temporarily replaces a method of the product. */
 
-/** Puts something else in the place of a method; returns how to undo it. */
+/** Replaces a method, and returns a function that restores it. */
 export function mutate<T extends object, K extends keyof T>(
   owner: T,
   name: K,

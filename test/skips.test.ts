@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { skipIn, skipReport } from "../scripts/skips.mjs";
 
 suite("skipped suites", () => {
-  test("are recognized in the output of this version of Node", () => {
+  test("recognizes skips in the test reporter's output", () => {
     const program = `import { suite, test } from "node:test";
       suite("a", { skip: "not installed: nc" }, () => test("inner", () => {}));
       suite("b", () => test("c # d", (t) => t.skip("no registry")));
@@ -29,7 +29,7 @@ suite("skipped suites", () => {
     });
   });
 
-  test("are listed by name, and fail the run only with CI=true, and only for a missing program", () => {
+  test("lists skips by name, and fails the run only for a missing program with CI=true", () => {
     const needsRoot = { name: "b", reason: "needs root" };
     const reason = "not installed: nc";
     const skips = [{ name: "a", reason }, needsRoot, { name: "c", reason }];

@@ -15,7 +15,7 @@ const path = join(import.meta.dirname, "stored", "histories-1.json");
 
 suite("a stored history of format 1 (P10)", () => {
   for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
-    test(`of the run "${shown.id}" leads to the same end, and repeats no effect`, async () => {
+    test(`replays the run "${shown.id}" to the same result, and repeats no effect`, async () => {
       await using opened = await sampleWorld();
       const { world, db } = opened;
       const { id } = shown;

@@ -1,4 +1,4 @@
-/** P10: the stored data of each release (scripts/store-sample.ts) opens whole and as it was. */
+/** P10: the stored data of each release (scripts/store-sample.ts) opens complete and unchanged. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -21,7 +21,7 @@ import { storeOf } from "./postgres/instances.ts";
 import { PostgresServer, noPostgres } from "./postgres/postgres-server.ts";
 import { Client, textOf } from "./processes/fixtures/client.ts";
 
-/** Commands sent in one piece, and the answer to the last. */
+/** Commands that were sent in one pipeline, and the reply to the last one. */
 interface Said {
   readonly send: readonly (readonly string[])[];
   readonly answer: string;
@@ -66,7 +66,7 @@ const payment = session("payment", {
 type Task = (node: TestNode) => Promise<void>;
 type Start = (options: TestNodeOptions) => Promise<TestNode>;
 
-/** Opens a sample, whose name ends with its kind, at a time of its own. */
+/** Opens a sample with the clock set to a given time. The sample's name ends with its kind. */
 async function withStored(name: string, atMs: number, task: Task): Promise<void> {
   using _ = keepAlive();
   const wallOffsetMs = atMs - Date.now();
@@ -88,7 +88,7 @@ async function restoredFiles(name: string, clock: ProcessClock): Promise<MemoryF
   return files;
 }
 
-/** The nodes keep the addresses in their roster; the network leads those to today's ports. */
+/** The nodes keep the addresses in their roster; the network maps those to the current ports. */
 async function withCluster(name: string, start: Start, task: Task): Promise<void> {
   const ports = new Map<number, number>();
   const sockets = new NodeNetwork();
@@ -142,10 +142,10 @@ function ownOf({ node }: TestNode): Address {
 
 const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
 
-/** Epochs of taken sessions are numbers of operations, which whoever reads brings about. */
+/** A taken session's epoch is an operation number, which depends on the reader's own operations. */
 const withoutEpoch = (text: string): string => text.replaceAll(/ epoch \d+ kind/g, " kind");
 
-/** The one error of the samples, which had no advice when they were made. */
+/** The samples' only error message, which has gained a remedy since they were stored. */
 const asToday = (answer: string): string =>
   answer.replace(/^(-NOQUEUE there is no queue "[^"]*")$/, "$1; QUEUE.CREATE makes one");
 
@@ -165,7 +165,7 @@ for (const name of readdirSync(folder).filter((each) => !each.endsWith(".json"))
   const skip = name.endsWith("-postgres") && noPostgres;
 
   suite(`the stored data of ${name} (P10)`, { skip }, () => {
-    test("everything in it is found, and its digests are those of the log", () =>
+    test("contains all stored data, with digests that match the log", () =>
       withStored(name, atMs, async (node) => {
         await expectSaid(node, reads);
         const notes = `${await node.httpUrl()}/v1/documents/notes`;
@@ -177,7 +177,7 @@ for (const name of readdirSync(folder).filter((each) => !each.endsWith(".json"))
         assert.deepEqual(await (await fetch(`${notes}?at=2`)).json(), { first: 2 });
       }));
 
-    test("its request ids are known until ten minutes are over, with the same answers", () =>
+    test("remembers its request ids and their responses for ten minutes", () =>
       withStored(name, atMs + limits.onceWindowMs / 2, async (node) => {
         await expectSaid(node, repeats);
         await expectSaid(node, reads);

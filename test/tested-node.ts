@@ -29,7 +29,7 @@ export interface GatewayChoice {
   readonly gateway?: boolean | undefined;
 }
 
-/** So long that no replica moves to the gateway. */
+/** Long enough that no replica moves to the gateway. */
 const neverMs = 10 * 365 * 24 * 3_600_000;
 const startMaxMs = 20_000;
 

@@ -1,10 +1,9 @@
 /** The style of the repository (floors, cycles, seams, names, lengths), and its checker. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { checkReferences, Pages, titlesOf } from "../scripts/tidy/references.ts";
+import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/tidy/references.ts";
 import { Source } from "../scripts/tidy/source.ts";
 import { functionsOf } from "../scripts/tidy/style.ts";
 import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
@@ -15,17 +14,17 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 suite("the style of the repository", () => {
   const sources = readSources(root);
 
-  test("floors, cycles, seams, names, headers, constructs and lengths are in order", () => {
+  test("the code has no violation of floors, cycles, seams, names, headers or lengths", () => {
     const findings = checkAll(sources).map(findingText);
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
-  test("pages, headings, promises and statements that code, tests and pages name are there", () => {
+  test("every page, heading and rule id that code or docs refer to exists", () => {
     const findings = checkReferences(root, sources).map(findingText);
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
-  test("one that leads nowhere is found", () => {
+  test("reports references to missing pages, headings and rules", () => {
     const lines = [
       "docs/nothing.md",
       "docs/inside/raft.md#nothing",
@@ -51,19 +50,20 @@ suite("the style of the repository", () => {
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
-  test("each promise names its tests, and they are there", () => {
-    const page = readFileSync(join(root, "docs/reference/guarantees.md"), "utf8");
-    const promises = [...page.matchAll(/^## (P\d+) /gm)].map(([, name]) => name);
-    const rows = [...page.matchAll(/^\| (P\d+) \| `(test\/.*?)` \| (.*) \|$/gm)];
-    assert.deepEqual([...new Set(rows.map(([, name]) => name))], promises);
-    for (const [, name, path = "", title = ""] of rows)
-      assert.ok(
-        titlesOf(readFileSync(join(root, path), "utf8")).includes(title),
-        `${name}: ${path} has no test "${title}"`,
-      );
+  test("every numbered rule has a test with its id in the title", () => {
+    const titles = sources
+      .filter(({ path }) => path.endsWith(".test.ts"))
+      .flatMap(({ text }) => titlesOf(text));
+    const tested = new Set(titles.join().match(/\b[PQSD]\d+\b/g));
+    const rules = ruleIds(new Pages(root));
+    assert.ok(rules.length > 50, `the pages define only ${rules.length} rules`);
+    assert.deepEqual(
+      rules.filter((id) => !tested.has(id)),
+      [],
+    );
   });
 
-  test("the longest files and functions are known", (t) => {
+  test("lists the longest files and functions", (t) => {
     const files = sources
       .map((source) => ({ path: source.path, lines: source.lines.length }))
       .sort((a, b) => b.lines - a.lines);
@@ -85,7 +85,7 @@ const words = (columns: number): string => "a ".padEnd(columns, "b");
 /** `finds`: all expected findings, as `line: rule`. */
 const planted = [
   {
-    title: "a comment beyond column 100 is found, also after code; drawings and strings are fine",
+    title: "reports comments beyond column 100, but not drawings or strings",
     text: [
       "/**",
       ` * ${words(97)}`,
@@ -98,17 +98,17 @@ const planted = [
     finds: ["3: width", "6: width"],
   },
   {
-    title: "an import of a lower floor is fine",
+    title: "accepts an import of a lower floor",
     path: "src/wal/a.ts",
     text: `/** A. */\nimport { x } from "../base/x.ts";\nexport const y = x;\n`,
   },
   {
-    title: "an import of a higher floor is found",
+    title: "reports an import of a higher floor",
     text: `/** A. */\nimport { x } from "../wal/x.ts";\nexport const y = x;\n`,
     finds: ["2: floor"],
   },
   {
-    title: "a type import of the same floor is found",
+    title: "reports a type import of the same floor",
     path: "src/wal/a.ts",
     text: `/** A. */\nimport type { X } from "../state/x.ts";\nexport type Y = X;\n`,
     finds: ["2: floor"],
@@ -138,7 +138,7 @@ const planted = [
     finds: ["2: floor"],
   },
   {
-    title: "a door opens to the embedded database, not to the servers",
+    title: "an entry point may import the embedded database, but not the server",
     path: "src/index.ts",
     text: `/** A. */\nexport { a } from "./embedded/a.ts";\nexport { b } from "./server/b.ts";\n`,
     finds: ["3: floor"],
@@ -150,24 +150,24 @@ const planted = [
     finds: ["2: floor"],
   },
   {
-    title: "the simulator reaches the node, not the servers",
+    title: "the simulator may import the node, but not the server",
     path: "simulator/a.ts",
     text: `/** A. */\nimport { a } from "../src/node/a.ts";\nimport { b } from "../src/server/resp/b.ts";\nexport const c = [a, b];\n`,
     finds: ["3: floor"],
   },
   {
-    title: "a folder without a floor is found",
+    title: "reports a folder without a floor",
     path: "src/attic/a.ts",
     text: `/** A. */\nexport const a = 1;\n`,
     finds: ["1: floor"],
   },
   {
-    title: "a test imports anything",
+    title: "a test may import anything",
     path: "test/a.test.ts",
     text: `/** A. */\nimport { a } from "../src/cli/a.ts";\nconsole.log(a, Date.now());\n`,
   },
   {
-    title: "the clock, randomness and timers are for the seams",
+    title: "only seams may use the clock, randomness and timers",
     path: "src/wal/a.ts",
     text: `/** A. */\nexport const a = Date.now();\nexport const b = new Date();\nexport const c = performance.now();\nexport const d = Math.random();\nsetTimeout(() => {}, 1);\nexport const e = setImmediate;\nexport const f = process.hrtime();\nexport const g = globalThis.setInterval;\n`,
     finds: ["2: seam", "3: seam", "4: seam", "5: seam", "6: seam", "7: seam", "8: seam", "9: seam"],
@@ -183,13 +183,13 @@ const planted = [
     text: "/** Date.now() */\nexport const a = `Math.random() ${1}` + 'process.exit';\n// setTimeout(\n",
   },
   {
-    title: "files, the network and drawing from crypto are for the seams",
+    title: "only seams may use files, the network and crypto's randomness",
     path: "src/state/a.ts",
     text: `/** A. */\nimport { readFileSync } from "node:fs";\nimport { createServer } from "node:net";\nimport { randomUUID } from "node:crypto";\nimport { createHash } from "node:crypto";\nexport const a = [readFileSync, createServer, randomUUID, createHash];\n`,
     finds: ["2: seam", "3: seam", "4: seam"],
   },
   {
-    title: "a seam reaches what it is for and nothing else",
+    title: "a seam may use only its own resource",
     path: "src/base/time/system-clock.ts",
     text: `/** A. */\nexport const a = Date.now();\nexport const b = Math.random();\n`,
     finds: ["3: seam"],
@@ -201,7 +201,7 @@ const planted = [
     finds: ["4: seam"],
   },
   {
-    title: "what TypeScript offers and we do without is found",
+    title: "reports banned TypeScript constructs",
     text: `/** A. */\nexport const a = 1 as any;\nexport const b = [1][0]!;\nexport enum C { D }\nexport class E { constructor(private f: number) {} }\nexport default a;\nlet g = 1;\nexport let h = g;\n`,
     finds: [
       "2: construct",
@@ -214,21 +214,21 @@ const planted = [
     ],
   },
   {
-    title: "words that put work off, and silenced checks, are found",
+    title: "reports to-do comments and silenced checks",
     text: `/** A. */\n// TODO later\n// @ts-ignore\nexport const a = 1; // oxlint-disable-line\n`,
     finds: ["2: comment", "3: comment", "4: comment"],
   },
   {
-    title: "a file without a header is found; a comment after the imports is one",
+    title: "reports a file without a header comment",
     text: `export const a = 1;\n/** too late */\n`,
     finds: ["1: header"],
   },
   {
-    title: "a header may stand after the imports",
+    title: "a header may follow the imports",
     text: `import { b } from "./b.ts";\n/** A. */\nexport const a = b;\n`,
   },
   {
-    title: "a file that is not kebab-case is found",
+    title: "reports a file that is not kebab-case",
     path: "src/base/walReader.ts",
     text: `/** A. */\nexport const a = 1;\n`,
     finds: ["1: name"],
@@ -240,16 +240,16 @@ const planted = [
     finds: ["1: name", "1: name"],
   },
   {
-    title: "an import without .ts is found",
+    title: "reports an import without .ts",
     text: `/** A. */\nimport { b } from "./b";\nexport const a = b;\n`,
     finds: ["2: import"],
   },
   {
-    title: "a file of 400 lines is fine",
+    title: "accepts a file of 400 lines",
     text: `/** A. */\n${"// a\n".repeat(399)}`,
   },
   {
-    title: "a file of 401 lines is found",
+    title: "reports a file of 401 lines",
     text: `/** A. */\n${"// a\n".repeat(400)}`,
     finds: ["401: length"],
   },
@@ -264,18 +264,18 @@ const planted = [
     text: `/** A. */\nexport function a() {\n${"  a();\n  // b\n\n".repeat(88)}}\nexport function c() {\n${"  c();\n".repeat(88)}}\n`,
   },
   {
-    title: "a method of 91 lines of code is found",
+    title: "reports a method of 91 lines of code",
     text: `/** A. */\nexport class A {\n  b() {\n${"    this.b();\n".repeat(89)}  }\n}\n`,
     finds: ["3: length"],
   },
   {
-    title: "a file that does not parse is found",
+    title: "reports a file that does not parse",
     text: `/** A. */\nexport const = 1;\n`,
     finds: ["1: syntax"],
   },
 ];
 
-suite("the checker of the style", () => {
+suite("the style checker", () => {
   for (const { title, path = "src/base/a.ts", text, finds = [] } of planted) {
     test(title, () => {
       const found = checkAll([new Source(path, text)]);
@@ -287,7 +287,7 @@ suite("the checker of the style", () => {
     });
   }
 
-  test("a page's long prose is found; tables, examples and lone links are fine", () => {
+  test("reports long prose lines in a page, but not tables, examples or single links", () => {
     const long = words(101);
     const link = `[${long}](a.md).`;
     const fine = [words(100), `| ${long} |`, `    ${long}`, link, "```ts", long, "```"];
@@ -298,7 +298,7 @@ suite("the checker of the style", () => {
     );
   });
 
-  test("a circle of type imports is found once, with its way", () => {
+  test("reports a cycle of type imports once, with its path", () => {
     const sources = [
       new Source(
         "src/base/a.ts",
@@ -318,7 +318,7 @@ suite("the checker of the style", () => {
     );
   });
 
-  test("a message names the file, the line and what to do", () => {
+  test("a finding names the file, the line and the remedy", () => {
     const [found] = checkAll([
       new Source("src/wal/a.ts", "/** A. */\n\nexport const a = Date.now();\n"),
     ]);

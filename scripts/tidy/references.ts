@@ -21,11 +21,7 @@ const definitions = [
 /** Checks the references of sources and pages in `root`. */
 export function checkReferences(root: string, sources: readonly Source[]): Finding[] {
   const pages = new Pages(root);
-  const known = new Set(
-    definitions.flatMap(({ page, defined }) =>
-      [...pages.text(page).matchAll(defined)].map(([, name = ""]) => name),
-    ),
-  );
+  const known = new Set(ruleIds(pages));
   return [...sources, ...pages.all()]
     .filter(({ path }) => !path.startsWith("scripts/tidy/") && path !== "test/tidy.test.ts")
     .flatMap((text) =>
@@ -38,6 +34,14 @@ export function checkReferences(root: string, sources: readonly Source[]): Findi
         })),
       ),
     );
+}
+
+/** The ids of all numbered rules that the pages define. */
+export function ruleIds(pages: Pages): readonly string[] {
+  const ids = definitions.flatMap(({ page, defined }) =>
+    [...pages.text(page).matchAll(defined)].map(([, id = ""]) => id),
+  );
+  return [...new Set(ids)];
 }
 
 function problemsOf(
@@ -122,9 +126,8 @@ export class Pages {
   }
 }
 
-/** The test titles in a file's source, with an ellipsis for each interpolation. */
+/** The titles of the tests and suites in a file's source. */
 export function titlesOf(source: string): readonly string[] {
-  return [...source.matchAll(/\btest\(\s*(["`])(.*?)\1\s*,/gs)].map(([, , title = ""]) =>
-    title.replaceAll(/\$\{[^}]*\}/g, "…"),
-  );
+  const calls = source.matchAll(/\b(?:test|suite)\(\s*(["'`])(.*?)\1\s*,/gs);
+  return [...calls].map(([, , title = ""]) => title);
 }

@@ -26,7 +26,7 @@ async function start() {
   return { client, port, log: () => readFileSync(path), [Symbol.asyncDispose]: stop };
 }
 
-/** Sends `text` from a thread of its own, and counts up `seen[0]` when the first answer arrives. */
+/** Sends `text` from a separate thread, and increments `seen[0]` when the first reply arrives. */
 const OUTSIDE_CLIENT = `
   const { workerData: { port, text, seen } } = require("node:worker_threads");
   const socket = require("node:net").connect(port, "127.0.0.1", () => socket.write(text));
@@ -47,7 +47,7 @@ class WatchedLog extends Log {
   }
 }
 
-/** The commands of all batches in the log, each checksum checked. */
+/** The commands of all batches in the log, with their checksums verified. */
 function replay(log: Buffer): string[] {
   const batches: string[] = [];
   for (let at = 0; at + BATCH_HEADER_BYTES <= log.length;) {
@@ -62,8 +62,8 @@ function replay(log: Buffer): string[] {
   return batches;
 }
 
-suite("the bare server, the floor of the benchmark", () => {
-  test("a pipeline is answered in order, a GET behind its SET too", async () => {
+suite("the bare server that is the benchmark's baseline", () => {
+  test("replies to a pipeline in order, including a GET after its SET", async () => {
     await using bare = await start();
     const text =
       command("SET", "k", "v\xff\r\n") +
@@ -73,7 +73,7 @@ suite("the bare server, the floor of the benchmark", () => {
     assert.deepEqual(await bare.client.pipeline(text, 4), ["OK", "v\xff\r\n", "PONG", null]);
   });
 
-  test("when a SET is answered its command is in the log, and nothing but the SETs is", async () => {
+  test("logs a SET before it replies, and logs no other command", async () => {
     await using bare = await start();
     const first = command("SET", "a", "1");
     const second = command("set", "b", "2");
@@ -84,7 +84,7 @@ suite("the bare server, the floor of the benchmark", () => {
     assert.deepEqual(replay(bare.log()), [first + second + third, command("SET", "a", "4")]);
   });
 
-  test("no answer to a SET, nor to a GET behind it, leaves before the commit", async () => {
+  test("sends no reply to a SET or a later GET before the commit", async () => {
     using folder = new TemporaryDirectory();
     const log = new WatchedLog(join(folder.path, "wal"), LOG_BYTES);
     const server = new BareServer(log);
@@ -130,7 +130,7 @@ suite("the bare server, the floor of the benchmark", () => {
     assert.deepEqual(await replies, ["OK", "value"]);
   });
 
-  test("a full log starts over at its front and the answers stay right", async () => {
+  test("wraps around a full log, and still replies correctly", async () => {
     await using bare = await start();
     const value = "x".repeat(1000);
     for (let i = 0; i < 200; i++)
@@ -140,7 +140,7 @@ suite("the bare server, the floor of the benchmark", () => {
     assert.equal(bare.log().length, LOG_BYTES);
   });
 
-  test("bytes that are no RESP end the connection with an error, after the answers due before them", async () => {
+  test("replies to earlier commands, then closes the connection on invalid RESP", async () => {
     await using bare = await start();
     const replies = await bare.client.pipeline(
       `${command("SET", "a", "1")}GET / HTTP/1.1\r\n\r\n`,
@@ -154,7 +154,7 @@ suite("the bare server, the floor of the benchmark", () => {
     next.close();
   });
 
-  test("CONFIG GET answers what redis-benchmark asks, unknown commands get an error", async () => {
+  test("answers redis-benchmark's CONFIG GET, and rejects unknown commands", async () => {
     await using bare = await start();
     assert.deepEqual(await bare.client.ask("CONFIG", "GET", "save"), ["save", ""]);
     assert.ok((await bare.client.ask("FLUSHALL")) instanceof ReplyError);

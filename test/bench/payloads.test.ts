@@ -1,4 +1,4 @@
-/** The table, the chart and the timeline of bench/payloads.ts, from turns that are made up. */
+/** Tests the table, chart and timeline of bench/payloads.ts with invented samples. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { payloadsChart } from "../../bench/payloads/chart.ts";
@@ -25,7 +25,7 @@ function cellsOf(row: Partial<Row>, turns: PartResult["turns"]): string[] {
 suite("the payload benchmark", () => {
   const turns = { truba: turnsOf(100, 900, 400), redis: turnsOf(200, 1_000, 400) };
 
-  test("a ratio is the median of the rounds' ratios, and meets its target or not", () => {
+  test("reports the median of the rounds' ratios, and whether it meets the target", () => {
     assert.deepEqual(cellsOf({ target: { atLeast: 0.9 } }, turns), [
       "400/s",
       "400/s, redis",

@@ -69,8 +69,8 @@ function bothMemories(trubaMegabytes: number): QueueMemoryResult[] {
 
 const silent = (): void => {};
 
-suite("cells of the benchmark of queues", () => {
-  test("every target names a cell that is run, by both that it compares", () => {
+suite("the queue benchmark's cells", () => {
+  test("every target names a cell that both compared systems run", () => {
     const cells = queueCells();
     const brokersOf = (name: string): readonly BrokerName[] | undefined =>
       cells.find((cell) => cell.name === name)?.brokers;
@@ -83,14 +83,14 @@ suite("cells of the benchmark of queues", () => {
     assert.ok(brokersOf(SESSIONS_TARGET.cell)?.includes("truba"));
   });
 
-  test("records are not measured against brokers, nor the other way round", () => {
+  test("brokers run only queue cells, and record stores only record cells", () => {
     assert.throws(() => chooseServers("rabbitmq", STORES, silent), /no server "rabbitmq"/);
     assert.throws(() => chooseServers("truba,bare", BROKERS, silent), /no server "bare"/);
   });
 });
 
-suite("the load of the benchmark of queues", () => {
-  test("no more than the width is in flight, and each thing is done once", async () => {
+suite("the queue benchmark's load generator", () => {
+  test("keeps at most the given number of calls in flight, and makes each call once", async () => {
     const seen: number[] = [];
     let now = 0;
     let most = 0;
@@ -107,7 +107,7 @@ suite("the load of the benchmark of queues", () => {
     );
   });
 
-  test("bulks cover the count without a gap, the last one smaller", async () => {
+  test("splits a count into batches without gaps, with a smaller last batch", async () => {
     const bulks: [number, number][] = [];
     await bulksInFlight(2 * BULK + 1, async (from, size) => bulks.push([from, size]));
     assert.deepEqual(bulks, [
@@ -117,20 +117,20 @@ suite("the load of the benchmark of queues", () => {
     ]);
   });
 
-  test("a failure ends the load", async () => {
+  test("stops at the first failure", async () => {
     const failing = inFlight(10, 2, async (index) => {
       if (index === 3) throw new Error("lost");
     });
     await assert.rejects(failing, /lost/);
   });
 
-  test("payloads have their length in bytes", () => {
+  test("generates payloads of the requested length", () => {
     for (const bytes of [1, 100, 128]) assert.equal(Buffer.byteLength(payloadText(bytes)), bytes);
   });
 });
 
-suite("replies of beanstalkd", () => {
-  test("they are decoded however the bytes are cut, bodies with line ends too", () => {
+suite("the beanstalkd reply decoder", () => {
+  test("decodes replies split at any byte, including bodies with line breaks", () => {
     const bytes = Buffer.from(
       "USING bench\r\nINSERTED 12\r\nRESERVED 12 6\r\na\r\nb\r\n\r\nDELETED\r\nOK 0\r\n\r\n",
     );
@@ -157,19 +157,19 @@ suite("replies of beanstalkd", () => {
   });
 });
 
-suite("verdicts on queues", () => {
-  test("what was not measured is said to be so", () => {
+suite("the queue benchmark's verdicts", () => {
+  test("reports a target as not measured when its cell did not run", () => {
     for (const { verdict } of findings(nothing, QUEUE_TARGETS))
       assert.equal(verdict, "not measured");
   });
 
-  test("sessions are held against a third of the pushes, quiet rounds only", () => {
+  test("compares sessions with a third of the push rate, in quiet rounds only", () => {
     assert.equal(sessionsVerdict(run(33), run(1, 31)), "met");
     assert.equal(sessionsVerdict(run(32.9)), "missed");
     assert.equal(sessionsVerdict(run(99_000, 31)), "disturbed");
   });
 
-  test("a push into a deep queue may cost half as much again, and the queue must be deep", () => {
+  test("allows a push into a deep queue to cost 1.5 times as much, and requires that depth", () => {
     const { waiting, atMost } = DEPTH_TARGET;
     assert.equal(depthVerdict(atMost, waiting), "met");
     assert.equal(depthVerdict(atMost + 0.01, waiting), "missed");
@@ -177,7 +177,7 @@ suite("verdicts on queues", () => {
     assert.equal(depthVerdict(1, waiting - 1), "not measured");
   });
 
-  test("memory is held against BullMQ of the same run", () => {
+  test("compares memory with BullMQ's in the same run", () => {
     const { tasks } = MEMORY_TARGET;
     assert.equal(found({ memory: bothMemories(300) }, "RSS").verdict, "met");
     assert.equal(found({ memory: bothMemories(301) }, "RSS").verdict, "missed");
@@ -193,7 +193,7 @@ suite("verdicts on queues", () => {
     assert.equal(found({ memory: [disturbed, bullmq] }, "kill -9").verdict, "disturbed");
   });
 
-  test("waiting consumers may use a hundredth of a core", () => {
+  test("allows waiting consumers 1 % of a core", () => {
     assert.equal(idleVerdict(1, IDLE_TARGET.consumers), "met");
     assert.equal(idleVerdict(1.1, IDLE_TARGET.consumers), "missed");
     assert.equal(idleVerdict(0, 10), "not measured");

@@ -43,7 +43,7 @@ suite("statistics of the benchmarks", () => {
     assert.equal(percentile([7], 0.01), 7);
   });
 
-  test("disturbed runs do not count beside a quiet one, and mark the figure if there is no other", () => {
+  test("ignores disturbed runs if there is a quiet one, and otherwise marks the figure", () => {
     const mixed = figureOf([sample(100), sample(10, 31), sample(120, 30)]);
     assert.equal(mixed?.perSecond.median, 110);
     assert.equal(mixed?.noisy, false);
@@ -61,7 +61,7 @@ suite("verdicts of the benchmarks", () => {
     for (const target of TARGETS) assert.ok(names.has(target.cell), target.cell);
   });
 
-  test("a ratio at the target meets it, one below misses it, a server left out gives none", () => {
+  test("a ratio meets its target when equal, misses it when lower, and has no verdict without a peer", () => {
     const name = "SET 128 B, c=64";
     const target = { cell: name, of: "truba", to: "bare", atLeast: 0.85 } as const;
     const of = (truba: number): string | undefined =>
@@ -76,7 +76,7 @@ suite("verdicts of the benchmarks", () => {
 });
 
 suite("ratios of the benchmarks", () => {
-  test("runs are compared within their round, and only rounds that were quiet for both", () => {
+  test("compares runs within a round, and only in rounds that were quiet for both sides", () => {
     const pairs = cell("x", {
       bare: [sample(100), sample(10), sample(50), sample(80, 31)],
       redis: [sample(200), sample(20), sample(500, 31), sample(8)],
@@ -96,7 +96,7 @@ suite("ratios of the benchmarks", () => {
   });
 });
 
-suite("texts of the benchmarks", () => {
+suite("the benchmarks' text output", () => {
   test("tables have equal widths and mark figures without a quiet run", () => {
     const table = markdownTable([
       ["a", "bc"],
@@ -112,7 +112,7 @@ suite("texts of the benchmarks", () => {
     assert.match(report, /0\.500 \/ 2\.000/);
   });
 
-  test("the report of redis-benchmark is read by the names of its columns", () => {
+  test("parses redis-benchmark's report by its column names", () => {
     const text =
       'WARNING: x\n"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"\n' +
       '"SET 0-__rand_int__ v","166666.67","0.017","0.000","0.015","0.031","0.039","0.063"\n';
@@ -127,7 +127,7 @@ suite("texts of the benchmarks", () => {
 });
 
 suite("keys and values of the benchmarks", () => {
-  test("record keys are different UUIDs of version 4 and follow from the seed", () => {
+  test("record keys are distinct version 4 UUIDs, determined by the seed", () => {
     const records = { seed: 1, count: 20_000, valueBytes: 128 };
     const keys = new Set<string>();
     for (let i = 0; i < records.count; i++) {
@@ -140,7 +140,7 @@ suite("keys and values of the benchmarks", () => {
     assert.notEqual(recordKey(records, 7), recordKey({ ...records, seed: 2 }, 7));
   });
 
-  test("values have their length and change with every overwrite", () => {
+  test("values have the requested length and change with every overwrite", () => {
     const records = { seed: 1, count: 2, valueBytes: 130 };
     assert.equal(recordValue(records, 0, 0).length, 130);
     assert.notEqual(recordValue(records, 0, 0), recordValue(records, 0, 1));
@@ -149,7 +149,7 @@ suite("keys and values of the benchmarks", () => {
     assert.match(benchmarkKey(99_999), UUID4);
   });
 
-  test("replies are decoded however the bytes are cut", () => {
+  test("decodes replies that are split at any byte", () => {
     const bytes = Buffer.from(
       "+OK\r\n$4\r\na\r\nb\r\n*2\r\n:12\r\n$-1\r\n-ERR no\r\n$0\r\n\r\n*0\r\n",
       "latin1",
@@ -167,8 +167,8 @@ suite("keys and values of the benchmarks", () => {
   });
 });
 
-suite("this build beside an earlier one", () => {
-  test("a cell whose median is below 0.95 is missed, and the spread stands beside it", () => {
+suite("comparison with an earlier build", () => {
+  test("reports a median below 0.95 as missed, together with its range", () => {
     const cells = [
       cell("as fast", { truba: [sample(96), sample(120)], earlier: [sample(100), sample(100)] }),
       cell("slower", { truba: [sample(90), sample(94)], earlier: [sample(100), sample(100)] }),

@@ -1,4 +1,4 @@
-/** The verdicts of bench/scale.ts, from samples that are made up. */
+/** Tests the verdicts of bench/scale.ts with invented samples. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { judgeComparison, judgeSizes, type Size } from "../../bench/scale-report.ts";
@@ -20,8 +20,8 @@ const verdictOf = (perSecond: number, other: number): string =>
 const verdictsOf = (...larger: Size[]): string[] =>
   judgeSizes([size(3, 100, [10, 20, 10]), ...larger]).map(({ verdict }) => verdict);
 
-suite("the verdicts on scale", () => {
-  test("hold the fullest node and the median of the rounds against the targets", () => {
+suite("the scale benchmark's verdicts", () => {
+  test("compares the fullest node and the median of the rounds with the targets", () => {
     assert.deepEqual(verdictsOf(size(6, 60, [9]), size(9, 45, [6, 12, 9])), ["met", "met", "met"]);
     const over = verdictsOf(size(6, 61, [9]), size(9, 46, [7, 14, 1]));
     assert.deepEqual(over, ["missed", "missed", "missed"]);

@@ -29,7 +29,7 @@ export async function surface(): Promise<readonly string[]> {
   ];
 }
 
-/** Values and types, as the source of a door lists them. */
+/** The values and types that an entry point exports. */
 function exported(door: string): readonly string[] {
   const root = join(import.meta.dirname, "..", "..");
   return exportsOf(root, `src/${door}.ts`).map(({ name }) => `export ${door}: ${name}`);
