@@ -9,15 +9,15 @@ import { assert } from "../base/assert.ts";
 
 /**
  * - `read`: requests that change nothing.
- * - `write`: these, and requests that change data or take work.
- * - `admin`: these, and the administration of the server.
- * - `peer`: none of these; nodes of the cluster show such a token to each other.
+ * - `write`: reads, plus requests that change data or take work.
+ * - `admin`: reads and writes, plus server administration.
+ * - `peer`: no client requests; nodes use such a token to authenticate to each other.
  */
 export type Role = (typeof roles)[number];
 
 export const roles = ["read", "write", "admin", "peer"] as const;
 
-/** The least role that a request takes. */
+/** The minimum role that a request requires. */
 export type NeededRole = "read" | "write" | "admin";
 
 /** The rights of a token's holder. */
@@ -27,7 +27,7 @@ export interface Grant {
   readonly role: Role;
 }
 
-/** A token as the configuration has it. */
+/** A token as it appears in the configuration. */
 export interface TokenSettings {
   readonly name: string;
   readonly role: Role;
@@ -41,7 +41,7 @@ export const anyName = "default";
 /** A higher rank includes the rights of the lower ones. */
 const ranks: Readonly<Record<Role, number>> = { peer: 0, read: 1, write: 2, admin: 3 };
 
-/** Whether the grant reaches as far as the request. */
+/** Whether the grant includes the required role. */
 export function allows(grant: Grant, needed: NeededRole): boolean {
   return ranks[grant.role] >= ranks[needed];
 }
@@ -57,13 +57,13 @@ interface Token {
 }
 
 export class Access {
-  /** Attempts that failed since the start. */
+  /** Failed authentication attempts since startup. */
   failures = 0;
   #tokens: readonly Token[] = [];
-  /** The hash behind each grant, also after its token was replaced. */
+  /** The secret's hash for each grant, kept even after its token is replaced. */
   readonly #hashes = new WeakMap<Grant, Buffer>();
 
-  /** Without tokens everybody may do everything. */
+  /** With no tokens, every client has full access. */
   constructor(tokens: readonly TokenSettings[]) {
     this.replace(tokens);
   }
@@ -77,7 +77,7 @@ export class Access {
     for (const { grant, hash } of this.#tokens) this.#hashes.set(grant, hash);
   }
 
-  /** Today's grant for the secret of an earlier one; `undefined` if it has lost any right. */
+  /** The current grant for an earlier grant's secret; `undefined` if it has lost any right. */
   renewed(grant: Grant): Grant | undefined {
     if (!this.required) return this.unasked;
     const hash = this.#hashes.get(grant);
@@ -85,7 +85,7 @@ export class Access {
       ?.grant;
   }
 
-  /** Whether a token must be shown. */
+  /** Whether clients must authenticate. */
   get required(): boolean {
     return this.#tokens.length > 0;
   }
@@ -95,7 +95,7 @@ export class Access {
     return this.required ? undefined : { name: anyName, role: "admin" };
   }
 
-  /** As {@link grantOf}, and counts a failure. */
+  /** Like {@link grantOf}, but also counts failures. */
   authenticate(secret: Uint8Array, name?: string): Grant | undefined {
     const grant = this.grantOf(secret, name);
     if (grant === undefined) this.failures++;
@@ -118,7 +118,7 @@ export class Access {
   }
 }
 
-/** Whether `grant` has all rights of `other`. Document links take the role peer or admin. */
+/** Whether `grant` has all rights of `other`. Document links require the peer or admin role. */
 function covers(grant: Grant, other: Grant): boolean {
   if (other.role !== "peer") return allows(grant, other.role);
   return grant.role === "peer" || grant.role === "admin";

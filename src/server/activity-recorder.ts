@@ -1,9 +1,9 @@
 /**
- * The last hour of the cluster's work, in this node's memory. At the end of each interval it reads
- * the counters of every partition, and keeps the differences.
+ * Keeps the last hour of cluster activity in this node's memory. At the end of each interval it
+ * reads every partition's counters and stores the differences.
  *
- * A replica counts from zero when it is loaded. So the first reading of a replica adds nothing:
- * that covers a restart, an installed checkpoint, and a change of the replica that answers.
+ * A replica's counters start at zero when it is loaded, so its first reading is only a baseline.
+ * This handles restarts, installed checkpoints and a switch to another replica.
  */
 import { type Timer, checkAfter } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
@@ -40,7 +40,7 @@ export class ActivityRecorder {
   async run(): Promise<void> {
     const { clock, logger, node } = this.#context;
     await this.#record().catch((error: unknown) => {
-      logger.error({ error: errorText(error) }, "the activity was not recorded");
+      logger.error({ error: errorText(error) }, "failed to record activity");
     });
     if (this.#isStopped) return;
     const delayMs = intervalMs - (node.requests.logTimeMs % intervalMs);
@@ -87,7 +87,7 @@ export class ActivityRecorder {
     this.#lastEndMs = endMs;
   }
 
-  /** After missed readings a partition adds its average since the last, and keeps its backlog. */
+  /** If readings were missed, uses the partition's average rate and its last known backlog. */
   #countsOf(
     readings: readonly (WorkReading | undefined)[],
     endMs: number,

@@ -1,4 +1,4 @@
-/** One connection's authentication state, and its limits until then. Errors use Redis' wording. */
+/** A connection's authentication state and pre-authentication limits. Errors use Redis' wording. */
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
@@ -9,13 +9,13 @@ export const noAuthentication = errorOutcome("NOAUTH", "Authentication required.
 
 const wrongToken = errorOutcome("WRONGPASS", "invalid username-password pair or user is disabled.");
 
-/** A client that brings a password must not believe that it protects anything. */
+/** AUTH fails on a node without tokens, so that the client does not assume it is protected. */
 const noTokens = errorOutcome(
   "ERR",
   "AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
 );
 
-/** How an attempt ended. `afterMs`: how long its answer is to be kept back. */
+/** The result of an authentication attempt. `afterMs`: how long to delay the reply. */
 export interface TokenAttempt {
   readonly failure: ErrorOutcome | undefined;
   readonly afterMs: number;
@@ -24,7 +24,7 @@ export interface TokenAttempt {
 const granted: TokenAttempt = { failure: undefined, afterMs: 0 };
 
 export class Admission {
-  /** `undefined`: nothing may be done before a token is shown. */
+  /** `undefined` until the client authenticates, if the node requires tokens. */
   grant: Grant | undefined;
   readonly #access: Access;
   readonly #logger: Logger;
@@ -39,7 +39,7 @@ export class Admission {
     this.grant = access.unasked;
   }
 
-  /** Whether the connection has had its chances and is to be closed once it is answered. */
+  /** Whether the connection has used up its attempts and must close after the pending replies. */
   get exhausted(): boolean {
     if (this.#failures >= limits.authenticationFailuresMaxCount) return true;
     return this.grant === undefined && this.#requests >= limits.unauthenticatedMaxRequests;
@@ -51,8 +51,8 @@ export class Admission {
   }
 
   /**
-   * Why a request is refused, or `undefined`. Called for every request. AUTH, HELLO and QUIT need
-   * `none`; an unknown command needs `read`.
+   * Returns the error if a request is not permitted. Called for every request. AUTH, HELLO and QUIT
+   * need `none`; an unknown command needs `read`.
    */
   refusalOf(needed: NeededRole | "none", name: string): ErrorOutcome | undefined {
     const { grant } = this;
@@ -75,26 +75,26 @@ export class Admission {
     this.#failures++;
     this.#logger.warn(
       { remote: this.#remote.host, failures: this.#failures, failuresOfAll: this.#access.failures },
-      "a token was shown that is not known",
+      "authentication failed: unknown token",
     );
     const afterMs = limits.authenticationFailureDelayMs * this.#failures;
     return { failure: wrongToken, afterMs };
   }
 
-  /** Follows a change of the tokens. Returns false, and keeps no grant, if a right was lost. */
+  /** Updates the grant after a token reload. Clears it and returns false if a right was lost. */
   renew(): boolean {
     if (this.grant === undefined) return true;
     this.grant = this.#access.renewed(this.grant);
     return this.grant !== undefined;
   }
 
-  /** As a new connection; its failures are not forgotten. */
+  /** Resets the grant to that of a new connection, but keeps the failure count. */
   reset(): void {
     this.grant = this.#access.unasked;
   }
 }
 
-/** Redis' words, and which role would do. */
+/** Redis' NOPERM error, extended with the required role. */
 export function noPermission(grant: Grant, needed: NeededRole, name: string): ErrorOutcome {
   return errorOutcome(
     "NOPERM",

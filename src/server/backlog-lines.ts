@@ -1,4 +1,4 @@
-/** Work that is late or has failed, as lines of INFO. Names come last: they may hold commas. */
+/** INFO lines for overdue or failed work. Names come last because they may contain commas. */
 import { targetText } from "../machines/schedules/schedule-row.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 

@@ -11,7 +11,7 @@ export interface Call {
   end(index: number): number;
 }
 
-/** A call that outlives its decoder's next step. */
+/** A copy of a call that stays valid after the decoder advances. */
 export class CopiedCall implements Call {
   readonly buffer: Buffer;
   readonly count: number;
@@ -98,12 +98,12 @@ export function integerOf(call: Call, index: number): number | undefined {
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** An argument for an error message: printable, and short. */
+/** An argument, escaped and truncated for use in an error message. */
 export function quoted(call: Call, index: number): string {
   return shown(textOf(call, index));
 }
 
-/** Throws Redis' error for words that are not in their places, unless the condition holds. */
+/** Throws Redis' "syntax error" unless the condition holds. */
 export function checkSyntax(condition: boolean): asserts condition {
   if (!condition) throw new TrubaError("ERR", "syntax error");
 }

@@ -1,11 +1,11 @@
 /**
- * One connection of the client port, for any protocol. Requests are taken while there is room, and
- * answers leave in one write per turn. A client that sends faster than it reads is paused.
+ * One connection of the client port, for any protocol. Requests are read while there is capacity;
+ * replies are sent in one write per turn. A client that sends faster than it reads is paused.
  *
- *     reading ──► paused    too much is pending, a request is held, or a write finds no room
+ *     reading ──► paused    too much is pending, a request is held, or the node is at capacity
  *     paused  ──► reading   the backlog is down to half its limit, and a held request is ready
  *     reading ──► ending    QUIT, end of input, or a protocol error
- *     ending  ──► ended     everything is answered
+ *     ending  ──► ended     all replies are sent
  */
 import { limits } from "../base/limits.ts";
 import type { Address, Connection } from "../base/network/network.ts";
@@ -17,7 +17,7 @@ import { type ReadScope, RequestOrder } from "./request-order.ts";
 import type { ListedClient, ServerContext } from "./server-context.ts";
 import type { Reader } from "./unread-answers.ts";
 
-/** Answers that are written and not sent. */
+/** Replies that are encoded but not yet sent. */
 interface ReplyBuffer {
   readonly bufferedBytes: number;
   flushTo(connection: Connection): void;
@@ -34,11 +34,11 @@ export interface ConnectionParts {
   readonly id: number;
   readonly context: ServerContext;
   readonly connection: Connection;
-  /** Answers wait for {@link ClientConnection.flush} at the end of the turn. Told once a turn. */
+  /** Called once per turn if replies are waiting for {@link ClientConnection.flush}. */
   readonly answered: (client: ClientConnection) => void;
 }
 
-/** A request that cannot be taken yet. */
+/** A request that cannot be processed yet. */
 interface HeldRequest {
   ready(): boolean;
   take(): void;
@@ -59,7 +59,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   abstract readonly reply: ReplyBuffer;
   protected abstract readonly decoder: RequestDecoder;
   readonly order: RequestOrder;
-  /** The answers, in their order. */
+  /** Pending replies, in request order. */
   readonly queue: ReplyQueue;
   /** When a partial request or the wait for the client's close began (monotonic), if any. */
   arrivingSinceMs: number | undefined;
@@ -74,9 +74,9 @@ export abstract class ClientConnection implements Reader, ListedClient {
   #ending = false;
   #ended = false;
   #closed = false;
-  /** The client has taken an answer. */
-  #takes = false;
-  readonly #goOn = (): void => this.flush();
+  /** Whether the client has read at least one reply. */
+  #hasReadReply = false;
+  readonly #retry = (): void => this.flush();
 
   constructor({ id, context, connection, answered }: ConnectionParts) {
     this.id = id;
@@ -94,7 +94,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     );
   }
 
-  /** Takes the next request that has arrived; says whether there was one. */
+  /** Processes the next buffered request. Returns false if there is none. */
   protected abstract takeNext(): boolean;
 
   /** Writes an error now. */
@@ -103,7 +103,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   /** Called after a flush that leaves the connection open, even if some output is unread. */
   protected flushed(): void {}
 
-  /** Memory of incomplete requests. */
+  /** Bytes held by incomplete requests. */
   get heldBytes(): number {
     return this.decoder.heldBytes;
   }
@@ -113,7 +113,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.#forwardedReads;
   }
 
-  /** Whether a read of records may use this node's replicas, and not {@link forwardedReads}. */
+  /** Whether a record read may use this node's replicas instead of {@link forwardedReads}. */
   readsRecordsHere(scope: ReadScope): boolean {
     return this.context.node.requests.isLocal(scope) && this.#forwardedReads?.isBusy !== true;
   }
@@ -122,7 +122,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.#paused;
   }
 
-  /** Whether it holds an incomplete request. A paused connection's input is exempt. */
+  /** Whether an incomplete request is buffered. A paused connection's input does not count. */
   get holds(): boolean {
     return this.arrivingSinceMs !== undefined;
   }
@@ -138,13 +138,13 @@ export abstract class ClientConnection implements Reader, ListedClient {
 
   /** The caller reuses the chunk's memory, so each protocol copies what it keeps. */
   data(chunk: Uint8Array): void {
-    // Behind QUIT or an error of the protocol nothing is taken, and nothing is kept.
+    // Input after QUIT or a protocol error is discarded.
     if (this.#ending) return;
     this.decoder.push(chunk);
     this.#read();
   }
 
-  /** Takes the requests that have arrived. */
+  /** Processes buffered requests. */
   #read(): void {
     while (!this.#paused && !this.#closed && !this.#ending) {
       if (!this.takeNext()) break;
@@ -165,28 +165,30 @@ export abstract class ClientConnection implements Reader, ListedClient {
     else if (this.reply.bufferedBytes > 0) this.mark();
   }
 
-  /** Whether the node has room for a write. If not, it tries again when it has. */
+  /** Whether the node has capacity for a write. If not, the connection retries when it does. */
   admits(): boolean {
-    return this.context.node.requests.room.admits(this.#goOn);
+    return this.context.node.requests.room.admits(this.#retry);
   }
 
-  /** Whether the node has room for an answer of any size. If not, it tries again when it has. */
+  /** Whether the node can buffer a reply of any size. If not, the connection retries later. */
   admitsAnswer(): boolean {
     const { unread } = this.context;
-    return !unread.isTight || unread.admits(this.#takes && this.unreadBytes === 0, this.#goOn);
+    return (
+      !unread.isTight || unread.admits(this.#hasReadReply && this.unreadBytes === 0, this.#retry)
+    );
   }
 
   destroy(): void {
     this.#connection.destroy();
   }
 
-  /** Takes this request when it is ready, and until then no other. */
+  /** Pauses the connection until `held` is ready, then processes that request first. */
   hold(held: HeldRequest): void {
     this.#held = held;
     this.#pause();
   }
 
-  /** As {@link hold}, until the promise resolves. */
+  /** Like {@link hold}, until the promise resolves. */
   holdUntil(ready: Promise<void>, take: () => void): void {
     let isReady = false;
     this.hold({ ready: () => isReady, take });
@@ -196,22 +198,22 @@ export abstract class ClientConnection implements Reader, ListedClient {
     });
   }
 
-  /** Whether a held write may go on: the node has room, and no earlier read waits. */
+  /** Whether a held write may proceed: the node has capacity and no earlier read is waiting. */
   mayWrite(): boolean {
     return !this.order.holds("all") && this.admits();
   }
 
-  /** As {@link hold}, until {@link mayWrite}. */
+  /** Like {@link hold}, until {@link mayWrite} is true. */
   holdWrite(take: () => void): void {
     this.hold({ ready: () => this.mayWrite(), take });
   }
 
-  /** Answers an error in its turn. */
+  /** Queues an error reply in request order. */
   refuse(failed: ErrorOutcome): void {
     this.queue.inTurn(() => this.writeError(failed));
   }
 
-  /** Whether the token is accepted. Failures get ever later answers, then close the connection. */
+  /** Returns whether the token is valid. Failures are delayed more each time, then disconnect. */
   authenticate(secret: Uint8Array, name?: string): boolean {
     const { failure, afterMs } = this.admission.attempt(secret, name);
     if (failure === undefined) return true;
@@ -226,8 +228,9 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /**
-   * Answers a read in its turn and behind the barrier, if any. A function in place of the barrier
-   * is called when the turn has come. Later writes to `scope` stay unseen.
+   * Runs a read after all earlier replies and after the barrier, if any. If `barrier` is a
+   * function, it is called when the read is next in line. The read does not see later writes to
+   * `scope`.
    */
   readInTurn(
     scope: ReadScope,
@@ -239,7 +242,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     let queried: (() => void) | undefined;
     const answer = (outcome: Outcome = done): void => {
       if (holdsWrites) this.order.readDone(scope);
-      // A subscription that began now would never be closed.
+      // A subscription opened on a closed connection would never be cleaned up.
       if (this.#closed) return;
       if (outcome.kind === "error") this.writeError(outcome);
       else if (queried === undefined) ways.read();
@@ -247,7 +250,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     };
     if (barrier === undefined) return this.queue.inTurn(answer);
     const early = typeof barrier === "function" ? barrier : outcomeOfBarrier(barrier);
-    // A replica that has left may have failed the barrier. One that has come back may be behind it.
+    // A local replica that was removed may have failed the barrier, and a re-added one may lag it.
     const { switches } = routing.counters;
     const isHere = (): boolean => requests.isLocal(scope) && routing.counters.switches === switches;
     const begin = async (tag: number): Promise<void> => {
@@ -270,8 +273,8 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /**
-   * Whether there is still room for the answer of a read that has waited in its turn. If not, the
-   * read must drop what it has fetched, which no limit counts, and `begin` is called later.
+   * Whether the reply to the read at the head of the queue can still be buffered. If not, the read
+   * must drop the data it fetched, which no limit covers, and `begin` is called later.
    */
   keepsTurn(begin: () => void): boolean {
     if (!this.full) return true;
@@ -280,19 +283,19 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return false;
   }
 
-  /** As {@link settleLate}. The answer counts at once, for the reads of other connections. */
+  /** Like {@link settleLate}, but counts the reply toward the unread limit immediately. */
   settleRead(tag: number, outcome: Outcome): void {
     this.settleLate(tag, outcome);
     if (!this.#closed) this.context.unread.count(this);
   }
 
-  /** Settles a place of the queue outside a turn of the node. */
+  /** Settles a reply queue entry outside a turn of the node. */
   settleLate(tag: number, outcome: Outcome): void {
     this.queue.settle(tag, outcome);
     this.flushSoon();
   }
 
-  /** For answers written outside a turn of the node. Those of one moment leave in one write. */
+  /** Schedules one flush for all replies written outside a turn of the node. */
   flushSoon(): void {
     if (this.#flushingSoon) return;
     this.#flushingSoon = true;
@@ -302,17 +305,17 @@ export abstract class ClientConnection implements Reader, ListedClient {
     });
   }
 
-  /** Answers were written: they leave at the end of the turn. */
+  /** Marks the connection to be flushed at the end of the turn. */
   mark(): void {
     if (this.#marked) return;
     this.#marked = true;
     this.#answered(this);
   }
 
-  /** The drained node is about to close this connection, and does none of its further requests. */
+  /** Called before a drained node closes the connection; no further request will be executed. */
   announceClose(): void {}
 
-  /** Sends the buffered answers. */
+  /** Sends the buffered replies. */
   flush(): void {
     this.#marked = false;
     if (this.#closed) return;
@@ -320,7 +323,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
       const sends = this.reply.bufferedBytes > 0;
       this.reply.flushTo(this.#connection);
       this.context.unread.count(this);
-      this.#takes ||= sends && this.#connection.bufferedBytes === 0;
+      this.#hasReadReply ||= sends && this.#connection.bufferedBytes === 0;
       if (!this.queue.runnable) break;
       if (this.full) {
         if (!this.#ending && this.unreadBytes > limits.connectionOutputPauseBytes) this.#pause();
@@ -331,7 +334,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     if (this.#connection.bufferedBytes > limits.connectionOutputMaxBytes) {
       this.context.logger.warn(
         { session: this.id, bytes: this.#connection.bufferedBytes },
-        "closed: the client does not take its answers",
+        "closed connection: client is not reading its replies",
       );
       this.#connection.destroy();
     } else if (this.#ending && this.queue.length === 0) this.#end();
@@ -341,16 +344,16 @@ export abstract class ClientConnection implements Reader, ListedClient {
     }
   }
 
-  /** Takes no more requests, and closes once all buffered and pending answers are sent. */
+  /** Stops reading requests, and closes once all buffered and pending replies are sent. */
   closeAfterAnswers(): void {
     this.#ending = true;
     this.mark();
   }
 
-  /** The client will send no more: its requests are answered, then the connection is closed. */
+  /** Handles end of input: replies to the remaining requests, then closes the connection. */
   inputEnded(): void {
     this.#inputEnded = true;
-    // Requests that have arrived behind a held one are still to be taken.
+    // Requests buffered after a held request must still be processed.
     if (this.#paused) return;
     this.#ending = true;
     if (this.queue.length === 0) this.flush();

@@ -1,6 +1,6 @@
 /**
  * The client port: accepts connections, detects their protocol from the first bytes, and flushes
- * answers at the end of each turn.
+ * replies at the end of each turn.
  */
 import { type Clock, type Timer, delay, standstillMs } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -21,35 +21,35 @@ import { LineConnection } from "./line-connection.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
 import type { ServerContext } from "./server-context.ts";
 
-/** A connection from its first byte to its last. */
+/** The state of an accepted connection. */
 interface AcceptedSocket {
   /** Replaced when the client starts TLS. */
   connection: Connection;
-  /** Whether its bytes come through TLS. */
+  /** Whether the connection uses TLS. */
   encrypted: boolean;
   /** When it was accepted (monotonic ms). */
   readonly acceptedMs: number;
   client: ClientConnection | undefined;
-  /** It is another node, and no client. */
+  /** Set if the remote end is another node instead of a client. */
   peer: ConnectionEvents | undefined;
-  /** Bytes that came before the protocol was known. */
+  /** Bytes received before the protocol was detected. */
   first: Buffer;
-  /** Its part of the context's held bytes. */
+  /** This connection's share of the context's `heldBytes`. */
   heldBytes: number;
-  /** When the first of them came (monotonic ms). */
+  /** When the first byte of `first` arrived (monotonic ms). */
   firstMs: number;
-  /** It has sent only an inline AUTH: its next request tells the protocol. */
+  /** Only an inline AUTH has arrived so far; the next request determines the protocol. */
   isUndecided: boolean;
 }
 
 const sweepEveryMs = 5_000;
 
-/** How long clients get at a stop to read their last answers and close. */
+/** How long clients have at shutdown to read their last replies and close. */
 const lastAnswersMs = 1_000;
 
 /**
  * The cap on open refused connections, as a share of the connection limit. Further ones are
- * destroyed at once and may miss the reason.
+ * destroyed immediately and may not receive the error.
  */
 const refusedMaxRatio = 1 / 12;
 
@@ -58,23 +58,23 @@ export class ClientPort {
   readonly #commands: CommandIndex;
   readonly #encryption: Encryption | undefined;
   readonly #sockets = new Set<AcceptedSocket>();
-  /** Refused and half-closed. Their input is dropped, and the next sweep closes any still open. */
+  /** Refused, half-closed connections. Their input is dropped, and the next sweep closes them. */
   readonly #refused = new Set<Connection>();
-  /** Over the limit, and perhaps nodes. The next sweep refuses those that have said nothing. */
+  /** Connections over the limit that may be peers. The next sweep refuses those still silent. */
   readonly #surplus = new Set<AcceptedSocket>();
   #answered: ClientConnection[] = [];
   #listener: Listener | undefined;
   #sweep: Timer | undefined;
-  /** When this process went on after it had stood still (monotonic ms). */
-  #awakeMs = -Infinity;
+  /** When this process last resumed after a stall (monotonic ms). */
+  #resumedMs = -Infinity;
   #nextId = 1;
   readonly #large: LargeRequests;
-  readonly #leaveTurns: () => void;
+  readonly #unsubscribeFromTurns: () => void;
   readonly #markAnswered = (client: ClientConnection): void => {
     this.#answered.push(client);
   };
 
-  /** With `encryption`, TLS is accepted, and required of other machines. */
+  /** With `encryption`, TLS is accepted from all clients and required for remote ones. */
   constructor(context: ServerContext, commands: CommandIndex, encryption?: Encryption) {
     this.#context = context;
     this.#commands = commands;
@@ -82,7 +82,7 @@ export class ClientPort {
     this.#large = new LargeRequests(
       context.node.memory.bufferBytes(Infinity, 1 / 64) / limits.valueMaxBytes,
     );
-    this.#leaveTurns = context.node.onTurnEnd(() => this.#flush());
+    this.#unsubscribeFromTurns = context.node.onTurnEnd(() => this.#flush());
     context.reloadListeners.push((caller) => this.#closeRevoked(caller));
   }
 
@@ -90,7 +90,7 @@ export class ClientPort {
     return this.#sockets.size;
   }
 
-  /** Listens; resolves with the address it got. Throws the system's error. */
+  /** Starts listening and resolves with the bound address. Throws the system's error. */
   async listen(network: Network, address: Address): Promise<Address> {
     this.#listener = await network.listen(address, (connection) => this.#accept(connection));
     this.#scheduleSweep(this.#context.clock);
@@ -98,14 +98,14 @@ export class ClientPort {
     return this.#listener.address;
   }
 
-  /** Accepts no more connections. */
+  /** Stops accepting connections. */
   async close(): Promise<void> {
     this.#sweep?.cancel();
     this.#context.eventLoopDelay.stop();
     await this.#listener?.close();
   }
 
-  /** Flushes answers and closes every connection. The node must be drained. */
+  /** Flushes replies and closes every connection. The node must be drained. */
   async stop(): Promise<void> {
     this.#context.isStopping = true;
     this.#flush();
@@ -118,7 +118,7 @@ export class ClientPort {
     while (this.#sockets.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
     for (const { connection } of [...this.#sockets, ...this.#surplus]) connection.destroy();
     for (const connection of this.#refused) connection.destroy();
-    this.#leaveTurns();
+    this.#unsubscribeFromTurns();
   }
 
   #accept(connection: Connection): void {
@@ -141,7 +141,7 @@ export class ClientPort {
       this.#sockets.add(socket);
       return;
     }
-    // A flood of clients must not cut the cluster: its first bytes tell whether this is a node.
+    // A flood of clients must not lock out peers, so wait for the first bytes to identify it.
     const hasPeers = this.#context.node.identity.membership !== undefined;
     if (hasPeers && this.#surplus.size < limits.membersMaxCount) this.#surplus.add(socket);
     else this.#refuseSurplus(socket);
@@ -175,7 +175,7 @@ export class ClientPort {
     });
   }
 
-  /** Says why, in the form of RESP, and ends. */
+  /** Sends a RESP error and half-closes the connection. */
   #refuse(connection: Connection, why: string): void {
     connection.writeText(`-${why}\r\n`);
     connection.end();
@@ -219,7 +219,7 @@ export class ClientPort {
     const open =
       socket.encrypted || protocol === "tls" || isFromThisMachine(connection.remote.host);
     if (this.#encryption !== undefined && !open) {
-      this.#refuse(connection, "NOTSUPPORTED from other machines this node takes TLS only");
+      this.#refuse(connection, "NOTSUPPORTED this node requires TLS for remote connections");
       return;
     }
     if (this.#surplus.has(socket) && protocol !== "peer" && protocol !== "tls") {
@@ -233,11 +233,11 @@ export class ClientPort {
         this.#serve(socket, protocol, first);
         return;
       case "http":
-        // A page can make a browser send HTTP to any port, so none of it may run as a command.
+        // A web page can make a browser send HTTP to any port, so never run it as commands.
         connection.destroy();
         return;
       case "peer":
-        this.#handOn(socket, first);
+        this.#handToPeers(socket, first);
         return;
       case "tls":
         this.#encrypt(socket, first);
@@ -267,12 +267,12 @@ export class ClientPort {
     if (authBytes < first.length) this.#take(socket, first.subarray(authBytes));
   }
 
-  /** A link to another node is not counted among the clients, and outlives their stop. */
-  #handOn(socket: AcceptedSocket, first: Buffer): void {
+  /** Hands a connection to the peer layer. It does not count as a client and survives `stop`. */
+  #handToPeers(socket: AcceptedSocket, first: Buffer): void {
     const { peers } = this.#context.node;
     this.#surplus.delete(socket);
     if (!peers.isJoinable) {
-      this.#refuse(socket.connection, "NOTSUPPORTED this node takes no peers");
+      this.#refuse(socket.connection, "NOTSUPPORTED this node does not accept peers");
       return;
     }
     this.#sockets.delete(socket);
@@ -291,14 +291,14 @@ export class ClientPort {
     this.#bind(socket);
   }
 
-  /** Feeds a client, and closes it if incomplete requests hold too much memory. */
+  /** Passes input to a client, and closes it if incomplete requests use too much memory. */
   #feed(socket: AcceptedSocket, client: ClientConnection, chunk: Uint8Array): void {
     client.data(chunk);
     this.#account(socket, client);
     if (socket.heldBytes > 0 && socket.heldBytes > client.admission.heldMaxBytes) {
       this.#context.logger.warn(
         { session: client.id, heldBytes: client.heldBytes },
-        "closed: a request that is too large for a connection that has not authenticated",
+        "closed connection: request is too large for an unauthenticated client",
       );
       client.destroy();
       return;
@@ -307,7 +307,7 @@ export class ClientPort {
     if (this.#context.heldBytes <= this.#context.heldMaxBytes || !client.holds) return;
     this.#context.logger.warn(
       { session: client.id, heldBytes: this.#context.heldBytes },
-      "closed: unfinished requests hold too much memory",
+      "closed connection: incomplete requests use too much memory",
     );
     client.destroy();
   }
@@ -330,10 +330,10 @@ export class ClientPort {
     const dueMs = clock.monotonicMs() + sweepEveryMs;
     this.#sweep = clock.after(sweepEveryMs, () => {
       const nowMs = clock.monotonicMs();
-      // After a standstill of this process everybody seems slow: all get their time again.
-      if (nowMs - dueMs > standstillMs) this.#awakeMs = nowMs;
+      // After a stall of this process every client looks slow, so restart their timeouts.
+      if (nowMs - dueMs > standstillMs) this.#resumedMs = nowMs;
       const before = (maxMs: number): number =>
-        nowMs - this.#awakeMs < maxMs ? -Infinity : nowMs - maxMs;
+        nowMs - this.#resumedMs < maxMs ? -Infinity : nowMs - maxMs;
       this.#closeSlow(before(limits.requestArrivalMaxMs));
       if (this.#context.access.required)
         this.#closeUnauthenticated(before(limits.authenticationMaxMs));
@@ -350,30 +350,30 @@ export class ClientPort {
       if (client !== undefined && client !== caller && !client.admission.renew()) client.destroy();
   }
 
-  /** Closes connections that were accepted at `oldestMs` or before and have shown no token. */
+  /** Closes connections accepted at or before `oldestMs` that have not authenticated. */
   #closeUnauthenticated(oldestMs: number): void {
     for (const { client, connection, acceptedMs } of this.#sockets) {
       if (acceptedMs > oldestMs || client?.admission.grant !== undefined) continue;
       this.#context.logger.info(
         { remote: connection.remote.host },
-        "closed: the client did not authenticate in time",
+        "closed connection: client did not authenticate in time",
       );
       connection.destroy();
     }
   }
 
-  /** Closes connections whose request (first bytes too) or close is pending since `oldestMs`. */
+  /** Closes connections that have been mid-request or half-closed since `oldestMs` or earlier. */
   #closeSlow(oldestMs: number): void {
     for (const socket of this.#sockets) {
       const { client, connection } = socket;
-      // A client that was paused has let go of bytes since they were counted.
+      // A paused client may have released bytes since they were last counted.
       if (client !== undefined) this.#account(socket, client);
       const firstMs = socket.first.length > 0 ? socket.firstMs : undefined;
       const since = firstMs ?? client?.arrivingSinceMs;
       if (since === undefined || since > oldestMs) continue;
       this.#context.logger.info(
         { remote: connection.remote.host },
-        "closed: a request did not arrive whole in time, or the client did not close",
+        "closed connection: timed out waiting for a complete request or for the client to close",
       );
       connection.destroy();
     }

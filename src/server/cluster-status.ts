@@ -1,6 +1,6 @@
 /**
- * What the whole cluster holds, as any node reports it. It needs no majority: a partition that does
- * not answer is left out, and the result is marked as incomplete.
+ * Cluster-wide status, available from any node without a majority. A partition that does not
+ * respond is omitted, and the result is marked as incomplete.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -17,11 +17,11 @@ import { placementAdvice, placementStatus } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { summedWorkflows } from "./workflow-status.ts";
 
-/** The answer to TRUBA.STATUS. */
+/** The reply to TRUBA.STATUS. */
 export interface ClusterStatus {
   /** Absent in a cluster that has never been spread. */
   readonly placement: PlacementStatus | undefined;
-  /** How the cluster could hold more data. */
+  /** Advice on increasing the cluster's data capacity. */
   readonly advice: string | undefined;
   /** Whether a partition is missing from the fields below. */
   readonly incomplete: boolean;
@@ -29,11 +29,11 @@ export interface ClusterStatus {
   readonly kinds: readonly KindStatus[];
   readonly workflows: readonly WorkflowStatus[];
   readonly failingSchedulesCount: number;
-  /** The first of them, by name. */
+  /** The first few failing schedules, sorted by name. */
   readonly failingSchedules: readonly FailingSchedule[];
 }
 
-/** With `withQueues` it also resolves with the first queues, by name. */
+/** With `withQueues`, also returns the first queues in name order. */
 export async function clusterStatus(
   context: ServerContext,
   { withQueues = false } = {},
@@ -64,13 +64,13 @@ export function mayLackReplicas({ cluster, routes }: Node): boolean {
   return cluster.placement === "spread" || routes[0]?.mayForward === true;
 }
 
-/** From memory. Partitions on other nodes count as their leaders last reported them. */
+/** Sums the totals cached in memory. Remote partitions use their leader's last report. */
 export function clusterTotals(places: readonly PartitionPlace[]): {
   totals: PartitionTotals;
   incomplete: boolean;
 } {
   const known = places.flatMap(({ totals }) => totals ?? []);
-  // The last report of a partition that nobody reaches may be of any age.
+  // The last report of an unreachable partition may be arbitrarily old.
   const isUnheard = places.some(({ replicas }) => !replicas.some(({ isUp }) => isUp));
   return { totals: summedTotals(known), incomplete: isUnheard || known.length < places.length };
 }
@@ -102,7 +102,7 @@ export function firstQueues(all: readonly QueueStats[]): readonly QueueStats[] {
   return all.toSorted((a, b) => (a.queue < b.queue ? -1 : 1)).slice(0, limits.queuesShownMaxCount);
 }
 
-/** The entries that a member's replicas have applied: the replication offset of Redis. */
+/** Total entries applied by a member's replicas, reported as Redis' replication offset. */
 export function appliedEntries(node: Node, member?: KnownNode): number {
   if (member === undefined || member.isSelf) return summedPositions(node.replicas);
   if (!mayLackReplicas(node)) return summedPositions(node.replicas) - member.lag;
@@ -114,7 +114,7 @@ function summedPositions(replicas: readonly { readonly position: number }[]): nu
   return replicas.reduce((sum, { position }) => sum + position, 0);
 }
 
-/** The answers of those partitions that answer in time. They take no barrier. */
+/** Queries partitions without a read barrier, and returns the results that arrive in time. */
 export async function askPartitions<Answer>(
   { clock }: ServerContext,
   routes: readonly Route[],
@@ -123,7 +123,7 @@ export async function askPartitions<Answer>(
   const waits: AbortController[] = [];
   const timer = clock.after(limits.statusWaitMaxMs, () => waits.forEach((wait) => wait.abort()));
   const ask = async (route: Route): Promise<Answer[]> => {
-    // One for each query, because a signal warns of more than ten listeners.
+    // One controller per query, because Node warns if a signal has more than ten listeners.
     const wait = new AbortController();
     waits.push(wait);
     try {

@@ -9,7 +9,7 @@ export class CommandIndex {
   #last: Command;
 
   constructor(commands: readonly Command[]) {
-    assert(commands.length > 0, "a command table has commands");
+    assert(commands.length > 0, "the command table must not be empty");
     this.#last = commands[0] as Command;
     for (const command of commands) {
       const name = Buffer.from(command.name, "latin1");
@@ -20,7 +20,7 @@ export class CommandIndex {
     }
     assert(
       new Set(commands.map((command) => command.name)).size === commands.length,
-      "a command stands twice in the table",
+      "command names must be unique",
     );
   }
 

@@ -1,4 +1,4 @@
-/** All commands of the RESP surface. */
+/** The table of all RESP commands. */
 import { tableVerbs } from "../protocol/verbs.ts";
 import type { Command } from "./command.ts";
 import { backupCommand } from "./commands/backup.ts";

@@ -18,7 +18,9 @@ export interface UsageArgument {
   readonly arguments?: readonly UsageArgument[];
 }
 
-/** The arguments of a usage line. It must be well formed: a test reads all of the command table. */
+/**
+ * Parses a usage line, which must be well formed. A test parses every line in the command table.
+ */
 export function readUsage(usage: string): readonly UsageArgument[] {
   const reader = new UsageReader(
     usage
@@ -37,7 +39,7 @@ class UsageReader {
     this.#words = words;
   }
 
-  /** Up to the closing bracket or the end. Several alternatives are one argument. */
+  /** Parses up to the closing bracket or the end. Alternatives become one `oneof` argument. */
   alternatives(): readonly UsageArgument[] {
     const found = [this.#sequence()];
     while (this.#words[this.#at] === "|") {
@@ -65,16 +67,16 @@ class UsageReader {
   #optional(found: UsageArgument[]): void {
     const inside = oneOf(this.alternatives());
     if (this.#words[this.#at] !== "]")
-      throw new Error(`a usage line has no ] for its [: ${this.#words.join(" ")}`);
+      throw new Error(`unclosed [ in usage line: ${this.#words.join(" ")}`);
     this.#at++;
     const last = found.at(-1);
-    // `key [key ...]` is one argument, several times.
+    // `key [key ...]` is a single repeated argument.
     if (inside.multiple && last !== undefined && last.name === inside.name)
       found[found.length - 1] = { ...last, multiple: true };
     else found.push({ ...inside, optional: true });
   }
 
-  /** A word in capitals, with the small words that follow it. */
+  /** Parses an upper-case keyword and the lower-case arguments that follow it. */
   #token(token: string): UsageArgument {
     const inside: UsageArgument[] = [];
     for (;;) {

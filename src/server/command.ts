@@ -1,6 +1,6 @@
 /**
  * Commands as data, read by dispatch, help, COMMAND, INFO and the reference page. `run`, `parse`,
- * `prepare` and `control` refuse a call by throwing a TrubaError, before they write anything.
+ * `prepare` and `control` reject a call by throwing a TrubaError, before they write anything.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { Operation } from "../machines/operation.ts";
@@ -27,67 +27,67 @@ export type CommandGroup =
   | "cluster";
 
 export interface CommandFacts {
-  /** In capitals, as users write it. */
+  /** Upper case. */
   readonly name: string;
-  /** As in Redis: the number of arguments with the name; negative = at least so many. */
+  /** As in Redis: the argument count including the name; a negative value is a minimum. */
   readonly arity: number;
   /** As in Redis' COMMAND: readonly, write, fast, loading, stale, noscript, … */
   readonly flags: readonly string[];
   /** The required role; `none`: allowed before authentication. */
   readonly role: NeededRole | "none";
   readonly group: CommandGroup;
-  /** Version of Truba that brought it. */
+  /** The Truba version that introduced the command. */
   readonly since: string;
-  /** Its arguments, as help shows them. */
+  /** The argument syntax shown in help. */
   readonly usage: string;
   readonly help: string;
   /** Key positions as in Redis' COMMAND. A negative `last` counts from the end; 0 0 0 = no keys. */
   readonly keys: readonly [first: number, last: number, step: number];
-  /** The index of the argument that counts the keys after it, if there is one. */
+  /** The index of the argument that gives the number of keys, if any. */
   readonly keyCountAt?: number;
-  /** Describes the answer, if `help` does not. */
+  /** Describes the reply, if `help` does not. */
   readonly answer?: string;
   /** Describes the arguments. */
   readonly arguments?: readonly ArgumentFacts[];
-  /** If argument 1 names one of these. */
+  /** Subcommands, selected by argument 1. */
   readonly subcommands?: readonly Subcommand[];
 }
 
 export interface ArgumentFacts {
-  /** As the usage line has it. */
+  /** The argument's syntax in the usage line. */
   readonly usage: string;
   readonly help: string;
 }
 
 /**
- * Answers as `run` does where this node lacks a replica that `run` would read. `isLocal`: the
- * connection is READONLY. The call does not change. Rejects with TrubaError.
+ * The fallback for `run` when this node lacks a replica that `run` would read. `isLocal`: the
+ * connection is READONLY. `call` stays valid throughout. Rejects with TrubaError.
  */
 export type Query = (call: Call, client: RespClient, isLocal: boolean) => Promise<WriteReply>;
 
-/** One of the commands that share a name, as CLIENT ID. Answers as a {@link PlainCommand} does. */
+/** A subcommand such as CLIENT ID. It replies like a {@link PlainCommand}. */
 export interface Subcommand {
-  /** In capitals, without the name that it stands behind. */
+  /** Upper case, without the parent command's name. */
   readonly name: string;
-  /** As in Redis; both names count. */
+  /** As in Redis; includes the command and subcommand names. */
   readonly arity: number;
-  /** Unless it is that of the command. */
+  /** Defaults to the parent command's role. */
   readonly role?: NeededRole;
   readonly usage: string;
   readonly help: string;
-  /** Where its key stands, if it has one. */
+  /** The index of the key argument, if any. */
   readonly key?: number;
   run(call: Call, client: RespClient, reply: RespWriter): void;
   readonly query?: Query;
 }
 
-/** Answers directly from the node's current state. */
+/** A command that replies directly from the node's current state. */
 export interface PlainCommand extends CommandFacts {
   readonly kind: "plain";
-  /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
+  /** For READONLY: whether the local replica has the item. By default, keys are record keys. */
   finds?(call: Call, client: RespClient): boolean;
   run(call: Call, client: RespClient, reply: RespWriter): void;
-  /** Of a command that reads the state of partitions. */
+  /** Set for commands that read partition state. */
   readonly query?: Query;
 }
 
@@ -98,17 +98,17 @@ export interface WriteContext {
   readonly tag?: string | undefined;
 }
 
-/** Becomes one operation; may carry a request id, may stand in MULTI. */
+/** A command that becomes one operation. It may have a request id and is allowed in MULTI. */
 export interface WriteCommand extends CommandFacts {
   readonly kind: "write";
-  /** Parses the call into an operation that is good until the next parse. */
+  /** Parses the call into an operation that is valid until the next parse. */
   parse(call: Call, client: RespClient, context?: WriteContext): Operation;
-  /** The call's tag, if any, for a write that needs no key and otherwise follows its group. */
+  /** For a keyless write: its tag, if any. Without one it uses its atomic group's partition. */
   tagOf?(call: Call): string | undefined;
   render(outcome: Outcome, reply: RespWriter, client: RespClient): void;
 }
 
-/** Becomes an operation for each of its keys, argument 1 and on. */
+/** A command that becomes one operation per key. Keys start at argument 1. */
 export interface ManyCommand extends CommandFacts {
   readonly kind: "many";
   parse(call: Call, index: number, client: RespClient): Operation;
@@ -127,36 +127,36 @@ export interface LogCommand extends CommandFacts {
 
 export interface PreparedRequest {
   readonly scope: ReadScope;
-  /** It may wait for others; so it begins when everything before it is answered. */
+  /** Whether the request may block. If so, it starts only after all earlier replies. */
   readonly waits: boolean;
-  /** It hands out nothing, so a client that has ended its side is still answered. */
+  /** Whether the request leases nothing, so that a half-closed client still gets its reply. */
   readonly onlyReads?: boolean;
-  /** A read without WAIT: writes to its slot wait for its answer, so that it does not see them. */
+  /** For a read without WAIT: later writes to its slot are held so that it does not see them. */
   readonly holdsWrites?: boolean;
-  /** Its answer may be so large. */
+  /** The maximum size of the reply. */
   readonly answerMaxBytes: number;
-  /** The outcome goes to the sink. Returns how to give up waiting. Throws TrubaError. */
+  /** Starts the request; `sink` gets the outcome. Returns a cancel function. Throws TrubaError. */
   begin(requestId: string | undefined, sink: OutcomeSink, tag: number): (() => void) | undefined;
 }
 
 /** A read of records. Inside MULTI it sees the group's earlier writes. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
-  /** Otherwise it looks only at versions and expiries. */
+  /** If false, the command reads only versions and expiry times. */
   readonly readsValues: boolean;
   run(call: Call, client: RespClient, reply: RespWriter): void;
-  /** Answers from the records of its keys. */
+  /** Writes the reply, given one record per key. */
   render(records: readonly ValueOutcome[], call: Call, client: RespClient): void;
 }
 
 /**
- * Changes how later commands are handled: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs
- * at once, but is answered in order. It may keep the call.
+ * A command that changes how later commands are handled: MULTI, EXEC, DISCARD, REQUEST, FCALL,
+ * QUIT, RESET. It runs immediately, but its reply is sent in order. It may retain the call.
  */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";
   control(call: Call, client: RespClient): void;
-  /** Inside MULTI this is queued in its place. */
+  /** The command that is queued instead inside MULTI. */
   readonly queued?: PlainCommand;
 }
 
@@ -172,7 +172,7 @@ export function keysCount({ keys: [first, last, step] }: CommandFacts, call: Cal
   return first === 0 ? 0 : Math.floor(((last > 0 ? last : call.count + last) - first) / step) + 1;
 }
 
-/** Writes the answer of a command that does not go through the log, or its refusal. */
+/** Runs a command that bypasses the log, and writes its reply or error. */
 export function runCommand(
   command: PlainCommand | ReadCommand,
   call: Call,
@@ -200,7 +200,7 @@ export function requestIdOf(command: Command, call: Call): Buffer | undefined {
   return Buffer.from(bytesOf(call, bare + 1));
 }
 
-/** The role that a call needs. Learning that a command is unknown needs `read`. */
+/** The role that a call requires. Unknown commands require `read`. */
 export function neededRole(command: Command | undefined, call: Call): NeededRole | "none" {
   if (command === undefined) return "read";
   return subcommandOf(command, call)?.role ?? command.role;

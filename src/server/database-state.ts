@@ -1,4 +1,4 @@
-/** The connection to the log's database, in the words and numbers of the surfaces. */
+/** Reports the state of the PostgreSQL connection for status, INFO and metrics. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type Metric, metricsOfEach } from "./http/metrics-registry.ts";
 
@@ -9,7 +9,7 @@ interface DatabaseStatus {
   readonly lostOperations: number;
 }
 
-/** `undefined` on the own log. */
+/** `undefined` if the node uses the built-in log instead of PostgreSQL. */
 export function databaseStatus({ database }: ClusterView): DatabaseStatus | undefined {
   if (database === undefined) return undefined;
   const { name, trouble, notifies, losses, lostOperations } = database;
@@ -28,7 +28,7 @@ export function databaseWarning({ database }: ClusterView): string | undefined {
   return `the database has lost acknowledged writes since this node started, at least ${database.lostOperations} of them made through this node`;
 }
 
-/** Lines of INFO. */
+/** The database's lines in INFO. */
 export function databaseInfo(cluster: ClusterView): (readonly [string, string])[] {
   const status = databaseStatus(cluster);
   if (status === undefined) return [];
@@ -47,9 +47,21 @@ export function connectionMetrics(cluster: ClusterView): readonly Metric[] {
     () => ({}),
   );
   return [
-    each("connected", "1 if the database answers.", (is) => is.connection !== "unavailable"),
-    each("polling", "1 if notifications do not arrive.", (is) => is.connection === "polling"),
-    each("losses_total", "Times that a partition's log had lost entries.", (is) => is.losses),
-    each("lost_operations_total", "Lost operations of this node.", (is) => is.lostOperations),
+    each("connected", "1 if the database is reachable.", (is) => is.connection !== "unavailable"),
+    each(
+      "polling",
+      "1 if the node polls because notifications do not arrive.",
+      (is) => is.connection === "polling",
+    ),
+    each(
+      "losses_total",
+      "Times a partition's log was found to have lost entries.",
+      (is) => is.losses,
+    ),
+    each(
+      "lost_operations_total",
+      "Lost operations that were written through this node.",
+      (is) => is.lostOperations,
+    ),
   ];
 }

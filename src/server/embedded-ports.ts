@@ -37,14 +37,14 @@ export interface EmbeddedPortsParts {
   readonly node: Node;
   readonly logger: Logger;
   readonly host: string;
-  /** Of HTTP. */
+  /** The HTTP port. */
   readonly port: number;
   /** For RESP and the line protocol; `undefined`: none. */
   readonly clientPort: number | undefined;
   readonly tokens: readonly TokenSettings[];
   readonly httpOrigins: readonly string[];
   readonly insecure: boolean;
-  /** Free space of the disk that holds the data. */
+  /** Returns the free space on the data disk, in bytes. */
   readonly freeBytes: () => number;
 }
 
@@ -68,9 +68,9 @@ export class EmbeddedPorts {
   static async open(parts: EmbeddedPortsParts): Promise<EmbeddedPorts> {
     const { node, logger, host, freeBytes } = parts;
     if (typeof host !== "string" || host.trim() === "")
-      throw wrong("host", host, "an address of this machine, such as 127.0.0.1");
+      throw invalidOption("host", host, "an address of this machine, such as 127.0.0.1");
     if (typeof parts.insecure !== "boolean")
-      throw wrong("insecure", parts.insecure, "true or false");
+      throw invalidOption("insecure", parts.insecure, "true or false");
     checkPort("port", parts.port);
     if (parts.clientPort !== undefined) checkPort("clientPort", parts.clientPort);
     const origins = checkedOrigins(parts.httpOrigins);
@@ -78,7 +78,7 @@ export class EmbeddedPorts {
     if (!access.required && !parts.insecure && !isLocalHost(host))
       throw new TrubaError(
         "BADCONFIG",
-        `${host} can be reached from other machines, and there are no tokens: whoever reaches it may read and write everything. Give tokens, listen on 127.0.0.1, or accept that with insecure: true`,
+        `${host} can be reached from other machines and no tokens are configured, so anyone could read and write all data; configure tokens, listen on 127.0.0.1, or set insecure: true`,
       );
     const bounds = connectionBounds(openFilesMax());
     const advertised = { host, port: 0 };
@@ -88,7 +88,7 @@ export class EmbeddedPorts {
       advertised,
       access,
       processFacts,
-      // Clients live in real time, whichever clock the node has.
+      // Client timeouts use real time, even if the node has a custom clock.
       clock: new SystemClock(),
       version: packageVersion(),
       connectionsMaxCount: bounds.clients,
@@ -113,13 +113,13 @@ export class EmbeddedPorts {
     }
   }
 
-  /** Accepts no more, and ends HTTP once it has answered. */
+  /** Stops accepting connections, and closes the HTTP port after its pending responses. */
   async close(): Promise<void> {
     await this.#client?.close();
     await this.#http.close();
   }
 
-  /** Flushes answers and closes client connections. A stopping node must be drained first. */
+  /** Flushes replies and closes client connections. A stopping node must be drained first. */
   async stop(): Promise<void> {
     await this.#client?.stop();
   }
@@ -137,10 +137,10 @@ async function openClientPort(
 
 function checkPort(name: string, port: unknown): void {
   if (typeof port === "number" && Number.isInteger(port) && port >= 0 && port <= 65_535) return;
-  throw wrong(name, port, "a whole number from 0 to 65535, 0 for any that is free");
+  throw invalidOption(name, port, "a whole number from 0 to 65535, where 0 picks a free port");
 }
 
-function wrong(name: string, value: unknown, range: string): TrubaError {
+function invalidOption(name: string, value: unknown, range: string): TrubaError {
   return new TrubaError("BADCONFIG", `${name} is ${shown(value)}; it must be ${range}`);
 }
 
@@ -148,7 +148,7 @@ function checkedOrigins(given: readonly string[]): readonly string[] {
   return listOf(given, "httpOrigins", limits.originsMaxCount).map((text) => {
     const origin = typeof text === "string" ? originOf(text) : undefined;
     if (origin !== undefined) return origin;
-    throw wrong("one of httpOrigins", text, "an origin such as https://app.example:8443");
+    throw invalidOption("one of httpOrigins", text, "an origin such as https://app.example:8443");
   });
 }
 
@@ -156,14 +156,16 @@ function checkedTokens(given: readonly TokenSettings[]): readonly TokenSettings[
   const names = new Set<string>();
   for (const token of listOf(given, "tokens", limits.tokensMaxCount)) {
     const isTwice = names.has(token?.name);
-    const problem = isTwice ? `the token ${shown(token.name)} is there twice` : tokenProblem(token);
+    const problem = isTwice
+      ? `the token ${shown(token.name)} is listed twice`
+      : tokenProblem(token);
     if (problem !== undefined) throw new TrubaError("BADCONFIG", problem);
     names.add(token.name);
   }
   return given;
 }
 
-/** Shows only a token's name and role, since the secret may be in place of its hash. */
+/** Errors show only a token's name and role, in case the secret was given instead of its hash. */
 function tokenProblem(token: unknown): string | undefined {
   const { name, role, sha256 } = (token ?? {}) as Partial<Record<keyof TokenSettings, unknown>>;
   if (typeof name !== "string" || !/^[!-+\--~]+$/.test(name) || name.length > limits.nameMaxBytes)
@@ -175,7 +177,7 @@ function tokenProblem(token: unknown): string | undefined {
   return `the sha256 of ${title} must be the 64 hexadecimal digits of a SHA-256, as \`truba token\` prints them`;
 }
 
-/** Programs in JavaScript give anything. */
+/** Validates a list at run time, since JavaScript callers can pass any value. */
 function listOf<Item>(given: readonly Item[], name: string, max: number): readonly Item[] {
   if (Array.isArray(given) && given.length <= max) return given;
   const what = Array.isArray(given) ? `has ${given.length} entries` : `is ${shown(given)}`;

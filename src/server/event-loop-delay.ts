@@ -3,7 +3,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const resolutionMs = 10;
 
-/** Delays beyond a timer's own interval, ms. */
+/** Delays in ms, excluding the timer's own interval. */
 export interface EventLoopDelays {
   readonly p99Ms: number;
   readonly maxMs: number;

@@ -1,10 +1,11 @@
 /**
- * One connection's reads of records that this node has no replica of. A query is not ordered with
- * unanswered writes, so a read is sent in its turn. It takes the next reads along, up to the first
- * request that has no outcome yet. A pipeline of reads so costs one round trip, not one for each.
+ * Forwards one connection's reads of records that have no local replica. Queries are not ordered
+ * with pending writes, so a read is sent only when it reaches the head of the reply queue. Later
+ * reads join the batch, up to the first request without an outcome, so pipelined reads share one
+ * round trip.
  *
- * One round is in flight at a time. That bounds its memory, and a read never sees an older state of
- * a partition than the read before it.
+ * Only one batch is in flight at a time. This bounds memory, and ensures that a read never sees an
+ * older partition state than the previous read.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -28,7 +29,7 @@ interface ReadingClient {
 
 interface WaitingRead {
   readonly read: RecordRead;
-  /** Of its place among the answers. */
+  /** The tag of the read's entry in the reply queue. */
   tag: number;
   records: readonly ValueOutcome[];
 }
@@ -36,7 +37,7 @@ interface WaitingRead {
 export class ForwardedReads {
   readonly #client: ReadingClient;
   readonly #waiting: WaitingRead[] = [];
-  /** The first waiting read has its turn. */
+  /** Whether the first waiting read is at the head of the reply queue. */
   #hasTurn = false;
   #isRunning = false;
   readonly #begin = (): void => {
@@ -48,12 +49,12 @@ export class ForwardedReads {
     this.#client = client;
   }
 
-  /** Whether reads wait. Then reads of local records join them, or they would end each round. */
+  /** Whether reads are waiting. If so, local reads join them to avoid splitting the batch. */
   get isBusy(): boolean {
     return this.#waiting.length > 0;
   }
 
-  /** `render` writes the answer in its turn. Later writes to `scope` stay unseen. */
+  /** `render` writes the reply in request order. The read does not see later writes to `scope`. */
   add(
     scope: ReadScope,
     read: RecordRead,
@@ -73,14 +74,16 @@ export class ForwardedReads {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // The first round begins when the rest of the input that has arrived is taken.
+    // Yield so that the rest of the buffered input can join the first batch.
     await Promise.resolve();
     while (this.#hasTurn && !this.#client.closed)
       this.#answer(await queryTogether(this.#client.context.node, this.#ready()));
     this.#isRunning = false;
   }
 
-  /** Answers that the client has no room for are dropped, and asked for again later. */
+  /**
+   * Writes the results. Those that the client cannot buffer are dropped and fetched again later.
+   */
   #answer(answers: readonly RecordAnswer[]): void {
     const client = this.#client;
     this.#hasTurn = client.keepsTurn(this.#begin);
@@ -90,14 +93,14 @@ export class ForwardedReads {
       const waiting = must(this.#waiting[count++]);
       if (!("kind" in answer)) waiting.records = answer;
       this.#hasTurn = false;
-      // This gives the turn to the next read, if there is room.
+      // This starts the next read if the client can buffer its reply.
       client.settleRead(waiting.tag, "kind" in answer ? answer : done);
       if (!this.#hasTurn && count < answers.length) client.flush();
     }
     this.#waiting.splice(0, count);
   }
 
-  /** The read that has its turn, and those that may go with it. */
+  /** The next batch: the first waiting read, and later reads that can be sent with it. */
   #ready(): RecordRead[] {
     const { queue } = this.#client;
     const first = must(this.#waiting[0]);

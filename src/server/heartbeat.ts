@@ -1,4 +1,4 @@
-/** A node's answers about its cluster: from memory, without a majority. */
+/** Builds the heartbeat response from the node's in-memory view; it needs no majority. */
 import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
@@ -36,7 +36,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
 function replicasWarning(cluster: ClusterView, members: readonly KnownNode[]): string | undefined {
   const { replicationFactor: factor, placement } = cluster;
   if (placement === "full" || members.length <= (factor | 1)) return votersWarning(members, factor);
-  // Clients are not warned of an election, nor while as many voters are up as the factor asks for.
+  // Do not warn clients about an election, or while at least `factor` voters are up.
   const places = members.every(({ isUp }) => isUp) ? [] : cluster.places();
   const weak = places.filter((place) => votersUp(place) < factor);
   const stayingCount = members.filter(isStaying).length;

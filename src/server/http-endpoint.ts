@@ -1,4 +1,6 @@
-/** A handler's address over HTTP or HTTPS, with keep-alive connections. No redirect is followed. */
+/**
+ * Posts to a handler's HTTP or HTTPS URL over keep-alive connections. Does not follow redirects.
+ */
 import * as http from "node:http";
 import * as https from "node:https";
 import { createSecureContext } from "node:tls";
@@ -17,10 +19,10 @@ export interface EndpointSettings {
 /** Below the five seconds after which many servers close an idle connection. */
 const idleMs = 4_000;
 
-/** The means of sending that depend on secrets. */
+/** The agents and headers, which are replaced when secrets are reloaded. */
 interface Transport {
   readonly agent: http.Agent;
-  /** Keeps no connections, so each of its requests has a new one. */
+  /** Opens a new connection for every request. */
   readonly freshAgent: http.Agent;
   readonly headers: EndpointSettings["headers"];
 }
@@ -47,10 +49,10 @@ export class HttpEndpoint implements Endpoint {
       const headers = { ...transport.headers, ...post.headers, "content-length": post.body.length };
       const agent = sending.needsNewConnection ? transport.freshAgent : transport.agent;
       const request = http.request({ ...this.#options, agent, headers, signal }, (response) => {
-        // HTTP/1.1 matches answers by order alone, so a surplus answer would go to another session.
+        // HTTP/1.1 matches responses by order, so an extra one would go to the wrong session.
         const echoed = response.headers["webhook-id"];
         if (echoed !== undefined && echoed !== post.headers["webhook-id"]) {
-          reject(new Error("the answer has the webhook-id of another request"));
+          reject(new Error("the response has the webhook-id of another request"));
           response.destroy();
         }
         const chunks: Buffer[] = [];

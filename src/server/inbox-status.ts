@@ -13,7 +13,7 @@ interface InboxStatus {
   readonly waiting: number;
   readonly refused: number;
   readonly oldestMs: number;
-  /** Those with the most rows. */
+  /** The targets with the most refused rows. */
   readonly refusedTargets: readonly RefusedRows[];
 }
 
@@ -29,7 +29,7 @@ export function inboxStatus({ database }: ClusterView): InboxStatus | undefined 
   return { waiting, refused: count, oldestMs, refusedTargets };
 }
 
-/** For operators only: the heartbeat has room for one warning, and every client logs it. */
+/** Kept out of the heartbeat, which carries only one warning and is logged by every client. */
 export function inboxWarnings(node: Node): string[] {
   if (node.inbox?.isUsable === false)
     return [
@@ -38,7 +38,7 @@ export function inboxWarnings(node: Node): string[] {
   return [refusalWarning(node), delayWarning(node)].filter((text) => text !== undefined);
 }
 
-/** Any role that may insert a row chooses its text, so that is escaped. */
+/** INFO lines. Row text is escaped, because any role that can insert a row controls it. */
 export function inboxInfo(node: Node): InfoLine[] {
   const warnings = inboxWarnings(node).map((text, i): InfoLine => [
     `truba_inbox_warning${i}`,
@@ -67,21 +67,29 @@ export function inboxMetrics(cluster: ClusterView): readonly Metric[] {
   );
   return [
     each("waiting", "Committed pushes that are not in the log yet.", (is) => is.waiting),
-    each("refused", "Committed pushes that were refused, and are retried.", (is) => is.refused),
-    each("oldest_seconds", "Age of the oldest of both kinds.", (is) => is.oldestMs / 1_000),
+    each(
+      "refused",
+      "Committed pushes that were refused and are being retried.",
+      (is) => is.refused,
+    ),
+    each(
+      "oldest_seconds",
+      "Age of the oldest waiting or refused push.",
+      (is) => is.oldestMs / 1_000,
+    ),
   ];
 }
 
 function refusalWarning({ cluster }: Node): string | undefined {
   const { refused = 0, refusedTargets: [first] = [] } = inboxStatus(cluster) ?? {};
   if (first === undefined) return undefined;
-  return `the inbox keeps and retries ${pushes(refused, "refused")}, such as to ${shown(first.target)}: ${escaped(first.error)}`;
+  return `the inbox is retrying ${pushes(refused, "refused")}, for example to ${shown(first.target)}: ${escaped(first.error)}`;
 }
 
 function delayWarning(node: Node): string | undefined {
   const { database, level } = node.cluster;
   const { waiting = 0, oldestWaitingMs = 0 } = database?.inbox ?? {};
-  // At level 1 no row moves, however new it is.
+  // At feature level 1 no rows are moved to the log, so warn regardless of their age.
   if (waiting === 0 || (level >= 2 && oldestWaitingMs < limits.inboxLateMs)) return undefined;
   const text = `the inbox has ${pushes(waiting, "waiting")}, the oldest for ${Math.floor(oldestWaitingMs / 1_000)} s`;
   const reason = delayReason(node);

@@ -3,13 +3,13 @@ import type { Node } from "../node/node.ts";
 import { kindsIn } from "../node/routing/status-queries.ts";
 import type { KindStatus } from "../protocol/cluster-status.ts";
 
-/** Of the replicas on this node. */
+/** Session counts per kind across this node's replicas. */
 export function kindStatuses({ replicas, requests }: Node): readonly KindStatus[] {
   const nowMs = requests.logTimeMs;
   return summedKinds(replicas.flatMap((replica) => kindsIn(replica, nowMs)));
 }
 
-/** One item for each name. */
+/** Merges the entries that have the same kind. */
 export function summedKinds(parts: readonly KindStatus[]): readonly KindStatus[] {
   const sums = new Map<string, KindStatus>();
   for (const part of parts) {

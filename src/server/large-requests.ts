@@ -1,12 +1,12 @@
 /**
- * Lets only so many large requests arrive at once. The other connections are not read meanwhile, so
- * their bytes stay with the senders instead of filling a small memory limit.
+ * Limits how many large requests are received concurrently. Other connections with large requests
+ * are paused, so their data stays with the sender instead of exhausting a small memory limit.
  */
 import type { ClientConnection } from "./client-connection.ts";
 
 type Sender = Pick<ClientConnection, "holds" | "heldBytes" | "closed" | "isPaused" | "holdUntil">;
 
-/** More than one read of a socket. */
+/** Larger than a single socket read. */
 const largeBytes = 131_072;
 
 export class LargeRequests {
@@ -18,7 +18,7 @@ export class LargeRequests {
     this.#maxCount = maxCount;
   }
 
-  /** The client has been given input. */
+  /** Called after a client has received input. */
   fed(client: Sender): void {
     if (client.holds && client.heldBytes > largeBytes && !this.#arriving.has(client)) {
       if (this.#waiting.size === 0 && this.#arriving.size < this.#maxCount)
@@ -28,7 +28,7 @@ export class LargeRequests {
     this.serve();
   }
 
-  /** Passes on the places of requests that were taken. */
+  /** Releases the permits of completed requests and resumes waiting clients. */
   serve(): void {
     if (this.#waiting.size === 0) return;
     for (const client of this.#arriving)
@@ -42,7 +42,7 @@ export class LargeRequests {
     }
   }
 
-  /** Called regularly, so that slow senders do not block the others. They queue up again. */
+  /** Periodically revokes all permits so that slow senders cannot block the others. */
   rotate(): void {
     this.#arriving.clear();
     this.serve();

@@ -77,7 +77,7 @@ export class LineConnection extends ClientConnection {
     return true;
   }
 
-  /** `hasWaited`: for room for its request id. */
+  /** `hasWaited`: the request has already waited for space to store its request id. */
   #take(line: Line, hasWaited = false): void {
     const request = this.#request;
     const shape = request.split(line.buffer, line.start, line.end);
@@ -162,7 +162,7 @@ export class LineConnection extends ClientConnection {
     else this.#submit(operation, requestId);
   }
 
-  /** Returns a function that takes a copy of the line. */
+  /** Copies the line and returns a function that processes it again. */
   #retry({ buffer, start, end }: Line, hasWaited: boolean): () => void {
     const copy = Buffer.from(buffer.subarray(start, end));
     return () => this.#take({ buffer: copy, start: 0, end: copy.length }, hasWaited);
@@ -175,7 +175,7 @@ export class LineConnection extends ClientConnection {
     const { cluster } = this.context.node;
     let { replicas } = cluster;
     const tag = queue.expect((outcome) => this.#render(outcome, replicas));
-    // The words count all holders, so copies beyond the majority get a moment.
+    // The reply reports the replica count, so wait briefly for replicas beyond the majority.
     const counting = {
       settle: (_tag: number, outcome: Outcome): void => {
         const count = cluster.holders(route.id).length;
@@ -198,13 +198,13 @@ export class LineConnection extends ClientConnection {
   }
 }
 
-/** The role that a verb needs. Learning that a verb is unknown needs `read`. */
+/** The role that a verb requires. Unknown verbs require `read`. */
 function neededBy(verb: string): NeededRole | "none" {
   if (verb === "AUTH" || verb === "QUIT") return "none";
   return verb === "SET" || verb === "DELETE" ? "write" : "read";
 }
 
-/** SET needs a value; GET, DELETE and AUTH need one word, with nothing but blanks behind it. */
+/** SET needs a value; GET, DELETE and AUTH need exactly one argument. */
 function hasArguments(line: Buffer, request: LineRequest): boolean {
   if (request.verb === "SET") return request.hasRest;
   if (!["GET", "DELETE", "AUTH"].includes(request.verb)) return true;
@@ -213,7 +213,7 @@ function hasArguments(line: Buffer, request: LineRequest): boolean {
   return true;
 }
 
-/** Buffers the answers in a latin1 string. */
+/** Buffers replies in a latin1 string. */
 class LineWriter {
   #text = "";
 
@@ -225,7 +225,7 @@ class LineWriter {
     this.#text += `${byteText(text)}\n`;
   }
 
-  /** A line of bytes, none of which ends it. */
+  /** Writes raw bytes as a line. They must not contain a line feed. */
   bytes(line: Buffer): void {
     this.#text += `${line.toString("latin1")}\n`;
   }

@@ -1,4 +1,4 @@
-/** The members of the cluster as RESP and HTTP list and remove them. */
+/** Lists and removes cluster members for the RESP and HTTP interfaces. */
 import type { KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { MemberStatus } from "../protocol/node-status.ts";
@@ -10,7 +10,7 @@ export function isStaying({ removal }: Pick<KnownNode, "removal">): boolean {
   return removal === undefined;
 }
 
-/** All members in the order of joining, dead and leaving ones included. */
+/** All members in join order, including those that are down or leaving. */
 export function membersOf(
   { node, advertised }: ServerContext,
   own = advertised,
@@ -22,13 +22,13 @@ export function membersOf(
   });
 }
 
-/** As `ClusterView.removeMember`, but an unknown name is NOMEMBER, which HTTP answers with 404. */
+/** Calls `ClusterView.removeMember` and logs it. An unknown name is NOMEMBER (HTTP 404). */
 export async function beginRemoval(
   { node, logger }: ServerContext,
   removal: Removal,
 ): Promise<number> {
   const id = await node.cluster.removeMember(removal);
-  logger.info({ member: removal.name, id }, "the removal of a member has begun");
+  logger.info({ member: removal.name, id }, "started removing member");
   return id;
 }
 

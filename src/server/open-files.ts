@@ -3,16 +3,16 @@ import { readFileSync } from "node:fs";
 import { limits } from "../base/limits.ts";
 
 export interface ConnectionBounds {
-  /** Of the client port. */
+  /** The connection limit of the client port. */
   readonly clients: number;
-  /** Of the HTTP port. */
+  /** The connection limit of the HTTP port. */
   readonly http: number;
 }
 
-/** A node that may open next to nothing still talks to somebody. */
+/** The minimum number of connections, however low the open-file limit is. */
 const leastConnections = 8;
 
-/** `filesMax`: files that the process may have open, connections among them. */
+/** `filesMax`: the process's open-file limit, which includes sockets. */
 export function connectionBounds(filesMax: number): ConnectionBounds {
   const others = Math.max(leastConnections, filesMax - limits.ownFilesMaxCount);
   return {

@@ -1,11 +1,11 @@
-/** The health of each partition, each member's share, and advice on the placement. From memory. */
+/** Computes partition health, each member's share and placement advice from in-memory state. */
 import { limits } from "../base/limits.ts";
 import type { ClusterView, PartitionPlace, ReplicaPlace } from "../cluster/cluster-view.ts";
 import type { PartitionState, PlacementStatus, ReplicaStatus } from "../protocol/cluster-status.ts";
 
 type Cluster = Pick<ClusterView, "placement" | "replicationFactor" | "nodes" | "database">;
 
-/** Partitions or members that one warning names. */
+/** The maximum number of partitions or members listed in one warning. */
 const namedMaxCount = 8;
 
 export function placementStatus(
@@ -45,12 +45,12 @@ export function votersUp({ replicas }: PartitionPlace): number {
   return replicas.filter(({ isUp, role }) => isUp && role !== "learner").length;
 }
 
-/** One for each state but `healthy`, the worst first. */
+/** One warning for each unhealthy state that occurs, worst first. */
 export function partitionWarnings(cluster: Cluster, places: readonly PartitionPlace[]): string[] {
   const texts = [
     ["unreachable", "no reachable replica", "requests for that data fail"],
     ["leaderless", "no leader", "writes to that data fail"],
-    ["under-replicated", "too few replicas", "stop no other node"],
+    ["under-replicated", "too few replicas", "do not stop another node"],
   ] as const;
   return texts.flatMap(([state, lack, consequence]) => {
     const found = places.filter((place) => stateOf(place, cluster) === state);
@@ -63,7 +63,7 @@ export function partitionWarnings(cluster: Cluster, places: readonly PartitionPl
   });
 }
 
-/** How a cluster with more nodes than replicas could hold more data, if it could. */
+/** Advice on increasing the capacity of a cluster that has more nodes than replicas, if any. */
 export function placementAdvice(cluster: Cluster, partitionsCount: number): string | undefined {
   if (cluster.database !== undefined) return undefined;
   const nodesCount = cluster.nodes().filter(({ removal }) => removal === undefined).length;
@@ -72,7 +72,7 @@ export function placementAdvice(cluster: Cluster, partitionsCount: number): stri
   if (cluster.placement === "full") {
     // With one replica for each partition, spreading would delete the only spare data.
     if (replicasCount === 1) return undefined;
-    return `each of the ${nodesCount} nodes holds all data; "truba set placement spread" keeps ${replicasCount} replicas of each partition, so that more nodes hold more`;
+    return `each of the ${nodesCount} nodes holds all data; "truba set placement spread" keeps ${replicasCount} replicas of each partition, so that adding nodes adds capacity`;
   }
   const perNode = (partitions: number): number => (partitions * replicasCount) / nodesCount;
   if (perNode(partitionsCount) >= 2) return undefined;

@@ -1,4 +1,4 @@
-/** Reads records by queries, wherever their replicas are. Each partition is asked once for all. */
+/** Reads records from local or remote replicas, with one query per partition for a whole batch. */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import {
@@ -16,25 +16,25 @@ import type { Route } from "../node/routing/route.ts";
 export interface RecordRead {
   /** Valid keys, in buffers that do not change. */
   readonly keys: readonly { readonly key: Buffer; readonly slot: number }[];
-  /** Otherwise only versions and expiries are read. */
+  /** If false, only versions and expiry times are read. */
   readonly withValues: boolean;
-  /** It takes no barrier unless a record is missing. */
+  /** Skips the read barrier unless a record is missing. */
   readonly isLocal: boolean;
 }
 
 /** A record for each key, or the first error. */
 export type RecordAnswer = readonly ValueOutcome[] | ErrorOutcome;
 
-/** As {@link RecordAnswer}, but values may be left out. */
+/** Like {@link RecordAnswer}, but values may be omitted. */
 type Found = readonly FoundRecord[] | ErrorOutcome;
 
-/** The refusal of a read whose values do not fit into one answer. */
+/** The error for a read whose values do not fit in one reply. */
 export function valuesTooLarge(bytes: number): ErrorOutcome {
-  const text = `the values are ${bytes} bytes; one answer may have ${limits.answerMaxBytes}`;
+  const text = `the values are ${bytes} bytes; the reply limit is ${limits.answerMaxBytes}`;
   return errorOutcome("TOOLARGE", text);
 }
 
-/** Does one read. Rejects with TrubaError. */
+/** Performs a single read. Rejects with TrubaError. */
 export async function queryRecords(node: Node, read: RecordRead): Promise<readonly ValueOutcome[]> {
   const answer = must((await queryTogether(node, [read]))[0]);
   if ("kind" in answer) throw errorOf(answer);
@@ -42,9 +42,9 @@ export async function queryRecords(node: Node, read: RecordRead): Promise<readon
 }
 
 /**
- * Answers the first of the reads and as many of the next as fit `limits.recordQueryMaxBytes`. The
- * others must be asked again: an answer kept for later could be older than the one before it. All
- * reads have the same `isLocal`.
+ * Returns results for the first read and as many later reads as fit `limits.recordQueryMaxBytes`.
+ * The rest must be queried again, since a cached result could be older than the preceding one. All
+ * reads must have the same `isLocal`.
  */
 export async function queryTogether(
   node: Node,
@@ -65,7 +65,7 @@ function equalShare(_route: Route, count: number): number {
   return limits.recordQueryMaxBytes / count;
 }
 
-/** Asks again for values that were left out. Their lengths tell what each partition may send. */
+/** Refetches omitted values, using their known lengths to set each partition's byte budget. */
 async function queryLarge(node: Node, read: RecordRead, known: Found): Promise<RecordAnswer> {
   let found = known;
   while (!("kind" in found) && lacksValues(read, found)) {
@@ -78,7 +78,7 @@ async function queryLarge(node: Node, read: RecordRead, known: Found): Promise<R
       total += bytes;
     }
     if (total > limits.answerMaxBytes) return valuesTooLarge(total);
-    // The rest of the limit is shared, since values may grow meanwhile.
+    // Divide the remaining budget among the partitions, since values may have grown.
     const share = (route: Route, count: number): number =>
       must(bytesOf.get(route)) + (limits.answerMaxBytes - total) / count;
     found = must((await ask(node, [read], read.isLocal && !hasMiss(found), share))[0]);
@@ -87,7 +87,7 @@ async function queryLarge(node: Node, read: RecordRead, known: Found): Promise<R
   return answerOf(found);
 }
 
-/** `share`: the bytes of values that one of `count` partitions may send. */
+/** `share` returns the byte budget for values from one of `count` partitions. */
 async function ask(
   node: Node,
   reads: readonly RecordRead[],
@@ -121,7 +121,7 @@ async function ask(
   });
 }
 
-/** Those before the first for which `ends` holds. */
+/** The results before the first one that matches `ends`. */
 function until(found: Found[], ends: (each: Found, index: number) => boolean): Found[] {
   const end = found.findIndex(ends);
   return end < 0 ? found : found.slice(0, end);

@@ -1,4 +1,4 @@
-/** Reads records in this node's replica. The caller checks `isLocal`, and takes the barrier. */
+/** Reads records from a local replica. The caller checks `isLocal` and awaits the read barrier. */
 import { type ValueOutcome, errorOf } from "../machines/outcome.ts";
 import type { RecordKeyParser } from "../machines/records/record-key.ts";
 import type { RecordMachine } from "../machines/records/records.ts";
@@ -6,14 +6,14 @@ import type { Node } from "../node/node.ts";
 import type { Call } from "./call.ts";
 import type { ServerContext } from "./server-context.ts";
 
-/** Parses an argument as a key, good until the next one. Throws TrubaError BADKEY. */
+/** Parses an argument as a key, valid until the next parse. Throws TrubaError BADKEY. */
 export function keyAt(call: Call, index: number, { key }: ServerContext): RecordKeyParser {
   const failed = key.parse(call.buffer, call.start(index), call.end(index));
   if (failed !== undefined) throw errorOf(failed);
   return key;
 }
 
-/** `address` 0 = there is no such record. Good until the state changes. */
+/** `address` is 0 if the record does not exist. Valid until the state changes. */
 export function findRecord(
   key: RecordKeyParser,
   node: Node,
@@ -22,7 +22,7 @@ export function findRecord(
   return { records, address: records.find(key.buffer, 0, key.bytes) };
 }
 
-/** Version 0 = there is no such record. The value is good until the state changes. */
+/** The version is 0 if the record does not exist. The value is valid until the state changes. */
 export function viewRecord(key: RecordKeyParser, node: Node): ValueOutcome {
   const { records, address } = findRecord(key, node);
   return records.view(address);

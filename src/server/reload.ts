@@ -1,12 +1,12 @@
-/** A reload as RESP and HTTP ask for it. The command line reads and applies the files. */
+/** Handles reload requests from RESP and HTTP. The CLI layer reads and applies the files. */
 import { TrubaError } from "../base/errors.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
 import type { ServerContext } from "./server-context.ts";
 
 /**
- * Rereads the node's files, and closes the connections that have lost access. The `caller`, a
- * connection or an HTTP call, is spared so that it gets its answer. Throws TrubaError BADCONFIG,
- * after which nothing has changed, or NOTSUPPORTED.
+ * Rereads the node's files and closes the connections that have lost access. The `caller`, a
+ * connection or an HTTP call, stays open to receive its response. Throws TrubaError NOTSUPPORTED,
+ * or BADCONFIG, in which case nothing has changed.
  */
 export function reload(context: ServerContext, caller: object): ReloadReport {
   if (context.rereadFiles === undefined)

@@ -1,42 +1,42 @@
 /**
- * One connection's answers, in request order. A pending request holds a place, and later answers
- * wait for it. Reads run only in their turn, so that they see the connection's earlier writes.
+ * Keeps one connection's replies in request order. Each pending request has an entry, and later
+ * replies wait for it. A read runs only at the head of the queue, so it sees earlier writes.
  */
 import { must } from "../base/assert.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 
-/** Writes the answer of an outcome. */
+/** Writes the reply for an outcome. */
 export type Render = (outcome: Outcome) => void;
 
-/** The two ways of a read that has its turn. */
+/** The two ways to run a read that has reached the head of the queue. */
 export interface TurnRead {
-  /** Writes the answer from this node's replicas. */
+  /** Writes the reply from this node's replicas. */
   read(): void;
-  /** Asks the replicas wherever they are. Resolves with a function that writes the answer. */
+  /** Queries local or remote replicas. Resolves with a function that writes the reply. */
   query(): Promise<() => void>;
 }
 
-interface ReplyPlace {
-  /** Set when the outcome is there. */
+interface ReplyEntry {
+  /** Set once the request has completed. */
   outcome: Outcome | undefined;
   readonly render: Render | undefined;
-  /** Runs when all earlier places are answered. A place with `render` then awaits its outcome. */
+  /** Runs after all earlier replies. An entry with `render` then waits for its outcome. */
   run: (() => void) | undefined;
 }
 
 export class ReplyQueue implements OutcomeSink {
-  /** Places from `#head` on wait. Earlier ones are cleared, since an answer may hold megabytes. */
-  #places: (ReplyPlace | undefined)[] = [];
+  /** Entries from `#head` on are pending. Earlier ones are cleared, since replies can be large. */
+  #entries: (ReplyEntry | undefined)[] = [];
   #head = 0;
-  /** Tag of the place at index 0. */
+  /** The tag of the entry at index 0. */
   #base = 0;
   readonly #progress: () => void;
   readonly #hasRoom: () => boolean;
 
   /**
-   * `progress` is called after answers are written. Tasks run only while `hasRoom`, so that one
-   * turn does not answer thousands of reads. Call {@link advance} when there is room again.
+   * `progress` is called after replies are written. Tasks run only while `hasRoom` is true, so that
+   * one turn does not buffer thousands of reads. Call {@link advance} when space frees up.
    */
   constructor(progress: () => void, hasRoom: () => boolean) {
     this.#progress = progress;
@@ -44,75 +44,75 @@ export class ReplyQueue implements OutcomeSink {
   }
 
   get length(): number {
-    return this.#places.length - this.#head;
+    return this.#entries.length - this.#head;
   }
 
-  /** Holds a place for an outcome; returns the tag to settle it with. */
+  /** Reserves an entry for an outcome, and returns the tag to settle it with. */
   expect(render: Render): number {
-    this.#places.push({ outcome: undefined, render, run: undefined });
-    return this.#base + this.#places.length - 1;
+    this.#entries.push({ outcome: undefined, render, run: undefined });
+    return this.#base + this.#entries.length - 1;
   }
 
-  /** Runs `task`, which writes an answer, after all earlier answers; at once if none is pending. */
+  /** Runs `task`, which writes a reply, after all earlier replies (immediately if none). */
   inTurn(task: () => void): void {
     if (this.length === 0) task();
-    else this.#places.push({ outcome: undefined, render: undefined, run: task });
+    else this.#entries.push({ outcome: undefined, render: undefined, run: task });
   }
 
-  /** As {@link inTurn}, but the place then awaits the outcome of the tag given to `begin`. */
+  /** Like {@link inTurn}, but the entry then waits for the tag passed to `begin` to be settled. */
   expectInTurn(begin: (tag: number) => void, render: Render): number {
     const isNext = this.length === 0;
     const tag = this.expect(render);
     if (isNext) begin(tag);
-    else must(this.#places.at(-1)).run = () => begin(tag);
+    else must(this.#entries.at(-1)).run = () => begin(tag);
     return tag;
   }
 
-  /** Whether a place that still waits for earlier ones has its outcome. */
+  /** Whether a queued entry already has its outcome. */
   isSettled(tag: number): boolean {
-    return this.#places[tag - this.#base]?.outcome !== undefined;
+    return this.#entries[tag - this.#base]?.outcome !== undefined;
   }
 
-  /** The place that has its turn gives it back, and runs `begin` once there is room. */
+  /** Restarts the head entry: `begin` runs once there is buffer space. */
   beginAgain(begin: () => void): void {
-    must(this.#places[this.#head]).run = begin;
+    must(this.#entries[this.#head]).run = begin;
   }
 
   settle(tag: number, outcome: Outcome): void {
     const index = tag - this.#base;
-    const place = must(this.#places[index]);
-    place.outcome = outcome;
+    const entry = must(this.#entries[index]);
+    entry.outcome = outcome;
     if (index === this.#head) this.advance();
   }
 
-  /** Whether the next answer waits for room only. */
+  /** Whether the head entry is waiting only for buffer space. */
   get runnable(): boolean {
-    return this.#places[this.#head]?.run !== undefined;
+    return this.#entries[this.#head]?.run !== undefined;
   }
 
-  /** Writes the answers whose turn has come. */
+  /** Writes all replies that are ready, in order. */
   advance(): void {
     for (;;) {
-      const place = this.#places[this.#head];
-      if (place === undefined) break;
-      if (place.run !== undefined) {
+      const entry = this.#entries[this.#head];
+      if (entry === undefined) break;
+      if (entry.run !== undefined) {
         if (!this.#hasRoom()) break;
-        const { run } = place;
-        if (place.render === undefined) this.#places[this.#head++] = undefined;
-        place.run = undefined;
-        // It may settle at once, which advances too.
+        const { run } = entry;
+        if (entry.render === undefined) this.#entries[this.#head++] = undefined;
+        entry.run = undefined;
+        // `run` may settle synchronously, which re-enters this method.
         run();
-      } else if (place.outcome !== undefined) {
-        this.#places[this.#head++] = undefined;
-        must(place.render)(place.outcome);
+      } else if (entry.outcome !== undefined) {
+        this.#entries[this.#head++] = undefined;
+        must(entry.render)(entry.outcome);
       } else break;
     }
-    if (this.#head === this.#places.length) {
+    if (this.#head === this.#entries.length) {
       this.#base += this.#head;
-      this.#places = [];
+      this.#entries = [];
       this.#head = 0;
     } else if (this.#head >= 1_024) {
-      this.#places.splice(0, this.#head);
+      this.#entries.splice(0, this.#head);
       this.#base += this.#head;
       this.#head = 0;
     }

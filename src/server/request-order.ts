@@ -1,7 +1,7 @@
 /**
  * Keeps one connection's requests in order across partitions, as Redis does. A read waits for the
- * answers to earlier writes, then runs on the current state. That suffices if those writes are all
- * on the read's partition, which applies and answers in order.
+ * replies to earlier writes, then runs on the current state. That suffices if those writes are all
+ * on the read's partition, which applies and replies in order.
  *
  * But partitions apply one after another. In `SET a`, `GET b`, `SET b`, the GET may wait for a's
  * partition until `SET b` is applied. So a write to such a read's slot is held until it has run.
@@ -19,7 +19,7 @@ export class RequestOrder {
   readonly #written: Uint8Array;
   readonly #waiting = new Map<ReadScope, number>();
 
-  /** `partitions`: how many the node has. */
+  /** `partitions`: the number of partitions. */
   constructor(partitions: number) {
     this.#partitions = partitions;
     this.#written = new Uint8Array(partitions);
@@ -36,7 +36,7 @@ export class RequestOrder {
     else this.#written[partitionOfSlot(scope, this.#partitions)] = 1;
   }
 
-  /** A write to a slot goes out; `waiting` = answers that are waited for already. */
+  /** Records a write to a slot. `waiting`: the number of replies already pending. */
   write(slot: number, waiting: number): void {
     const partition = partitionOfSlot(slot, this.#partitions);
     this.#written[partition] = 1;
@@ -49,9 +49,9 @@ export class RequestOrder {
     this.#writesOn = "several";
   }
 
-  /** A read will run in its turn. Says whether {@link readDone} must be called when it does. */
+  /** Records a queued read. Returns whether {@link readDone} must be called when it runs. */
   readWaits(scope: ReadScope, hasBarrier: boolean): boolean {
-    // A barrier passes at any time, also after writes that were sent later.
+    // A barrier can complete at any time, even after writes that were sent later.
     if (hasBarrier) this.writeAnywhere();
     if (scope !== "all" && partitionOfSlot(scope, this.#partitions) === this.#writesOn)
       return false;

@@ -7,7 +7,7 @@ export function failingSchedulesCount({ replicas }: Node): number {
   return replicas.reduce((sum, { stack }) => sum + stack.schedules.table.failing.size, 0);
 }
 
-/** The first of them, by name. */
+/** The first few failing schedules, sorted by name. */
 export function firstFailingSchedules({ replicas }: Node): readonly FailingSchedule[] {
   const all = replicas.flatMap((replica) => failingIn(replica).first);
   return firstSchedules(all).map(([, schedule]) => schedule);

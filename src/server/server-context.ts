@@ -21,11 +21,11 @@ export const zeroCounters = {
   connectionsReceived: 0,
   connectionsRefused: 0,
   commandsProcessed: 0,
-  /** Of these, those of the line protocol. */
+  /** The part of `commandsProcessed` that used the line protocol. */
   lineCommandsProcessed: 0,
   errorsAnswered: 0,
   bytesReceived: 0,
-  /** Keys that reads over RESP found, and did not find. */
+  /** Key hits and misses of RESP reads. */
   keyHits: 0,
   keyMisses: 0,
 };
@@ -36,17 +36,17 @@ interface ServerContextParts {
   readonly logger: Logger;
   readonly advertised: Address;
   readonly version: string;
-  /** Without it everybody may do everything. */
+  /** If absent, every client has full access. */
   readonly access?: Access;
-  /** Instead of `limits.unreadAnswersMaxBytes`. */
+  /** Overrides `limits.unreadAnswersMaxBytes`. */
   readonly unreadMaxBytes?: number;
-  /** Without them INFO says nothing of the process. */
+  /** If absent, INFO omits process information. */
   readonly processFacts?: ProcessFacts;
-  /** Connections of the client port at one time, where that is fewer than the limit. */
+  /** Overrides the client port's connection limit with a lower value. */
   readonly connectionsMaxCount?: number;
-  /** To handlers over HTTP. */
+  /** Deliveries to HTTP handlers. */
   readonly deliveries?: Deliveries;
-  /** Applies the node's files anew, or throws TrubaError. Absent: it has none. */
+  /** Reloads the node's files, or throws TrubaError. Absent if the node has no such files. */
   readonly rereadFiles?: () => ReloadReport;
 }
 
@@ -64,22 +64,22 @@ export class ServerContext {
   readonly rereadFiles: (() => ReloadReport) | undefined;
   /** After a reload, each port closes the connections that have lost access, except `caller`. */
   readonly reloadListeners: ((caller: object) => void)[] = [];
-  /** The client port closes its connections. */
+  /** Set while the client port is closing its connections. */
   isStopping = false;
   readonly counters = { ...zeroCounters };
-  /** Room for the request being parsed: a parsed operation is encoded before the next is parsed. */
+  /** Reused for every request: a parsed operation is encoded before the next one is parsed. */
   readonly operation = new RecordOperation();
   readonly key = new RecordKeyParser();
-  /** Bytes of requests that have begun to arrive, in all connections. */
+  /** Bytes held by partially received requests, across all connections. */
   heldBytes = 0;
   readonly heldMaxBytes: number;
-  /** Of all ports. */
+  /** Tracks unread responses across all ports. */
   readonly unread: UnreadAnswers;
   /** Runs while the client port listens. */
   readonly eventLoopDelay = new EventLoopDelay();
   /** Open connections by id. */
   readonly sessions = new Map<number, ListedClient>();
-  /** The backup that a connection reads. */
+  /** The backup in progress on each connection. */
   readonly backups = new WeakMap<ListedClient, BackupStream>();
 
   constructor(parts: ServerContextParts) {
@@ -99,7 +99,7 @@ export class ServerContext {
     this.connectionsMaxCount = parts.connectionsMaxCount ?? limits.connectionsMaxCount;
   }
 
-  /** The client port for a client that came in at `localHost`, which replaces a wildcard. */
+  /** The client port's address, with a wildcard host replaced by the address the client used. */
   addressAt(localHost: string | undefined): Address {
     if (localHost === undefined || !isWildcard(this.advertised)) return this.advertised;
     return { host: localHost.replace(/^::ffff:(?=\d+\.)/, ""), port: this.advertised.port };
@@ -109,7 +109,7 @@ export class ServerContext {
 /** A connection as CLIENT LIST shows it. */
 export interface ListedClient {
   readonly id: number;
-  /** Version of RESP that it speaks; 0 = none. */
+  /** The RESP version in use; 0 for the line protocol. */
   readonly respVersion: 0 | 2 | 3;
   readonly remote: Address;
   /** The client port as this client reaches it. */
@@ -117,9 +117,9 @@ export interface ListedClient {
   readonly connectedMs: number;
   /** Its authentication state and rights. */
   readonly admission: Admission;
-  /** CLIENT SETNAME; empty = none. */
+  /** Set by CLIENT SETNAME; empty if unset. */
   name: string;
-  /** CLIENT SETINFO. */
+  /** Set by CLIENT SETINFO. */
   libraryName: string;
   libraryVersion: string;
   lastCommand: string;

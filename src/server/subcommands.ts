@@ -16,14 +16,14 @@ interface ContainerFacts {
   readonly group: CommandGroup;
   readonly help: string;
   readonly flags: readonly string[];
-  /** Handles the name alone; without this a subcommand must follow. */
+  /** Handles a call without a subcommand. If absent, a subcommand is required. */
   readonly alone?: (call: Call, client: RespClient, reply: RespWriter) => void;
 }
 
-/** Without `arity` and `usage` it takes no arguments. */
+/** A subcommand definition. If `arity` and `usage` are omitted, it takes no arguments. */
 export type SubcommandRow = Omit<Subcommand, "arity" | "usage"> & Partial<Subcommand>;
 
-/** A command that is its subcommands. */
+/** Builds a command that dispatches to subcommands. */
 export function container(facts: ContainerFacts, rows: readonly SubcommandRow[]): PlainCommand {
   const given = rows.map((row) => ({ arity: 2, usage: "", ...row }));
   const { name, group, help, flags, alone } = facts;
@@ -63,13 +63,13 @@ function helpOf(name: string, subcommands: readonly Subcommand[]): Subcommand {
       `    ${each.help}`,
     ]),
     "HELP",
-    "    Prints this text.",
+    "    Show this help.",
   ];
   return {
     name: "HELP",
     arity: 2,
     usage: "",
-    help: "Prints the subcommands.",
+    help: "List the subcommands.",
     run(_call, _client, reply) {
       reply.array(lines.length);
       for (const line of lines) reply.simple(line);

@@ -1,7 +1,7 @@
 /**
- * One node-wide limit on the unread answers of all connections and streams. Above it, reads pause
- * for clients with unread answers. While others wait for room, long-stalled clients are closed,
- * largest backlog first. Clients that keep reading are still served.
+ * A node-wide limit on unread responses across all connections and streams. Above it, reads pause
+ * for clients that have unread responses. While other clients are waiting, long-stalled clients are
+ * closed, largest backlog first. Clients that keep reading are still served.
  */
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -9,7 +9,7 @@ import type { Logger } from "../base/logger.ts";
 
 /** A connection or stream. */
 export interface Reader {
-  /** Bytes that its client has not taken. */
+  /** Bytes that the client has not read yet. */
   readonly unreadBytes: number;
   /** Closes it; unread bytes are lost. */
   destroy(): void;
@@ -17,15 +17,15 @@ export interface Reader {
 
 interface Counted {
   bytes: number;
-  /** When it last took something (monotonic ms). */
+  /** When the client last read anything (monotonic ms). */
   sinceMs: number;
 }
 
-/** Less is not counted. */
+/** Smaller backlogs are not tracked. */
 const countedMinBytes = 16_384;
-/** The rest is reserved for clients that have read all their answers. */
-const othersRatio = 3 / 4;
-const lookEveryMs = 250;
+/** The share of the limit open to all clients. The rest is reserved for those with no backlog. */
+const unreservedRatio = 3 / 4;
+const checkEveryMs = 250;
 
 export class UnreadAnswers {
   readonly #clock: Clock;
@@ -41,20 +41,20 @@ export class UnreadAnswers {
     this.#clock = clock;
     this.#logger = logger;
     this.maxBytes = maxBytes;
-    this.#tightBytes = maxBytes * othersRatio;
+    this.#tightBytes = maxBytes * unreservedRatio;
   }
 
-  /** As far as it was counted. */
+  /** Total unread bytes, as last counted. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Whether {@link admits} has to be asked. */
+  /** Whether usage is high enough that callers must check {@link admits}. */
   get isTight(): boolean {
     return this.#bytes > this.#tightBytes;
   }
 
-  /** To be called when something was written for a reader, or was taken. */
+  /** Updates a reader's count. Call it after writing to the reader or after its client reads. */
   count(reader: Reader): void {
     const bytes = reader.unreadBytes;
     if (bytes < countedMinBytes && this.#readers.size === 0) return;
@@ -73,7 +73,7 @@ export class UnreadAnswers {
     counted.bytes = bytes;
   }
 
-  /** The reader is gone, or has taken all. */
+  /** Stops tracking a reader that has closed or caught up. */
   forget(reader: Reader): void {
     const counted = this.#readers.get(reader);
     if (counted === undefined) return;
@@ -82,34 +82,35 @@ export class UnreadAnswers {
   }
 
   /**
-   * Whether a read may run now; if not, `goOn` is called for a retry. `takes`: the client has read
-   * all its answers.
+   * Whether a read may run now; if not, `retry` is called later. `isCaughtUp`: the client has read
+   * all its responses.
    */
-  admits(takes: boolean, goOn: () => void): boolean {
-    if (this.#bytes <= (takes ? this.maxBytes : this.#tightBytes)) return true;
-    this.#waiting.add(goOn);
-    if (this.#timer === undefined) this.#timer = this.#clock.after(lookEveryMs, () => this.#look());
+  admits(isCaughtUp: boolean, retry: () => void): boolean {
+    if (this.#bytes <= (isCaughtUp ? this.maxBytes : this.#tightBytes)) return true;
+    this.#waiting.add(retry);
+    if (this.#timer === undefined)
+      this.#timer = this.#clock.after(checkEveryMs, () => this.#check());
     return false;
   }
 
-  #look(): void {
+  #check(): void {
     this.#timer = undefined;
     for (const reader of this.#readers.keys()) this.count(reader);
-    if (this.isTight) this.#closeGreediest();
+    if (this.isTight) this.#closeStalled();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const goOn of waiting) goOn();
+    for (const retry of waiting) retry();
   }
 
-  /** Of the readers that have taken nothing for long. */
-  #closeGreediest(): void {
+  /** Closes long-stalled readers, largest backlog first, until usage is low enough. */
+  #closeStalled(): void {
     const latestMs = this.#clock.monotonicMs() - limits.unreadStallMaxMs;
     const stalled = [...this.#readers].filter(([, { sinceMs }]) => sinceMs <= latestMs);
     for (const [reader, { bytes }] of stalled.sort(([, a], [, b]) => b.bytes - a.bytes)) {
       if (!this.isTight) return;
       this.#logger.warn(
         { bytes, ofAll: this.#bytes },
-        "closed: the client does not take its answers, and others wait for room",
+        "closed connection: client is not reading its responses and is blocking other clients",
       );
       this.forget(reader);
       reader.destroy();

@@ -22,7 +22,7 @@ export type ParsedRequest = Record<string, unknown>;
 
 interface Plan {
   readonly field: VerbField;
-  /** How errors call it. */
+  /** The field's name in error messages. */
   readonly label: string;
   readonly least: number;
   readonly choices: readonly string[];
@@ -31,27 +31,28 @@ interface Plan {
   readonly repeated: RepeatedText;
 }
 
-/** One for each verb, made once. */
+/** The argument parser for one verb; created once and reused. */
 export class VerbParser {
   readonly #name: string;
-  readonly #places: readonly Plan[];
+  readonly #positionals: readonly Plan[];
   readonly #options: readonly Plan[];
 
-  /** `name`: that of the command, for errors. */
+  /** `name`: the command's name, for error messages. */
   constructor(name: string, fields: readonly VerbField[]) {
     this.#name = name;
-    this.#places = fields.filter(({ word }) => word === undefined).map(planOf);
+    this.#positionals = fields.filter(({ word }) => word === undefined).map(planOf);
     this.#options = fields.filter(({ word }) => word !== undefined).map(planOf);
   }
 
   /** Parses from argument 1. Payloads share the call's buffer. Throws TrubaError ERR, BADVALUE. */
   parse(call: Call): ParsedRequest {
     const request: ParsedRequest = {};
-    const places = this.#places;
+    const positionals = this.#positionals;
     let at = 1;
-    for (let i = 0; i < places.length; i++) {
-      const plan = places[i] as Plan;
-      if (at >= call.count) throw new TrubaError("ERR", `${this.#name} needs its ${plan.label}`);
+    for (let i = 0; i < positionals.length; i++) {
+      const plan = positionals[i] as Plan;
+      if (at >= call.count)
+        throw new TrubaError("ERR", `${this.#name} requires the argument ${plan.label}`);
       if (plan.field.type === "leases") at = this.#leases(call, at, request);
       else if (plan.field.type === "payloads") at = this.#payloads(call, at, request, plan);
       else request[plan.field.name] = valueOf(plan, call, at++);
@@ -72,7 +73,7 @@ export class VerbParser {
       return at + 1;
     }
     if (at + 1 >= call.count)
-      throw new TrubaError("ERR", `${plan.label} of ${this.#name} needs a value behind it`);
+      throw new TrubaError("ERR", `${plan.label} of ${this.#name} requires a value`);
     if (type === "payloads") return this.#payloads(call, at + 1, request, plan);
     request[name] = valueOf(plan, call, at + 1);
     return at + 2;
@@ -93,27 +94,27 @@ export class VerbParser {
     return new TrubaError("ERR", `${this.#name} has no option ${quoted(call, at)}; ${known}`);
   }
 
-  /** A count, and so many payloads. */
+  /** Reads a count followed by that many payloads. Returns the next index. */
   #payloads(call: Call, at: number, request: ParsedRequest, { field }: Plan): number {
     const count = countOf(call, at, { least: 1, label: `the number of ${field.name}` });
     const first = at + 1;
     if (first + count > call.count)
       throw new TrubaError(
         "ERR",
-        `${this.#name} announces ${count} ${field.name} and has ${call.count - first}`,
+        `${this.#name} declares ${count} ${field.name} but has ${call.count - first}`,
       );
     request[field.name] = Array.from({ length: count }, (_, i) => bytesOf(call, first + i));
     return first + count;
   }
 
-  /** One pair of task and lease, and more as long as numbers follow. */
+  /** Reads one or more task and lease pairs. Returns the next index. */
   #leases(call: Call, first: number, request: ParsedRequest): number {
     const leases: { task: number; lease: number }[] = [];
     let at = first;
     do {
       const task = countOf(call, at, { least: 1, label: "task" });
       if (at + 1 >= call.count)
-        throw new TrubaError("ERR", `task ${task} of ${this.#name} needs its lease behind it`);
+        throw new TrubaError("ERR", `task ${task} of ${this.#name} must be followed by its lease`);
       leases.push({ task, lease: countOf(call, at + 1, { least: 1, label: "lease" }) });
       at += 2;
     } while (at < call.count && beginsWithDigit(call, at));
@@ -122,16 +123,16 @@ export class VerbParser {
   }
 }
 
-/** A field that is a number, if it is there. */
+/** Returns an optional numeric field. */
 export function numberIn(parsed: ParsedRequest, name: string): number | undefined {
   const value = parsed[name];
   return typeof value === "number" ? value : undefined;
 }
 
-/** A field that is text, which its verb has in any case. */
+/** Returns a required text field. */
 export function textIn(parsed: ParsedRequest, name: string): string {
   const value = parsed[name];
-  assert(typeof value === "string", "a field of text has its place");
+  assert(typeof value === "string", "a required text field must be present");
   return value;
 }
 
@@ -172,7 +173,7 @@ function valueOf(plan: Plan, call: Call, index: number): unknown {
     case "payloads":
     case "list":
     case "object":
-      throw new Error(`${field.type} is no single value`);
+      throw new Error(`${field.type} is not a single value`);
     default:
       return field.type satisfies never;
   }

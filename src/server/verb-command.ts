@@ -1,6 +1,6 @@
 /**
- * Makes a command of each queue, session, workflow and schedule verb in protocol/verbs.ts:
- * `queue.push` is QUEUE.PUSH.
+ * Builds a command for each queue, session, workflow and schedule verb in protocol/verbs.ts:
+ * `queue.push` becomes QUEUE.PUSH.
  */
 import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -28,7 +28,7 @@ import { writeResponse } from "./resp/response-writer.ts";
 import type { RespClient } from "./resp/resp-client.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
 
-/** The largest answer of a take or a waiting read. */
+/** The maximum reply size of a take or a blocking read. */
 const answerMaxBytes = limits.takeMaxBytes + limits.valueMaxBytes;
 
 export function verbCommand(verb: TableVerb): Command {
@@ -46,13 +46,13 @@ export function verbCommand(verb: TableVerb): Command {
 
 export function commandFacts(verb: WordVerb, facts: VerbFacts): CommandFacts {
   const { fields, kind, group, since, help, answer } = facts;
-  const places = fields.filter(({ word }) => word === undefined);
-  const hasKey = places[0]?.type === "queue" || places[0]?.type === "session";
+  const positionals = fields.filter(({ word }) => word === undefined);
+  const hasKey = positionals[0]?.type === "queue" || positionals[0]?.type === "session";
   const takesId = kind === "write" || kind === "admin";
   const usage = usageLine(fields);
-  let words = 1 + places.length;
-  if (places.some(({ type }) => type === "leases")) words++;
-  const isExact = kind === "read" && fields.length === places.length;
+  let words = 1 + positionals.length;
+  if (positionals.some(({ type }) => type === "leases")) words++;
+  const isExact = kind === "read" && fields.length === positionals.length;
   return {
     name: verb.toUpperCase(),
     arity: isExact ? words : -words,
@@ -80,7 +80,7 @@ function readCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): 
       try {
         return context.node.requests.find(verb, parser.parse(call)) !== undefined;
       } catch {
-        // `run` refuses a bad request, which needs no barrier.
+        // `run` will reject the invalid request, which needs no barrier.
         return true;
       }
     },
@@ -94,7 +94,7 @@ function readCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): 
   };
 }
 
-/** Like a pop that waits, a read that may wait begins in its turn. */
+/** Like a blocking pop, a read that may block starts after all earlier replies. */
 function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): LogCommand {
   return {
     ...facts,
@@ -106,7 +106,7 @@ function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbPa
       const begin: PreparedRequest["begin"] = (_requestId, sink, tag) => {
         const givenUp = new AbortController();
         const { signal } = givenUp;
-        // No operation has an outcome here, so the response travels with a plain one.
+        // A read has no operation outcome, so the response is attached to a `done` outcome.
         void requests.call(verb, request, { owner: detached, signal }).then(
           (response) => signal.aborted || sink.settle(tag, Object.assign({ response }, done)),
           (error: unknown) => signal.aborted || sink.settle(tag, outcomeOf(error)),
@@ -118,32 +118,39 @@ function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbPa
       return { scope, waits: true, onlyReads: true, holdsWrites, answerMaxBytes, begin };
     },
     render(outcome, reply) {
-      assert("response" in outcome, "a read that waited brings its response");
+      assert("response" in outcome, "a blocking read's outcome must carry its response");
       writeResponse(outcome.response, reply);
     },
   };
 }
 
-/** For writes that hold nothing afterwards. */
-const nobody: RequestContext = { owner: detached };
+/** The context for writes that leave the connection holding no work. */
+const detachedContext: RequestContext = { owner: detached };
 
 function writeCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): WriteCommand {
   return {
     ...facts,
     kind: "write",
     render: render(verb),
-    parse: (call, { context }) => context.node.requests.operation(verb, parser.parse(call), nobody),
+    parse: (call, { context }) =>
+      context.node.requests.operation(verb, parser.parse(call), detachedContext),
   };
 }
 
-/** A write to a run, whose id decides the partition. Without an id it follows its group. */
+/**
+ * A write to a run, whose id decides the partition. Without an id it uses its group's partition.
+ */
 function runCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): WriteCommand {
   return {
     ...facts,
     kind: "write",
     render: render(verb),
     parse: (call, { context }, { tag, requestId } = {}) =>
-      context.node.requests.operation(verb, parser.parse(call), { ...nobody, tag, requestId }),
+      context.node.requests.operation(verb, parser.parse(call), {
+        ...detachedContext,
+        tag,
+        requestId,
+      }),
     tagOf: (call) => tagOfRequest({ verb, request: parser.parse(call) } as AnyRequest),
   };
 }
@@ -202,7 +209,7 @@ function logCommand(
   return { ...facts, kind: "log", takesRequestId: !isTake, prepare, render: render(verb) };
 }
 
-/** Placeholders behind a word. For other types it is the name of the type. */
+/** Usage placeholders for option values. Other types use the type's name. */
 const values: Partial<Record<FieldType, string>> = {
   kinds: "kind,kind",
   bytes: "data",
@@ -224,10 +231,10 @@ export function usageLine(fields: readonly VerbField[]): string {
   return fields.map(usageOf).join(" ");
 }
 
-/** One for each field. */
+/** The usage and help text of each field. */
 export function argumentFacts(fields: readonly VerbField[]): readonly ArgumentFacts[] {
   return fields.map((field) => ({
     usage: usageOf(field),
-    help: field.nullable === true ? `${field.help}; NONE takes it away` : field.help,
+    help: field.nullable === true ? `${field.help}; NONE clears it` : field.help,
   }));
 }

@@ -34,7 +34,7 @@ const zero = 0x30;
 const nine = 0x39;
 const minus = 0x2d;
 
-/** Digits that a number can have and be exact for sure. */
+/** Integers with up to this many digits are always exact as doubles. */
 const exactDigits = 15;
 
 /** The most seconds in an argument: above every duration limit, and still exact in ms. */
@@ -61,7 +61,7 @@ export function countOf(
   );
 }
 
-/** A signed whole number of 64 bits: a number where it is one of ±(2^53 - 1), else a bigint. */
+/** Parses a signed 64-bit integer: a number within ±(2^53 - 1), otherwise a bigint. */
 export function int64Of(call: Call, index: number, label: string): Int64 {
   const start = call.start(index);
   const end = call.end(index);
@@ -69,7 +69,7 @@ export function int64Of(call: Call, index: number, label: string): Int64 {
   const first = isNegative ? start + 1 : start;
   if (end - first <= exactDigits) {
     const value = digitsOf(call.buffer, first, end);
-    // Not -0.
+    // Avoid returning -0.
     if (value >= 0) return isNegative && value !== 0 ? -value : value;
   } else {
     const text = call.buffer.toString("latin1", start, end);
@@ -82,9 +82,9 @@ export function int64Of(call: Call, index: number, label: string): Int64 {
   );
 }
 
-/** A duration in ms; a plain number is seconds. Fractions of a ms round up: never early. */
+/** Parses a duration into ms; a plain number is seconds. Rounds up, so timers never fire early. */
 export function millisecondsOf(call: Call, index: number, label: string): number {
-  // Most are whole seconds, of which no string is made.
+  // Fast path: whole seconds are parsed without allocating a string.
   const whole = digitsOf(call.buffer, call.start(index), call.end(index));
   if (whole >= 0 && whole <= secondsMax) return whole * 1_000;
   const text = whole < 0 ? textOf(call, index) : "";
@@ -92,11 +92,11 @@ export function millisecondsOf(call: Call, index: number, label: string): number
   if (ms !== undefined && ms < (secondsMax + 1) * 1_000) return ms;
   throw new TrubaError(
     "BADVALUE",
-    `${label} is ${quoted(call, index)}; it must be seconds from 0 to ${secondsMax}, such as 5 or 0.25, or have its units, such as ${durationExamples}${meantDuration(text, "s")}`,
+    `${label} is ${quoted(call, index)}; it must be seconds from 0 to ${secondsMax}, such as 5 or 0.25, or a duration with units, such as ${durationExamples}${meantDuration(text, "s")}`,
   );
 }
 
-/** Text in UTF-8: other bytes would become one and the same character. */
+/** Decodes UTF-8 strictly, since different invalid bytes would all decode to U+FFFD. */
 export function utf8Of(call: Call, index: number, label: string): string {
   const text = textOf(call, index);
   if (!text.includes("\ufffd")) return text;

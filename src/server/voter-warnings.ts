@@ -11,7 +11,7 @@ export function votersWarning(members: readonly Member[], factor: number): strin
   const upCount = voters.length - down.length;
   if (voters.length > 0 && upCount * 2 <= voters.length)
     return `a majority is missing: ${upCount} of ${voters.length} voting nodes can be reached`;
-  // Clients are warned only below the factor, as in Warehouse. Status always names these voters.
+  // As in Warehouse, warn clients only below the factor. Status always lists voters that are down.
   if (down.length > 0) return upCount < factor ? downText(down) : undefined;
   const [sole, second] = voters;
   const stayingCount = members.filter(({ removal }) => removal === undefined).length;
@@ -43,5 +43,5 @@ export function downVotersWarning(members: readonly ClusterMemberStatus[]): stri
 
 function downText(names: readonly string[]): string {
   const subject = names.length === 1 ? "a voter is" : `${names.length} voters are`;
-  return `${subject} down (${names.join(", ")}); stop no other node until all voters are up`;
+  return `${subject} down (${names.join(", ")}); do not stop another node until all voters are up`;
 }

@@ -4,13 +4,13 @@ import { workflowsIn } from "../node/routing/status-queries.ts";
 import type { WorkflowStatus } from "../protocol/cluster-status.ts";
 import { runStates } from "../protocol/workflow-verbs.ts";
 
-/** Of the replicas on this node. */
+/** Run counts per workflow across this node's replicas. */
 export function workflowStatuses({ replicas, requests }: Node): readonly WorkflowStatus[] {
   const nowMs = requests.logTimeMs;
   return summedWorkflows(replicas.flatMap((replica) => workflowsIn(replica, nowMs)));
 }
 
-/** One item for each name. */
+/** Merges the entries that have the same workflow. */
 export function summedWorkflows(parts: readonly WorkflowStatus[]): readonly WorkflowStatus[] {
   const sums = new Map<string, WorkflowStatus>();
   for (const part of parts) {

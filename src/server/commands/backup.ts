@@ -1,4 +1,4 @@
-/** The command behind `truba backup`. The client asks for each piece, and so sets the pace. */
+/** Implements `truba backup`. The client requests each chunk, which provides backpressure. */
 import { TrubaError } from "../../base/errors.ts";
 import { isWord } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
@@ -13,7 +13,7 @@ export const backupCommand: ControlCommand = {
   group: "server",
   since: "0.5.0",
   usage: "BEGIN | NEXT",
-  help: "BEGIN starts a backup and answers its first bytes. Each NEXT answers more of them, and null after the last. Closing the connection cancels it.",
+  help: "Stream a backup. BEGIN returns the first chunk; each NEXT returns another, or null at the end. Closing the connection cancels the backup.",
   keys: [0, 0, 0],
   control(call, client) {
     const begins = isWord(call, 1, "BEGIN");
@@ -34,12 +34,15 @@ export const backupCommand: ControlCommand = {
 async function nextPiece(client: RespClient): Promise<WriteReply> {
   const backup = client.context.backups.get(client);
   if (backup === undefined)
-    throw new TrubaError("ERR", "this connection has no backup; send TRUBA.BACKUP BEGIN");
+    throw new TrubaError(
+      "ERR",
+      "no backup is in progress on this connection; send TRUBA.BACKUP BEGIN",
+    );
   try {
     const { done, value } = await backup.next();
     return (reply) => (done === true ? reply.nullBulk() : reply.bulk(value, 0, value.length));
   } catch (error) {
-    // Its end must not be taken for that of a complete backup.
+    // Otherwise the next NEXT would return null, which signals a complete backup.
     client.context.backups.delete(client);
     throw error;
   }

@@ -9,7 +9,7 @@ import type { RespClient } from "../resp/resp-client.ts";
 import type { ListedClient, ServerContext } from "../server-context.ts";
 import { type SubcommandRow, container } from "../subcommands.ts";
 
-/** A name, perhaps empty. Blanks and line breaks could forge a line of CLIENT LIST. */
+/** Parses a name, which may be empty. Whitespace is rejected: it could forge a CLIENT LIST line. */
 export function clientNameAt(call: Call, index: number, label = "Client names"): string {
   const bytes = call.end(index) - call.start(index);
   const max = limits.clientNameMaxBytes;
@@ -56,7 +56,7 @@ function list(call: Call, client: RespClient, reply: RespWriter): void {
   reply.verbatim("txt", listed.map((each) => clientLine(each, context)).join(""));
 }
 
-/** Which connections CLIENT KILL means. */
+/** Selects the connections that CLIENT KILL closes. */
 interface KillFilter {
   readonly id?: number;
   readonly address?: string;
@@ -149,14 +149,14 @@ function fixedSwitch(
 const subcommands: readonly SubcommandRow[] = [
   {
     name: "ID",
-    help: "Number of this connection.",
+    help: "Return the connection's id.",
     run: (_call, client, reply) => reply.integer(client.id),
   },
   {
     name: "SETNAME",
     arity: 3,
     usage: "name",
-    help: "Names this connection.",
+    help: "Set the connection's name.",
     run(call, client, reply) {
       client.name = clientNameAt(call, 2);
       reply.ok();
@@ -164,7 +164,7 @@ const subcommands: readonly SubcommandRow[] = [
   },
   {
     name: "GETNAME",
-    help: "Name of this connection, or nil.",
+    help: "Return the connection's name, or nil.",
     run: (_call, client, reply) =>
       client.name === "" ? reply.nullBulk() : reply.bulkText(client.name),
   },
@@ -172,19 +172,19 @@ const subcommands: readonly SubcommandRow[] = [
     name: "SETINFO",
     arity: 4,
     usage: "LIB-NAME name | LIB-VER version",
-    help: "Names the library that speaks on this connection.",
+    help: "Set the client library's name or version.",
     run: setInfo,
   },
   {
     name: "INFO",
-    help: "This connection's line of CLIENT LIST.",
+    help: "Describe this connection in the format of CLIENT LIST.",
     run: (_call, client, reply) => reply.verbatim("txt", clientLine(client, client.context)),
   },
   {
     name: "LIST",
     arity: -2,
     usage: "[TYPE normal | ID id [id ...]]",
-    help: "A line for each connection.",
+    help: "List connections, one per line.",
     run: list,
   },
   {
@@ -192,38 +192,42 @@ const subcommands: readonly SubcommandRow[] = [
     role: "admin",
     arity: -3,
     usage: "address | [ID id] [ADDR address] [TYPE type] [USER name] [SKIPME yes | SKIPME no]",
-    help: "Closes connections; says how many.",
+    help: "Close matching connections and return their count.",
     run: kill,
   },
-  fixedSwitch("REPLY", "ON", "Answers are always sent.", {
+  fixedSwitch("REPLY", "ON", "Accept only ON: replies are always sent.", {
     words: ["OFF", "SKIP"],
-    why: "every request is answered here: CLIENT REPLY can only be ON",
+    why: "replies cannot be disabled: CLIENT REPLY can only be ON",
   }),
-  fixedSwitch("TRACKING", "OFF", "There is no tracking of keys for client-side caches.", {
+  fixedSwitch("TRACKING", "OFF", "Accept only OFF: key tracking is not supported.", {
     words: ["ON"],
-    why: "there is no tracking of keys: CLIENT TRACKING can only be OFF",
+    why: "key tracking is not supported: CLIENT TRACKING can only be OFF",
   }),
-  fixedSwitch("NO-EVICT", "ON | OFF", "Accepted: no client is evicted for memory that others use."),
-  fixedSwitch("NO-TOUCH", "ON | OFF", "Accepted: reads change nothing."),
+  fixedSwitch(
+    "NO-EVICT",
+    "ON | OFF",
+    "Do nothing: clients are never evicted for memory used by others.",
+  ),
+  fixedSwitch("NO-TOUCH", "ON | OFF", "Do nothing: reads never modify keys."),
   {
     name: "UNPAUSE",
     role: "admin",
-    help: "Accepted: clients are never paused.",
+    help: "Do nothing: clients are never paused.",
     run: (_call, _client, reply) => reply.ok(),
   },
   {
     name: "GETREDIR",
-    help: "-1: there is no tracking to redirect.",
+    help: "Return -1: key tracking is not supported.",
     run: (_call, _client, reply) => reply.integer(-1),
   },
   {
     name: "MAINT_NOTIFICATIONS",
     arity: -3,
     usage: "ON [parameter value ...] | OFF",
-    help: "OFF is accepted: this node announces no maintenance by push messages.",
+    help: "Accept only OFF: maintenance notifications are not supported.",
     run(call, _client, reply) {
       if (isWord(call, 2, "OFF")) reply.ok();
-      else throw new TrubaError("ERR", "there are no maintenance notifications");
+      else throw new TrubaError("ERR", "maintenance notifications are not supported");
     },
   },
 ];
@@ -232,7 +236,7 @@ export const clientCommand: PlainCommand = container(
   {
     name: "CLIENT",
     group: "connection",
-    help: "About connections.",
+    help: "Inspect and manage client connections.",
     flags: ["noscript", "loading", "stale"],
   },
   subcommands,

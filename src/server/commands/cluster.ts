@@ -1,6 +1,6 @@
 /**
- * CLUSTER: the nodes as Redis Cluster's clients see them. Every node serves all slots, if need be
- * by forwarding. So there is one shard and never a MOVED. Its master leads the first partition.
+ * CLUSTER: the topology as Redis Cluster clients see it. Every node serves all slots, forwarding if
+ * necessary, so there is one shard and no MOVED. The first partition's leader is the master.
  */
 import { must } from "../../base/assert.ts";
 import type { Address } from "../../base/network/network.ts";
@@ -57,7 +57,7 @@ function shards(_call: Call, { context, local }: RespClient, reply: RespWriter):
   writeResponse([{ slots: [0, lastSlot], nodes: members }], reply);
 }
 
-/** Peers come through the client port, so there is no other port to name behind the @. */
+/** Peers connect through the client port, so it is also reported as the bus port after the @. */
 function nodes(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const master = must(shard[0]);
@@ -90,7 +90,7 @@ function info(_call: Call, { context, local }: RespClient, reply: RespWriter): v
   reply.verbatim("txt", `${lines.join("\r\n")}\r\n`);
 }
 
-/** The state stays `ok` meanwhile, since clients would give up the other slots too. */
+/** Failed slots leave `cluster_state` at `ok`, or clients would abandon the healthy slots too. */
 function failedSlotsCount({ node: { cluster } }: ServerContext): number {
   const places = cluster.placement === "spread" ? cluster.places() : [];
   return places
@@ -107,32 +107,32 @@ function keySlot(call: Call, client: RespClient, reply: RespWriter): void {
 }
 
 const subcommands: readonly SubcommandRow[] = [
-  { name: "SLOTS", help: "Which node owns which slots.", run: slots },
+  { name: "SLOTS", help: "Return the mapping of slots to nodes.", run: slots },
   {
     name: "SHARDS",
-    help: "Which nodes own which slots, with their state.",
+    help: "Return the shard's slots, nodes and node health.",
     run: shards,
   },
-  { name: "NODES", help: "A line for each node.", run: nodes },
-  { name: "INFO", help: "State of the cluster.", run: info },
+  { name: "NODES", help: "List nodes, one per line.", run: nodes },
+  { name: "INFO", help: "Return the state of the cluster.", run: info },
   {
     name: "MYID",
-    help: "Id of this node.",
+    help: "Return this node's id.",
     run: (_call, client, reply) => reply.bulkText(clusterIdText(client.context.node.identity)),
   },
   {
     name: "MYSHARDID",
-    help: "Id of the one shard: that of the first node.",
+    help: "Return the id of the only shard, which is the first node's id.",
     run(_call, client, reply) {
       const { identity, cluster } = client.context.node;
       reply.bulkText(clusterIdText(identity, cluster.nodes()[0]?.node));
     },
   },
-  { name: "KEYSLOT", arity: 3, usage: "key", help: "Slot of a key.", run: keySlot },
+  { name: "KEYSLOT", arity: 3, usage: "key", help: "Return a key's slot.", run: keySlot },
   ...slotKeysSubcommands,
   {
     name: "LINKS",
-    help: "Empty: there is no cluster bus. TRUBA.NODES tells which nodes are heard.",
+    help: "Return an empty list: there is no cluster bus. TRUBA.NODES shows which nodes are up.",
     run: (_call, _client, reply) => reply.array(0),
   },
 ];
@@ -141,7 +141,7 @@ export const clusterCommand: PlainCommand = container(
   {
     name: "CLUSTER",
     group: "cluster",
-    help: "The nodes as clients of Redis Cluster see them.",
+    help: "Describe the cluster to Redis Cluster clients.",
     flags: ["loading", "stale"],
   },
   subcommands,

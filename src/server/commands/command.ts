@@ -1,4 +1,6 @@
-/** COMMAND: the command table. Cluster clients read key positions from it, redis-cli its help. */
+/**
+ * COMMAND: describes the command table. Cluster clients use it to find keys, redis-cli for help.
+ */
 import { TrubaError } from "../../base/errors.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, CallView, bytesOf, checkSyntax, integerOf, isWord, textOf } from "../call.ts";
@@ -26,21 +28,21 @@ export function commandCommand(table: () => readonly Command[]): PlainCommand {
   const subcommands: readonly SubcommandRow[] = [
     {
       name: "COUNT",
-      help: "How many commands there are.",
+      help: "Return the number of commands.",
       run: (_call, _client, reply) => reply.integer(table().length),
     },
     {
       name: "INFO",
       arity: -2,
       usage: "[name [name ...]]",
-      help: "Arity, flags, keys and subcommands of commands; nil for an unknown name.",
+      help: "Return each command's arity, flags, keys and subcommands, or nil if it is unknown.",
       run: (call, _client, reply) => writeInfos(chosen(call), reply),
     },
     {
       name: "DOCS",
       arity: -2,
       usage: "[name [name ...]]",
-      help: "Summaries and arguments of commands.",
+      help: "Return each command's summary and arguments.",
       run(call, _client, reply) {
         const commands = chosen(call).filter((command) => command !== undefined);
         reply.map(commands.length);
@@ -57,7 +59,7 @@ export function commandCommand(table: () => readonly Command[]): PlainCommand {
     {
       name: "COMMAND",
       group: "server",
-      help: "All commands, as COMMAND INFO tells them.",
+      help: "Describe all commands in the format of COMMAND INFO.",
       flags: ["loading", "stale"],
       alone: (_call, _client, reply) => writeInfos(table(), reply),
     },
@@ -70,7 +72,7 @@ function getKeys(table: () => readonly Command[]): Subcommand {
     name: "GETKEYS",
     arity: -3,
     usage: "command [argument ...]",
-    help: "The keys of a command.",
+    help: "Extract the keys from a command.",
     run(call, _client, reply) {
       const command = table().find(({ name }) => isWord(call, 2, name));
       if (command === undefined) throw new TrubaError("ERR", "Invalid command specified");
@@ -85,7 +87,7 @@ function list(table: () => readonly Command[]): Subcommand {
     name: "LIST",
     arity: -2,
     usage: "[FILTERBY PATTERN pattern]",
-    help: "Names of all commands.",
+    help: "List command names.",
     run(call, _client, reply) {
       const filtered =
         call.count === 5 && isWord(call, 2, "FILTERBY") && isWord(call, 3, "PATTERN");
@@ -99,7 +101,7 @@ function list(table: () => readonly Command[]): Subcommand {
   };
 }
 
-/** A subcommand, described as a command. */
+/** Describes each subcommand as a command of its own. */
 function subcommandsOf({ subcommands = [], ...command }: CommandFacts): readonly CommandFacts[] {
   return subcommands.map(({ name, arity, usage, help, key = 0 }) => {
     const keys = [key, key, key === 0 ? 0 : 1] as const;

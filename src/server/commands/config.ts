@@ -1,6 +1,6 @@
 /**
- * CONFIG: the Redis settings that apply here, with their effective values, and the replication
- * factor and the placement, which can change at run time.
+ * CONFIG: reports the effective values of the Redis settings that apply to Truba. Only the
+ * replication factor and the placement can be changed at run time.
  */
 import { limits } from "../../base/limits.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
@@ -37,14 +37,14 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
 
 const refused = errorOutcome(
   "ERR",
-  "the configuration is read when the node starts, from its file, its environment and its flags; it cannot be changed here",
+  "the configuration is read at startup from the file, environment and flags; this setting cannot be changed at run time",
 );
 
 async function setReplicationFactor(text: string, context: ServerContext): Promise<WriteReply> {
   const { node, logger } = context;
   const replicationFactor = readReplicationFactor(text);
   await node.cluster.setReplicationFactor(replicationFactor);
-  logger.info({ replicationFactor }, "changed");
+  logger.info({ replicationFactor }, "changed replication factor");
   warnOfFactor(context);
   return (reply) => reply.ok();
 }
@@ -53,7 +53,7 @@ async function setPlacement(text: string, context: ServerContext): Promise<Write
   const { node, logger } = context;
   const placement = readPlacement(text);
   await node.cluster.setPlacement(placement);
-  logger.info({ placement }, "changed");
+  logger.info({ placement }, "changed placement");
   warnOfFactor(context);
   return (reply) => reply.ok();
 }
@@ -67,7 +67,7 @@ const immediate = container(
   {
     name: "CONFIG",
     group: "server",
-    help: "About settings.",
+    help: "Read and change settings.",
     flags: ["admin", "noscript", "loading", "stale"],
   },
   [
@@ -75,7 +75,7 @@ const immediate = container(
       name: "GET",
       arity: -3,
       usage: "pattern [pattern ...]",
-      help: "Settings of Redis that mean something here, by glob patterns.",
+      help: "Return the supported settings that match the glob patterns.",
       run(call, client, reply) {
         const patterns = Array.from({ length: call.count - 2 }, (_, i) =>
           textOf(call, i + 2).toLowerCase(),
@@ -91,19 +91,19 @@ const immediate = container(
       role: "admin",
       arity: -4,
       usage: "parameter value [parameter value ...]",
-      help: "Changes replication-factor or placement (full or spread), from now on and for later starts. With a factor of 1 a single member votes, and HEARTBEAT warns of that. All other settings are read when the node starts.",
+      help: "Change replication-factor or placement (full or spread). The change survives restarts. With a factor of 1 only one member votes, and HEARTBEAT reports a warning. All other settings are read at startup.",
       run: (_call, client) => client.writeError(refused),
     },
     {
       name: "REWRITE",
       role: "admin",
-      help: "Refused: the node does not write its configuration.",
+      help: "Return an error: the node never writes its configuration file.",
       run: (_call, client) => client.writeError(refused),
     },
     {
       name: "RESETSTAT",
       role: "admin",
-      help: "Sets the counters of INFO's section stats to zero.",
+      help: "Reset the counters in the stats section of INFO.",
       run(_call, client, reply) {
         Object.assign(client.context.counters, zeroCounters);
         reply.ok();
@@ -112,7 +112,7 @@ const immediate = container(
   ],
 );
 
-/** A changed setting goes through the log, so its answer comes later than the others. */
+/** A setting is changed through the log, so CONFIG SET replies asynchronously. */
 export const configCommand: ControlCommand = {
   ...immediate,
   kind: "control",

@@ -19,10 +19,10 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
-/** Of commands that show a token. They take effect when they arrive. */
-const atTheDoor = [...facts.flags, "no_auth", "no_multi"];
+/** Flags of the commands that authenticate. They take effect as soon as they arrive. */
+const authFlags = [...facts.flags, "no_auth", "no_multi"];
 
-/** In the words of Redis. */
+/** Uses Redis' wording. */
 const helloBeforeAuthentication = errorOutcome(
   "NOAUTH",
   "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time",
@@ -31,7 +31,7 @@ const helloBeforeAuthentication = errorOutcome(
 interface Greeting {
   readonly resp3: boolean | undefined;
   readonly name: string | undefined;
-  /** Where in the call the name and the secret of AUTH stand; 0 = there is none. */
+  /** The index of AUTH's user name, which the secret follows; 0 if there is no AUTH. */
   readonly authAt: number;
 }
 
@@ -57,12 +57,12 @@ function parseHello(call: Call): Greeting {
 }
 
 /**
- * The token takes effect at once, for the requests that follow. The answer, and with it the switch
- * to RESP3, waits for its turn.
+ * The token takes effect immediately for later requests. The reply is sent in request order, and
+ * the switch to RESP3 happens with it.
  */
 function hello(call: Call, client: RespClient): void {
   if (call.count > 1 && ![2, 3, undefined].includes(integerOf(call, 1))) {
-    // Redis' clients look for its own word.
+    // Redis clients check for the NOPROTO code.
     return client.answer((reply) => {
       client.context.counters.errorsAnswered++;
       reply.error("NOPROTO", "unsupported protocol version");
@@ -70,7 +70,7 @@ function hello(call: Call, client: RespClient): void {
   }
   const { resp3, name, authAt } = parseHello(call);
   if (resp3 === false && client.subscriptions.count > 0)
-    throw new TrubaError("ERR", "subscriptions are open, which take RESP3; close them first");
+    throw new TrubaError("ERR", "open subscriptions require RESP3; close them first");
   if (authAt > 0 && !client.authenticate(bytesOf(call, authAt + 1), textOf(call, authAt))) return;
   if (client.admission.grant === undefined) throw errorOf(helloBeforeAuthentication);
   if (name !== undefined) client.name = name;
@@ -102,7 +102,7 @@ function greetingOf({ id, respVersion, context }: RespClient): object {
     role: "master",
     truba_version: context.version,
     time_ms: context.node.requests.logTimeMs,
-    // Last, as in Redis: Lettuce loses its place behind an empty list.
+    // Must be last, as in Redis: Lettuce misparses fields that follow an empty list.
     modules: [],
   };
 }
@@ -112,22 +112,22 @@ export const connectionCommands: readonly Command[] = [
     ...facts,
     kind: "control",
     role: "none",
-    flags: atTheDoor,
+    flags: authFlags,
     name: "HELLO",
     arity: -1,
     usage: "[version [AUTH name token] [SETNAME name]]",
-    help: "Chooses RESP2 or RESP3, shows a token, and tells about the server.",
+    help: "Select RESP2 or RESP3, optionally authenticate, and return server information.",
     control: hello,
   },
   {
     ...facts,
     kind: "control",
     role: "none",
-    flags: atTheDoor,
+    flags: authFlags,
     name: "AUTH",
     arity: -2,
     usage: "[name] token",
-    help: "Shows a token, which decides this connection's rights. The name is that of the token, or default.",
+    help: "Authenticate with a token, whose role sets the connection's permissions. The name must be the token's name or default.",
     control: auth,
   },
   {
@@ -135,7 +135,7 @@ export const connectionCommands: readonly Command[] = [
     name: "PING",
     arity: -1,
     usage: "[message]",
-    help: "PONG, or the message.",
+    help: "Return PONG, or the message if one is given.",
     run(call, _client, reply) {
       if (call.count === 1) reply.simple("PONG");
       else if (call.count === 2) reply.bulk(call.buffer, call.start(1), call.end(1));
@@ -147,7 +147,7 @@ export const connectionCommands: readonly Command[] = [
     name: "ECHO",
     arity: 2,
     usage: "message",
-    help: "The message.",
+    help: "Return the message.",
     run: (call, _client, reply) => reply.bulk(call.buffer, call.start(1), call.end(1)),
   },
   {
@@ -156,7 +156,7 @@ export const connectionCommands: readonly Command[] = [
     role: "none",
     name: "QUIT",
     arity: -1,
-    help: "Answers the earlier requests, then OK, then closes the connection. Work that it holds goes back uncounted.",
+    help: "Close the connection after replying to earlier requests. Work that it holds is released without counting as a delivery.",
     control: (_call, client) => client.quit(),
   },
   {
@@ -164,7 +164,7 @@ export const connectionCommands: readonly Command[] = [
     kind: "control",
     role: "none",
     name: "RESET",
-    help: "Makes the connection as new: RESP2, no name, no group.",
+    help: "Reset the connection to its initial state: RESP2, no name and no open MULTI.",
     control: (_call, client) => client.reset(),
   },
   {
@@ -172,7 +172,7 @@ export const connectionCommands: readonly Command[] = [
     name: "SELECT",
     arity: 2,
     usage: "index",
-    help: "There is one database, 0.",
+    help: "Select a database. Only database 0 exists.",
     run(call, _client, reply) {
       const index = integerOf(call, 1);
       if (index === undefined) throw errorOf(notInteger);
@@ -185,7 +185,7 @@ export const connectionCommands: readonly Command[] = [
     kind: "control",
     flags: [...facts.flags, "no_multi"],
     name: "READONLY",
-    help: "This connection reads the node's own replica, which may lag. A read that finds nothing asks the leader first.",
+    help: "Serve this connection's reads from the local replica, which may lag. A miss is confirmed with the leader.",
     control: (_call, client) => readLocally(client, true),
   },
   {
@@ -193,13 +193,13 @@ export const connectionCommands: readonly Command[] = [
     kind: "control",
     flags: [...facts.flags, "no_multi"],
     name: "READWRITE",
-    help: "Takes READONLY back: reads are linearizable.",
+    help: "Undo READONLY, making reads linearizable again.",
     control: (_call, client) => readLocally(client, false),
   },
   {
     ...facts,
     name: "ASKING",
-    help: "Accepted: a client of Redis Cluster sends it before it follows an ASK. There are none here.",
+    help: "Do nothing. Redis Cluster clients send this after an ASK redirect, which Truba never issues.",
     run: (_call, _client, reply) => reply.ok(),
   },
 ];

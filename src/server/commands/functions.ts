@@ -1,4 +1,4 @@
-/** FCALL record.set 1 key …: the dotted commands by a name whose key every cluster client finds. */
+/** FCALL record.set 1 key …: calls a dotted command in a form that any cluster client can route. */
 import { TrubaError } from "../../base/errors.ts";
 import { type Call, CallView, quoted, textOf } from "../call.ts";
 import type { Command, ControlCommand } from "../command.ts";
@@ -12,7 +12,7 @@ const facts = {
   keyCountAt: 2,
 } as const;
 
-/** `functions`: the commands that can be called so. */
+/** `functions`: the commands that FCALL may call. */
 export function functionCommands(functions: readonly Command[]): readonly Command[] {
   const byName = new Map(functions.map((command) => [command.name, command]));
   const checked = (call: Call): Command => {
@@ -20,7 +20,7 @@ export function functionCommands(functions: readonly Command[]): readonly Comman
     if (found === undefined)
       throw new TrubaError(
         "ERR",
-        `Function not found: ${quoted(call, 1)}; COMMAND LIST has those with a dot`,
+        `Function not found: ${quoted(call, 1)}; functions are the dotted names in COMMAND LIST`,
       );
     const keys = found.keys[0] === 0 ? 0 : 1;
     if (textOf(call, 2) === String(keys)) return found;
@@ -47,7 +47,7 @@ export function functionCommands(functions: readonly Command[]): readonly Comman
       flags: ["write", "movablekeys"],
       role: "read",
       since: "0.1.0",
-      help: "Calls a command with a dot in its name, such as record.set or queue.push; cluster clients route it by its key.",
+      help: "Call a command with a dot in its name, such as record.set or queue.push, so that cluster clients can route it by key.",
       control: calls(true),
     },
     {
@@ -56,7 +56,7 @@ export function functionCommands(functions: readonly Command[]): readonly Comman
       flags: ["readonly", "movablekeys"],
       role: "read",
       since: "0.2.0",
-      help: "As FCALL, for commands that only read.",
+      help: "Call a read-only command, like FCALL.",
       control: calls(false),
     },
   ];

@@ -1,4 +1,4 @@
-/** INFO: the sections that Redis tools read, plus our own. No value is made up. */
+/** INFO: the sections that Redis tools read, plus a Truba section. */
 import { upgradeNotice } from "../../node/upgrade.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type InfoLine, backlogLines } from "../backlog-lines.ts";
@@ -97,7 +97,7 @@ function stats({ counters }: ServerContext): readonly InfoLine[] {
   ];
 }
 
-/** Every node takes writes, so to clients of Redis each is a master. */
+/** Every node accepts writes, so each reports itself to Redis clients as a master. */
 function replication({ node }: ServerContext): readonly InfoLine[] {
   return [
     ["role", "master"],
@@ -179,14 +179,14 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_log_sync_mode", log.mode],
     ["truba_log_sync_average_ms", log.syncAverageMs.toFixed(3)],
     ["truba_log_sync_max_ms", log.syncMaxMs.toFixed(3)],
-    // Since INFO last told them.
+    // Measured since the previous INFO.
     ["truba_event_loop_delay_p99_ms", p99Ms.toFixed(3)],
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],
     ...delivery(context),
   ];
 }
 
-/** The backlog of this node's replicas, and its handlers. Names come last: they may hold commas. */
+/** Local replicas' backlog and handler status. Names come last because they may contain commas. */
 function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
   return [
     ...backlogLines({
@@ -219,11 +219,11 @@ const sections: ReadonlyMap<string, (context: ServerContext) => readonly InfoLin
   ["Truba", truba],
 ]);
 
-const wholeNames: readonly string[] = ["default", "all", "everything"];
+const allSectionsAliases: readonly string[] = ["default", "all", "everything"];
 
 function run(call: Call, client: RespClient, reply: RespWriter): void {
   const asked = Array.from({ length: call.count - 1 }, (_, i) => textOf(call, i + 1).toLowerCase());
-  const all = asked.length === 0 || asked.some((name) => wholeNames.includes(name));
+  const all = asked.length === 0 || asked.some((name) => allSectionsAliases.includes(name));
   const texts: string[] = [];
   for (const [title, lines] of sections) {
     if (!all && !asked.includes(title.toLowerCase())) continue;
@@ -242,7 +242,7 @@ export const infoCommand: PlainCommand = {
   group: "server",
   since: "0.1.0",
   usage: "[section [section ...]]",
-  help: "Facts about the node: server, clients, memory, persistence, stats, replication, cpu, cluster, keyspace, truba.",
+  help: "Return information about the node. Sections: server, clients, memory, persistence, stats, replication, cpu, cluster, keyspace, truba.",
   keys: [0, 0, 0],
   run,
 };

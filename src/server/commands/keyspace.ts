@@ -1,6 +1,6 @@
 /**
- * KEYS, FLUSHALL and FLUSHDB. They walk all records in slices, so other connections and the
- * heartbeats of a cluster go on. A record that others write meanwhile may be missed.
+ * KEYS, FLUSHALL and FLUSHDB. They scan all records in slices, so they do not block other
+ * connections or cluster heartbeats. A record that is written concurrently may be missed.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -23,7 +23,7 @@ const keysCommand: ControlCommand = {
   flags: ["readonly", "no_multi"],
   role: "read",
   usage: "pattern",
-  help: "All keys of records that match a glob pattern, in no order.",
+  help: "Return all record keys that match a glob pattern, in no particular order.",
   control(call, client) {
     const pattern = call.buffer.toString("latin1", call.start(1), call.end(1));
     client.answerAlone(async () => {
@@ -37,7 +37,8 @@ const keysCommand: ControlCommand = {
         if (route.id !== earlier.partition)
           earlier = { partition: route.id, count: found.length, bytes };
         else if (isFirst) {
-          // The partition begins again at another replica, and its keys must not appear twice.
+          // The scan restarted on another replica, so drop this partition's keys to avoid
+          // duplicates.
           found.length = earlier.count;
           bytes = earlier.bytes;
         }
@@ -61,7 +62,7 @@ const flushAll: ControlCommand = {
   flags: ["write", "no_multi"],
   role: "admin",
   usage: "[ASYNC | SYNC]",
-  help: "Deletes all records, slice by slice. Queues, sessions, schedules and documents stay.",
+  help: "Delete all records, in batches. Queues, sessions, schedules and documents are kept.",
   control(call, client) {
     const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
     checkSyntax(call.count === 1 || hasMode);
@@ -75,7 +76,7 @@ const flushAll: ControlCommand = {
 
 export const keyspaceCommands = [keysCommand, flushAll, { ...flushAll, name: "FLUSHDB" }];
 
-/** The order of a table differs between copies, so the log names each key. */
+/** Deletes each key explicitly, because table order differs between replicas. */
 async function deleteAll({ node, clock }: ServerContext): Promise<void> {
   let deleted = 0;
   try {

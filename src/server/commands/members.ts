@@ -16,7 +16,7 @@ export const memberCommands: readonly Command[] = [
     flags: ["noscript", "loading", "stale", "fast"],
     role: "read",
     usage: "",
-    help: "As TRUBA.NODES, and also the members that are being removed. Their field removal names the current step.",
+    help: "List members like TRUBA.NODES, including those being removed, whose removal field shows the current step.",
     run: (_call, client, reply) => writeResponse(membersOf(client.context, client.local), reply),
   },
   {
@@ -27,7 +27,7 @@ export const memberCommands: readonly Command[] = [
     flags: ["admin", "noscript", "no_multi"],
     role: "admin",
     usage: "name [FORCE]",
-    help: "Begins to remove a member, and answers its id. The removal cannot be cancelled, and is complete when TRUBA.MEMBERS no longer lists that id. FORCE allows fewer voters.",
+    help: "Start removing a member and return its id. The removal cannot be cancelled, and is complete when TRUBA.MEMBERS no longer lists that id. FORCE allows a removal that leaves fewer voters.",
     control(call, client) {
       const force = call.count === 3 && isWord(call, 2, "FORCE");
       const isWellFormed = call.count === 2 || force;

@@ -24,7 +24,7 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
-/** How often WAIT checks that its client and the awaited nodes are still there. */
+/** How often WAIT checks that its client is connected and the awaited nodes are up. */
 const waitSliceMs = 500;
 
 function wait(call: Call, client: RespClient): void {
@@ -56,7 +56,7 @@ async function holdersCount(
   return held;
 }
 
-/** The running replicas of the partition that has the fewest; by default among all partitions. */
+/** The lowest count of running replicas among `partitions` (default: all partitions). */
 function reachableCount(cluster: ClusterView, partitions: readonly number[] | undefined): number {
   if (cluster.placement === "full") return cluster.nodes().filter(({ isUp }) => isUp).length;
   const counts = cluster
@@ -71,13 +71,13 @@ export const nodeCommands: readonly Command[] = [
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "The nodes that are up and not leaving, with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level. In a spread cluster also a number that changes with the placement.",
+    help: "Return the running nodes and their roles, the replication factor, log time, any warning, and this node's readiness and feature level. Leaving nodes are omitted. A spread cluster also returns its placement version.",
     run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
   },
   {
     ...facts,
     name: "TRUBA.NODES",
-    help: "The members in the order of joining, with dead ones and without leaving ones: addresses, role, vote, term, lag and id.",
+    help: "List members in join order with their addresses, role, voting status, term, lag and id. Includes members that are down, but not those being removed.",
     run: (_call, { context, local }, reply) =>
       writeResponse(membersOf(context, local).filter(isStaying), reply),
   },
@@ -87,7 +87,7 @@ export const nodeCommands: readonly Command[] = [
     name: "TRUBA.STATUS",
     since: "0.5.0",
     flags: ["noscript", "loading", "stale", "no_multi"],
-    help: "The cluster's totals, its sessions by kind, its failing schedules, and whether a partition is missing from these. In a spread cluster also each member's share, and each partition's state, replicas and moves.",
+    help: "Return cluster totals, sessions by kind, failing schedules, and whether the result is incomplete. A spread cluster also returns each member's share and each partition's state, replicas and moves.",
     control: (_call, client) =>
       client.answerInTurn(async () => {
         const { status } = await clusterStatus(client.context);
@@ -99,14 +99,14 @@ export const nodeCommands: readonly Command[] = [
     name: "TRUBA.WHERE",
     arity: 2,
     usage: "key",
-    help: "Slot, partition and nodes of a key or a queue's name, the leader first.",
+    help: "Return the slot, partition and nodes (leader first) of a key or queue name.",
     run: (call, { context, local }, reply) =>
       writeResponse(placeOfSlot(context.node, keyAt(call, 1, context).slot, local), reply),
   },
   {
     ...facts,
     name: "ROLE",
-    help: "master, as every node takes writes; the entries applied here; host, port and entries of each other node that is up.",
+    help: "Return master (every node accepts writes), this node's applied entry count, and the host, port and applied entry count of each other running node.",
     run(_call, client, reply) {
       const { node } = client.context;
       const others = node.cluster
@@ -128,7 +128,7 @@ export const nodeCommands: readonly Command[] = [
     arity: 3,
     flags: ["noscript", "no_multi"],
     usage: "replicas timeout",
-    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. In a spread cluster it counts the replicas beyond the first, in the written partition that has the fewest. Nodes that are down are not waited for.",
+    help: "Wait up to timeout ms (0: no limit) until the given number of other nodes have this connection's writes, and return how many do. A spread cluster counts the additional replicas of the least replicated partition that was written. Nodes that are down are not waited for.",
     control: wait,
   },
 ];

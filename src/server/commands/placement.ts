@@ -17,12 +17,12 @@ export const placementCommand: Command = {
   since: "0.5.0",
   usage: "",
   keys: [0, 0, 0],
-  help: "The placement's version, the number of partitions, and for each partition the running nodes with a replica, the leader first.",
+  help: "Return the placement version, the partition count, and the running nodes that host each partition (leader first).",
   run: (_call, { context, local }, reply) =>
     writeResponse(placementTable(context.node.cluster, local), reply),
 };
 
-/** `own`: this node's client port as the asking client reaches it. */
+/** `own`: this node's client address as seen by the requesting client. */
 function placementTable(cluster: ClusterView, own: Address | undefined): PlacementTable {
   const listed = new Map(cluster.nodes().map((known) => [known.node, listedNode(known, own)]));
   const nodes = cluster.places().map(({ replicas }) =>

@@ -14,12 +14,12 @@ import {
 import { int64Max, int64Min, parseInt64 } from "../../protocol/int64.ts";
 import { type Call, bytesOf, checkSyntax, integerOf, isWord, quoted, textOf } from "../call.ts";
 
-/** How an expiry is given. */
+/** The unit and base of an expiry argument. */
 export interface ExpiryUnit {
-  /** For errors. */
+  /** The option's name in error messages. */
   readonly name: string;
   readonly ms: number;
-  /** Since 1970, not from now on. */
+  /** Whether the value is a Unix timestamp instead of a duration. */
   readonly isMoment: boolean;
 }
 
@@ -38,7 +38,7 @@ const setConditions = Object.entries({
 } as const);
 const expiryConditions = Object.entries({ NX: flagNx, XX: flagXx, GT: flagLater, LT: flagSooner });
 
-/** The options behind `SET key value`. */
+/** Parses the options after `SET key value`. */
 export function setOptionsOf(call: Call): SetFields {
   const options = { ...plainSet };
   for (let i = 3; i < call.count; i++) {
@@ -61,7 +61,7 @@ export function setOptionsOf(call: Call): SetFields {
     }
   }
   if (options.answersOld === true && options.condition === "version")
-    throw new TrubaError("BADVALUE", "GET does not go with IFVERSION");
+    throw new TrubaError("BADVALUE", "GET cannot be combined with IFVERSION");
   return options;
 }
 
@@ -71,7 +71,7 @@ export function ifVersionOf(call: Call): number {
   return numberAt(call, 3, "IFVERSION", 0, Number.MAX_SAFE_INTEGER);
 }
 
-/** The conditions behind `EXPIRE key time`, as flags. */
+/** Parses the conditions after `EXPIRE key time` into flags. */
 export function expiryFlagsOf(call: Call): number {
   let flags = 0;
   for (let i = 3; i < call.count; i++) {
@@ -94,8 +94,8 @@ export function expiryUnitAt(call: Call, index: number): ExpiryUnit {
 }
 
 /**
- * An argument as an expiry in ms. What Redis refuses gets its error, except in RECORD.SET, whose
- * errors reach the library. `allowsPast`: the number may be 0 or negative.
+ * Parses an expiry argument into ms. Invalid values get Redis' errors, except in RECORD.SET, whose
+ * errors are shown to library users. `allowsPast`: the number may be 0 or negative.
  */
 export function expiryMsAt(
   call: Call,
@@ -110,7 +110,7 @@ export function expiryMsAt(
     const number = parseInt64(textOf(call, index).replace(/^\+(?=\d)/, ""));
     if (number === undefined) throw errorOf(notInteger);
     const ms = BigInt(number) * BigInt(unit.ms);
-    // Redis adds the present time to a duration, and the sum must have 64 bits.
+    // Redis adds the current time to a duration, and the sum must fit in 64 bits.
     const overflows = ms < int64Min || ms > int64Max - (unit.isMoment ? 0n : aboutNowMs);
     if (overflows || (ms <= 0n && !allowsPast))
       refuse(`invalid expire time in '${textOf(call, 0).toLowerCase()}' command`);

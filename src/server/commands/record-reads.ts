@@ -1,4 +1,4 @@
-/** Reads of records. Each answers from the records of its keys, inside MULTI as outside. */
+/** Record read commands. Each renders its reply from the fetched records, in or outside MULTI. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { ValueOutcome } from "../../machines/outcome.ts";
@@ -56,7 +56,7 @@ function readOne(
 }
 
 function readExpiry(facts: Facts, unitMs: number, from: "now" | "1970"): ReadCommand {
-  const help = `${facts.help}; -1 never, -2 there is none.`;
+  const help = `${facts.help}; -1 if it never expires, -2 if it does not exist.`;
   const all = { ...facts, help, readsValues: false };
   return readOne(all, ({ version, expiresAtMs }, { reply, context }) => {
     const fromMs = from === "now" ? context.node.requests.logTimeMs : 0;
@@ -66,10 +66,10 @@ function readExpiry(facts: Facts, unitMs: number, from: "now" | "1970"): ReadCom
 }
 
 const get: ReadCommand = {
-  ...readOne({ name: "GET", help: "The value of a record, or nil." }, (record, { reply }) =>
+  ...readOne({ name: "GET", help: "Return a record's value, or nil." }, (record, { reply }) =>
     renderOld(record, reply),
   ),
-  // The most frequent read answers straight from the row.
+  // Fast path: GET is the most frequent read, so it replies straight from the stored row.
   run(call, client, reply) {
     const { records, address } = findRecord(keyAt(call, 1, client.context), client.context.node);
     countRead(client, address !== 0);
@@ -108,7 +108,7 @@ export const recordReads: readonly ReadCommand[] = [
     {
       ...ofManyKeys,
       name: "MGET",
-      help: "The values of several records, nil for those that are not there.",
+      help: "Return the values of several records, with nil for each missing record.",
     },
     renderValues,
   ),
@@ -117,7 +117,7 @@ export const recordReads: readonly ReadCommand[] = [
       ...ofManyKeys,
       name: "EXISTS",
       readsValues: false,
-      help: "How many of the keys have a record; a key named twice counts twice.",
+      help: "Count the given keys that exist. A key given twice counts twice.",
     },
     (records, _call, { reply }) =>
       reply.integer(records.filter(({ version }) => version > 0).length),
@@ -126,12 +126,15 @@ export const recordReads: readonly ReadCommand[] = [
     {
       name: "TYPE",
       readsValues: false,
-      help: "string if there is a record under the key, else none.",
+      help: "Return string if the record exists, otherwise none.",
     },
     ({ version }, { reply }) => reply.simple(version === 0 ? "none" : "string"),
   ),
   readOne(
-    { name: "STRLEN", help: "Length of a record's value in bytes; 0 if there is none." },
+    {
+      name: "STRLEN",
+      help: "Return the length of a record's value in bytes, or 0 if it is missing.",
+    },
     ({ value }, { reply }) => reply.integer(value?.length ?? 0),
   ),
   readOne(
@@ -140,16 +143,27 @@ export const recordReads: readonly ReadCommand[] = [
       since,
       arity: 4,
       usage: "key start end",
-      help: "Bytes of a value, both ends included; negative offsets count from its end.",
+      help: "Return an inclusive byte range of a value. Negative offsets count from the end.",
     },
     renderRange,
   ),
-  readExpiry({ name: "TTL", help: "Seconds until a record expires" }, 1_000, "now"),
-  readExpiry({ name: "PTTL", help: "Milliseconds until a record expires" }, 1, "now"),
-  readExpiry({ name: "EXPIRETIME", since, help: "Expiry in seconds since 1970" }, 1_000, "1970"),
-  readExpiry({ name: "PEXPIRETIME", since, help: "Expiry in milliseconds since 1970" }, 1, "1970"),
+  readExpiry({ name: "TTL", help: "Return a record's time to live in seconds" }, 1_000, "now"),
+  readExpiry({ name: "PTTL", help: "Return a record's time to live in milliseconds" }, 1, "now"),
+  readExpiry(
+    { name: "EXPIRETIME", since, help: "Return a record's expiry as Unix time in seconds" },
+    1_000,
+    "1970",
+  ),
+  readExpiry(
+    { name: "PEXPIRETIME", since, help: "Return a record's expiry as Unix time in milliseconds" },
+    1,
+    "1970",
+  ),
   readOne(
-    { name: "RECORD.GET", help: "Status (found, missing), copies, version and value of a record." },
+    {
+      name: "RECORD.GET",
+      help: "Return a record's status (found, missing), replica count (copies), version and value.",
+    },
     renderRecord,
   ),
 ];

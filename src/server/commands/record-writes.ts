@@ -1,5 +1,5 @@
 /**
- * Writes of records: Redis' own, with its replies, and RECORD.*, with status, copies and version.
+ * Record write commands: the Redis commands, and RECORD.*, which return status, copies and version.
  */
 import { assert } from "../../base/assert.ts";
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
@@ -36,7 +36,7 @@ const facts = {
 const setting = { ...facts, arity: -3, flags: ["write", "denyoom"] };
 const persistent: Expiry = { ms: undefined, isMoment: false, flags: flagXx };
 
-/** Begins an operation on the key at argument `key`. It is good until the next one begins. */
+/** Starts an operation on the key at argument `key`. It is valid until the next one starts. */
 export function recordAt(call: Call, { context }: RespClient, key = 1): RecordOperation {
   return context.operation.at(call.buffer, call.start(key), call.end(key));
 }
@@ -55,7 +55,7 @@ function renderDone(outcome: Outcome, reply: RespWriter): void {
   reply.integer(isWritten(outcome) ? 1 : 0);
 }
 
-/** The response of a verb. Clients of RESP2 rely on this order of its fields. */
+/** Renders a verb's response. RESP2 clients rely on this field order. */
 function renderResponse(verb: VerbOf<"record">): WriteCommand["render"] {
   return (outcome, reply, client) => {
     try {
@@ -77,7 +77,7 @@ export const setCommand: WriteCommand = {
   since: "0.1.0",
   usage:
     "key value [NX | XX | IFVERSION version | IFEQ old-value] [GET] [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | KEEPTTL] [REQUEST id]",
-  help: "Sets a record. Nil if the condition does not hold. GET: answers the value that was there, or nil.",
+  help: "Set a record. Returns nil if the condition fails. With GET, returns the previous value or nil.",
   parse(call, { context: { operation } }) {
     operation.at(call.buffer, call.start(1), call.end(1));
     operation.set(call.buffer, call.start(2), call.end(2));
@@ -93,7 +93,7 @@ const deleteMany: ManyCommand = {
   arity: -2,
   since: "0.1.0",
   usage: "key [key ...] [REQUEST id]",
-  help: "Deletes records; says how many there were. Several keys are deleted one by one, not as a group.",
+  help: "Delete records and return how many existed. Multiple keys are not deleted atomically.",
   keys: [1, -1, 1],
   isAtomic: false,
   parse: (call, index, client) => recordAt(call, client, index).delete(),
@@ -105,7 +105,7 @@ const setMany: ManyCommand = {
   kind: "many",
   name: "MSET",
   usage: "key value [key value ...] [REQUEST id]",
-  help: "Sets records as one group. All keys must be on one partition.",
+  help: "Set several records atomically. All keys must be on one partition.",
   keys: [1, -1, 2],
   isAtomic: true,
   parse(call, index, client) {
@@ -117,7 +117,7 @@ const setMany: ManyCommand = {
 
 export const manyKeyWrites = [setMany, deleteMany, { ...deleteMany, name: "UNLINK" }];
 
-/** A write without options: it takes exactly the words of `usage`, and a request id. */
+/** A write without options: it accepts exactly the arguments in `usage`, plus a request id. */
 function exact(command: Omit<WriteCommand, "arity">): WriteCommand {
   const count = 1 + command.usage.split(" ").length;
   return {
@@ -136,7 +136,7 @@ function setWithExpiry(name: string, unit: ExpiryUnit, words: string): WriteComm
     ...setting,
     name,
     usage: `key ${words} value`,
-    help: `Sets a record that expires: SET key value ${unit.name} ${words}.`,
+    help: `Set a record with an expiry, like SET key value ${unit.name} ${words}.`,
     parse(call, client) {
       const expiryMs = expiryMsAt(call, 2, unit);
       return setAt(call, client, 1, 3).with({ ...plainSet, expiryMs });
@@ -151,7 +151,7 @@ function expire(name: string, unit: ExpiryUnit): WriteCommand {
     name,
     arity: -3,
     usage: `key ${unit.name}${unit.isMoment ? "-since-1970" : ""} [NX | XX | GT | LT] [REQUEST id]`,
-    help: "Sets a record's expiry; 1 if so. NX: if it had none, XX: if it had one, GT: if later, LT: if sooner. A past time deletes it.",
+    help: "Set a record's expiry and return 1 on success. NX: only if it has none; XX: only if it has one; GT: only if later; LT: only if sooner. A time in the past deletes the record.",
     parse(call, client) {
       const flags = expiryFlagsOf(call);
       const ms = expiryMsAt(call, 2, unit, true);
@@ -167,7 +167,7 @@ function deleteIfEqual(name: string, usage: string): WriteCommand {
     ...facts,
     name,
     usage,
-    help: "Deletes a record if it has this value; 1 if so. A lock that SET key value NX PX took is given back so.",
+    help: "Delete a record if it has the given value, and return 1 if it was deleted. Use this to release a lock acquired with SET key value NX PX.",
     parse(call, client) {
       checkSyntax(call.count === 3 || isWord(call, 2, "IFEQ"));
       return recordAt(call, client).delete(undefined, { value: bytesOf(call, call.count - 1) });
@@ -182,11 +182,11 @@ function increment(name: string, usage: string, sign: bigint): WriteCommand {
     name,
     since: "0.5.0",
     usage,
-    help: `${sign > 0n ? "Increments" : "Decrements"} a signed 64-bit integer and answers the result. A missing record counts as 0; an expiry is kept.`,
+    help: `${sign > 0n ? "Increment" : "Decrement"} a signed 64-bit integer and return the result. A missing record counts as 0; an expiry is kept.`,
     parse: (call, client) =>
       recordAt(call, client).increment(call.count === 2 ? sign : amountOf(call, sign)),
     render(outcome, reply) {
-      assert(outcome.kind === "integer", "an increment answers an integer");
+      assert(outcome.kind === "integer", "an increment must return an integer");
       reply.integer(outcome.value);
     },
   });
@@ -199,7 +199,7 @@ export const recordWrites: readonly WriteCommand[] = [
     ...setting,
     name: "GETSET",
     usage: "key value",
-    help: "Sets a record; answers the value that was there, or nil: SET key value GET.",
+    help: "Set a record and return its previous value or nil, like SET key value GET.",
     parse: (call, client) => setAt(call, client).with({ ...plainSet, answersOld: true }),
     render: renderOld,
   }),
@@ -207,7 +207,7 @@ export const recordWrites: readonly WriteCommand[] = [
     ...facts,
     name: "GETDEL",
     usage: "key",
-    help: "Deletes a record; answers the value that was there, or nil.",
+    help: "Delete a record and return its value, or nil.",
     parse: (call, client) => recordAt(call, client).delete(undefined, { answersOld: true }),
     render: renderOld,
   }),
@@ -217,7 +217,7 @@ export const recordWrites: readonly WriteCommand[] = [
     arity: -2,
     usage:
       "key [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | PERSIST] [REQUEST id]",
-    help: "The value of a record, or nil; changes its expiry.",
+    help: "Return a record's value or nil, and optionally change its expiry.",
     parse(call, client) {
       if (call.count === 2) return recordAt(call, client);
       if (call.count === 3 && isWord(call, 2, "PERSIST"))
@@ -233,7 +233,7 @@ export const recordWrites: readonly WriteCommand[] = [
     ...setting,
     name: "SETNX",
     usage: "key value",
-    help: "Sets a record if there is none; 1 if so.",
+    help: "Set a record only if it does not exist, and return 1 if it was set.",
     parse: (call, client) => setAt(call, client).with({ ...plainSet, condition: "nx" }),
     render: renderDone,
   }),
@@ -251,7 +251,7 @@ export const recordWrites: readonly WriteCommand[] = [
     ...facts,
     name: "PERSIST",
     usage: "key",
-    help: "Takes a record's expiry away; 1 if it had one.",
+    help: "Remove a record's expiry, and return 1 if it had one.",
     parse: (call, client) => recordAt(call, client).expire(persistent),
     render: renderDone,
   }),
@@ -259,7 +259,7 @@ export const recordWrites: readonly WriteCommand[] = [
     ...setCommand,
     name: "RECORD.SET",
     usage: setCommand.usage.replace(" [GET]", ""),
-    help: "Sets a record; answers status (created, updated, exists, notfound, conflict), copies that hold it, version.",
+    help: "Set a record and return the status (created, updated, exists, notfound, conflict), replica count (copies) and version.",
     parse(call, client) {
       const operation = setAt(call, client);
       const options = setOptionsOf(call);
@@ -274,7 +274,7 @@ export const recordWrites: readonly WriteCommand[] = [
     arity: -2,
     since: "0.1.0",
     usage: "key [IFVERSION version] [REQUEST id]",
-    help: "Deletes a record; answers status (deleted, missing, notfound, conflict), copies, version.",
+    help: "Delete a record and return the status (deleted, missing, notfound, conflict), replica count (copies) and version.",
     parse: (call, client) =>
       recordAt(call, client).delete(call.count === 2 ? undefined : ifVersionOf(call)),
     render: renderResponse("record.delete"),
@@ -285,7 +285,7 @@ export const recordWrites: readonly WriteCommand[] = [
     arity: -4,
     since: "0.2.0",
     usage: "key IFVERSION version [REQUEST id]",
-    help: "In MULTI: nothing is applied unless the record has this version; 0 = it must not exist.",
+    help: "In MULTI: abort the group unless the record has this version. Version 0 means that it must not exist.",
     answer: "version; or the error VERSIONCONFLICT or NOTFOUND",
     parse: (call, client) => recordAt(call, client).check(ifVersionOf(call)),
     render: renderResponse("record.check"),

@@ -12,10 +12,10 @@ export const reloadCommand: ControlCommand = {
   group: "server",
   since: "0.5.0",
   usage: "",
-  help: "Rereads this node's tokens, certificates and handler secrets: all of them, or none if a file is bad. Answers what has changed, and which changed settings need a restart.",
+  help: "Reload this node's tokens, certificates and handler secrets. If any file is invalid, nothing changes. Returns the applied changes and those that need a restart.",
   keys: [0, 0, 0],
   control(_call, client) {
-    // Alone, so that no later request is accepted under a token that the reload removes.
+    // Runs exclusively, so that no later request is accepted with a token that the reload removes.
     client.answerAlone(async () => {
       const report = reload(client.context, client);
       if (!client.admission.renew()) client.closeAfterAnswers();

@@ -14,9 +14,9 @@ const defaultCount = 10;
 interface ScanRequest {
   readonly cursor: number;
   readonly count: number;
-  /** A character for each byte. */
+  /** The glob pattern, decoded as latin1. */
   readonly match: string | undefined;
-  /** TYPE: everything is a string. */
+  /** False if TYPE names another type; every record is a string. */
   readonly strings: boolean;
 }
 
@@ -29,7 +29,7 @@ export const scanCommand: PlainCommand = {
   group: "records",
   since: "0.1.0",
   usage: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-  help: "Some keys, and the cursor to go on with: 0 at the end.",
+  help: "Return a page of keys and the next cursor, which is 0 when the scan is complete.",
   keys: [0, 0, 0],
   run(call, { context }, reply) {
     const request = parseScan(call, context);
@@ -68,7 +68,7 @@ function parseScan(call: Call, context: ServerContext): ScanRequest {
       if (value === undefined || value < 1)
         throw new TrubaError(
           "BADVALUE",
-          `COUNT is ${quoted(call, i + 1)}; it must be a whole number from 1`,
+          `COUNT is ${quoted(call, i + 1)}; it must be a positive integer`,
         );
       count = Math.min(value, limits.scanMaxCount);
     }

@@ -23,20 +23,17 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
-/** Writes a checkpoint of every partition; tells whether all are durable. */
+/** Checkpoints every partition, and returns whether all checkpoints are durable. */
 async function saveAll(context: ServerContext): Promise<boolean> {
   try {
     return await context.node.checkpoint();
   } catch (error) {
-    context.logger.error(
-      { error: errorText(error) },
-      "a checkpoint that a client asked for failed",
-    );
+    context.logger.error({ error: errorText(error) }, "client-requested checkpoint failed");
     return false;
   }
 }
 
-/** SAVE is answered when the checkpoint is durable; the connection waits, the node does not. */
+/** SAVE replies when the checkpoint is durable. It blocks only this connection. */
 function save(_call: Call, client: RespClient): void {
   if (client.transactions.isOpen) {
     client.refuse(errorOutcome("ERR", "SAVE is not allowed inside MULTI"));
@@ -46,7 +43,7 @@ function save(_call: Call, client: RespClient): void {
     if (durable) return (reply) => reply.ok();
     throw new TrubaError(
       "ERR",
-      "the checkpoint could not be written; the log of the node says why",
+      "the checkpoint could not be written; see the node's log for the cause",
     );
   });
   client.answerLater(saved);
@@ -55,7 +52,7 @@ function save(_call: Call, client: RespClient): void {
 const digest: PlainCommand = {
   ...facts,
   name: "TRUBA.DIGEST",
-  help: "For each partition with a replica on this node: its number, the position and the number of its last applied operation, the digest of its state.",
+  help: "Return each local replica's partition number, applied position, last applied operation number and state digest.",
   run(_call, client, reply) {
     const { replicas } = client.context.node;
     const rows = replicas.map(({ id, position, number, state }) => [
@@ -68,10 +65,16 @@ const digest: PlainCommand = {
   },
 };
 
-/** A list that tools for Redis ask for and that is always empty here. */
+/** A subcommand that Redis tools call and that always returns an empty list. */
 function emptyList(name: string, usage = ""): Subcommand {
   const arity = usage === "" ? 2 : -2;
-  return { name, arity, usage, help: "Empty.", run: (_call, _client, reply) => reply.array(0) };
+  return {
+    name,
+    arity,
+    usage,
+    help: "Return an empty list.",
+    run: (_call, _client, reply) => reply.array(0),
+  };
 }
 
 function forTools(name: string, help: string, subcommands: readonly Subcommand[]): PlainCommand {
@@ -82,7 +85,7 @@ const memoryUsage: Subcommand = {
   name: "USAGE",
   arity: -3,
   usage: "key [SAMPLES count]",
-  help: "Bytes that a record's row takes in memory, without its share of the index; nil if there is none.",
+  help: "Return a record's memory usage in bytes, excluding the index, or nil if it does not exist.",
   key: 2,
   run(call, { context }, reply) {
     const replica = context.node.routeOf(keyAt(call, 2, context).slot).mustBeLocal();
@@ -107,7 +110,7 @@ export const serverCommands: readonly Command[] = [
     ...facts,
     name: "DBSIZE",
     flags: ["readonly", "fast"],
-    help: "How many records there are.",
+    help: "Return the number of records.",
     run(_call, client, reply) {
       let records = 0;
       for (const route of client.context.node.routes)
@@ -124,7 +127,7 @@ export const serverCommands: readonly Command[] = [
   {
     ...facts,
     name: "TIME",
-    help: "The node's wall clock: seconds, and microseconds within the second.",
+    help: "Return the node's wall-clock time as Unix seconds and microseconds.",
     run(_call, client, reply) {
       const ms = client.context.clock.wallMs();
       writeResponse([String(Math.floor(ms / 1_000)), String((ms % 1_000) * 1_000)], reply);
@@ -136,7 +139,7 @@ export const serverCommands: readonly Command[] = [
     role: "admin",
     name: "SAVE",
     flags: ["admin", "noscript"],
-    help: "Writes a checkpoint; answers when it is durable. Other connections are served meanwhile.",
+    help: "Write a checkpoint and reply when it is durable. Other connections are served meanwhile.",
     control: save,
   },
   {
@@ -146,7 +149,7 @@ export const serverCommands: readonly Command[] = [
     arity: -1,
     flags: ["admin", "noscript"],
     usage: "[SCHEDULE]",
-    help: "Begins to write a checkpoint.",
+    help: "Start a checkpoint in the background.",
     run(_call, client, reply) {
       void saveAll(client.context);
       reply.simple("Background saving started");
@@ -155,25 +158,31 @@ export const serverCommands: readonly Command[] = [
   {
     ...facts,
     name: "LASTSAVE",
-    help: "When SAVE or BGSAVE last succeeded, or the node started, in seconds since 1970. The node also writes checkpoints by itself.",
+    help: "Return the Unix time of the last successful SAVE or BGSAVE, or of startup if there was none. The node also writes checkpoints automatically.",
     run: (_call, client, reply) =>
       reply.integer(Math.floor(client.context.node.checkpoints.completedMs / 1_000)),
   },
   digest,
   container(
-    { name: "ACL", group: "server", help: "About users.", flags: ["noscript", "loading", "stale"] },
+    {
+      name: "ACL",
+      group: "server",
+      help: "Inspect the current user.",
+      flags: ["noscript", "loading", "stale"],
+    },
     [
       {
         name: "WHOAMI",
-        help: "The name of the token that this connection has shown; default where none is wanted.",
+        help: "Return the name of this connection's token, or default if the node has no tokens.",
         run: (_call, client, reply) => reply.bulkText(client.admission.grant?.name ?? anyName),
       },
     ],
   ),
-  container({ name: "MEMORY", group: "server", help: "About memory.", flags: ["readonly"] }, [
-    memoryUsage,
-  ]),
-  forTools("LATENCY", "No events are kept; INFO truba tells how late the event loop is.", [
+  container(
+    { name: "MEMORY", group: "server", help: "Inspect memory usage.", flags: ["readonly"] },
+    [memoryUsage],
+  ),
+  forTools("LATENCY", "Return empty latency reports. INFO truba shows the event loop delay.", [
     emptyList("LATEST"),
     emptyList("HISTORY", "event"),
     {
@@ -181,10 +190,12 @@ export const serverCommands: readonly Command[] = [
       run: (_call, _client, reply) => reply.map(0),
     },
   ]),
-  forTools("SLOWLOG", "The slow log is off, as with slowlog-log-slower-than -1.", [
+  forTools("SLOWLOG", "Return an empty slow log, as with slowlog-log-slower-than -1.", [
     emptyList("GET", "[count]"),
-    { ...emptyList("LEN"), help: "0.", run: (_call, _client, reply) => reply.integer(0) },
-    { ...emptyList("RESET"), help: "OK.", run: (_call, _client, reply) => reply.ok() },
+    { ...emptyList("LEN"), help: "Return 0.", run: (_call, _client, reply) => reply.integer(0) },
+    { ...emptyList("RESET"), help: "Return OK.", run: (_call, _client, reply) => reply.ok() },
   ]),
-  forTools("MODULE", "There are no modules.", [emptyList("LIST")]),
+  forTools("MODULE", "Return an empty module list: modules are not supported.", [
+    emptyList("LIST"),
+  ]),
 ];

@@ -1,4 +1,4 @@
-/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. They look at the records of the slot's partition. */
+/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. Both scan the records of the slot's partition. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { recordQueries } from "../../node/routing/record-queries.ts";
@@ -10,9 +10,9 @@ import { keySlices } from "../../node/record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 
 interface SlotKeys {
-  /** The most keys that the answer needs. Throws TrubaError. */
+  /** The maximum number of keys that the reply needs. Throws TrubaError. */
   wanted(call: Call): number;
-  /** A key has a character for each byte. */
+  /** Writes the reply. Keys are decoded as latin1. */
   render(keys: readonly string[], reply: RespWriter): void;
 }
 
@@ -21,15 +21,18 @@ export const slotKeysSubcommands: readonly Subcommand[] = [
     name: "COUNTKEYSINSLOT",
     arity: 3,
     usage: "slot",
-    help: "How many records are in a slot. Looks at all records of the slot's partition.",
-    ...answering({ wanted: () => Infinity, render: (keys, reply) => reply.integer(keys.length) }),
+    help: "Count the records in a slot. Scans all records of the slot's partition.",
+    ...slotKeysHandlers({
+      wanted: () => Infinity,
+      render: (keys, reply) => reply.integer(keys.length),
+    }),
   },
   {
     name: "GETKEYSINSLOT",
     arity: 4,
     usage: "slot count",
-    help: "Up to so many keys in a slot. May look at all records of the slot's partition.",
-    ...answering({
+    help: "Return up to count keys in a slot. May scan all records of the slot's partition.",
+    ...slotKeysHandlers({
       wanted(call) {
         const count = integerOf(call, 3);
         if (count !== undefined && count >= 0) return count;
@@ -43,7 +46,7 @@ export const slotKeysSubcommands: readonly Subcommand[] = [
   },
 ];
 
-function answering(command: SlotKeys): Required<Pick<Subcommand, "run" | "query">> {
+function slotKeysHandlers(command: SlotKeys): Required<Pick<Subcommand, "run" | "query">> {
   return {
     run(call, { context }, reply) {
       const [slot, count] = [slotAt(call), command.wanted(call)];
@@ -75,5 +78,8 @@ function answering(command: SlotKeys): Required<Pick<Subcommand, "run" | "query"
 function slotAt(call: Call): number {
   const slot = integerOf(call, 2);
   if (slot !== undefined && slot >= 0 && slot < slotsCount) return slot;
-  throw new TrubaError("ERR", `Invalid slot ${quoted(call, 2)}; there are 0 to ${slotsCount - 1}`);
+  throw new TrubaError(
+    "ERR",
+    `Invalid slot ${quoted(call, 2)}; it must be from 0 to ${slotsCount - 1}`,
+  );
 }

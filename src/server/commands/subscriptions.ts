@@ -1,4 +1,4 @@
-/** Subscriptions: tasks and sessions are pushed as they come, as far as there is credit (RESP3). */
+/** Subscription commands. Tasks and sessions are pushed over RESP3 while the client has credit. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
@@ -25,14 +25,14 @@ const creditField: VerbField = {
   name: "credit",
   type: "count",
   word: "CREDIT",
-  help: `how many may come before more credit is given, at most ${limits.creditMaxCount}`,
+  help: `number of items to push before more credit is needed, at most ${limits.creditMaxCount}`,
 };
 
 const aheadField: VerbField = {
   name: "ahead",
   type: "count",
   word: "AHEAD",
-  help: "so much of the credit is for tasks that cannot start at once; only first deliveries use it",
+  help: "part of the credit reserved for prefetching; only first deliveries use it",
 };
 
 const idField: VerbField = {
@@ -48,8 +48,8 @@ interface SubscribeParts {
   readonly keys: CommandFacts["keys"];
   readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result";
   /**
-   * Where a partition has no replica here, `begin` cannot refuse at once. This rejects instead, and
-   * may complete the request.
+   * Validates the request when a partition has no local replica, since `begin` cannot then fail
+   * synchronously. May fill in missing fields of the request.
    */
   check(parsed: ParsedRequest, requests: Requests): Promise<void>;
   begin(
@@ -62,10 +62,10 @@ interface SubscribeParts {
 
 export function checkResp3(command: string, { resp3 }: RespWriter): void {
   if (resp3) return;
-  throw new TrubaError("NOTSUPPORTED", `${command} pushes, which takes RESP3: HELLO 3 comes first`);
+  throw new TrubaError("NOTSUPPORTED", `${command} requires RESP3; send HELLO 3 first`);
 }
 
-/** Opens in its turn; so nothing is pushed before its id is answered. */
+/** A subscription opens in request order, so nothing is pushed before the reply with its id. */
 function subscribe(parts: SubscribeParts): Command {
   const { name, fields, help, keys, pushes } = parts;
   const parser = new VerbParser(name, fields);
@@ -73,7 +73,7 @@ function subscribe(parts: SubscribeParts): Command {
     checkResp3(name, client.reply);
     const parsed = parser.parse(call);
     const credit = numberIn(parsed, "credit");
-    if (credit === undefined) throw new TrubaError("ERR", `${name} needs its CREDIT`);
+    if (credit === undefined) throw new TrubaError("ERR", `${name} requires CREDIT`);
     return [parsed, credit];
   };
   const open = (client: RespClient, parsed: ParsedRequest, credit: number): number =>
@@ -86,7 +86,7 @@ function subscribe(parts: SubscribeParts): Command {
     usage: usageLine(fields),
     arguments: argumentFacts(fields),
     help,
-    answer: "the id of the subscription on this connection, a number",
+    answer: "the numeric subscription id, unique on this connection",
     keys,
     run: (call, client, reply) => reply.integer(open(client, ...parse(call, client))),
     async query(call, client) {
@@ -105,12 +105,14 @@ function subscribe(parts: SubscribeParts): Command {
 
 const creditFields: readonly VerbField[] = [
   idField,
-  { name: "count", type: "count", help: "how many more may come" },
+  { name: "count", type: "count", help: "credit to add" },
   aheadField,
 ];
 const creditParser = new VerbParser("SUBSCRIPTION.CREDIT", creditFields);
 
-/** Takes effect at once: acknowledgements before it need not be answered for more to come. */
+/**
+ * Takes effect immediately, so deliveries need not wait for replies to earlier acknowledgements.
+ */
 const credit: ControlCommand = {
   ...facts,
   kind: "control",
@@ -118,7 +120,7 @@ const credit: ControlCommand = {
   arity: -3,
   usage: usageLine(creditFields),
   arguments: argumentFacts(creditFields),
-  help: "A subscription may bring so many more, as soon as this has arrived.",
+  help: "Add credit to a subscription. Takes effect on arrival, without waiting for earlier replies.",
   keys: [0, 0, 0],
   control(call, client) {
     const parsed = creditParser.parse(call);
@@ -139,8 +141,8 @@ const close: ControlCommand = {
   arity: 2,
   usage: usageLine([idField]),
   arguments: argumentFacts([idField]),
-  help: "Ends a subscription, as soon as this has arrived; its deliveries stay held.",
-  answer: "1, or 0 if there is none",
+  help: "Close a subscription, without waiting for earlier replies. The connection keeps the items already delivered.",
+  answer: "1, or 0 if the subscription does not exist",
   keys: [0, 0, 0],
   control(call, client) {
     const closed = client.subscriptions.maybeClose(numberIn(closeParser.parse(call), "id") ?? 0);
@@ -157,7 +159,7 @@ const notices: ControlCommand = {
   arity: 1,
   usage: "",
   arguments: [],
-  help: "Pushes news of the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. A stopping node pushes `>1 truba.closing` last if no unanswered request was done. RESP3 only.",
+  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
   keys: [0, 0, 0],
   control(_call, client) {
     client.getsNotices = true;
@@ -175,10 +177,15 @@ export const subscriptionCommands: readonly Command[] = [
     fields: [
       { name: "queue", type: "queue", help: "name of the queue" },
       creditField,
-      { name: "leaseMs", type: "duration", word: "LEASE", help: "instead of the queue's lease" },
+      {
+        name: "leaseMs",
+        type: "duration",
+        word: "LEASE",
+        help: "lease duration (default: the queue's lease)",
+      },
       aheadField,
     ],
-    help: "Pushes tasks as they come, each leased: `>3 truba.tasks id tasks`, at the end `>4 truba.ended id code text`. RESP3 only.",
+    help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
     pushes: "truba.tasks",
     check: (parsed, requests) => requests.checkSubscription({ queue: textIn(parsed, "queue") }),
@@ -191,8 +198,8 @@ export const subscriptionCommands: readonly Command[] = [
   }),
   subscribe({
     name: "SESSION.SUBSCRIBE",
-    fields: [{ name: "kinds", type: "kinds", help: "kinds, joined by commas" }, creditField],
-    help: "Pushes due sessions as their handler: `>3 truba.sessions id sessions`, at the end `>4 truba.ended id code text`. RESP3 only.",
+    fields: [{ name: "kinds", type: "kinds", help: "comma-separated session kinds" }, creditField],
+    help: "Subscribe to due sessions as their handler. They are pushed as `>3 truba.sessions id sessions`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [0, 0, 0],
     pushes: "truba.sessions",
     check: (parsed, requests) => requests.checkSubscription({ kinds: kindsIn(parsed) }),
@@ -208,11 +215,11 @@ export const subscriptionCommands: readonly Command[] = [
         ...verbs["queue.events"].fields.filter(({ name }) => name !== "waitMs"),
         creditField,
       ],
-      help: "Pushes events as they come, one answer of QUEUE.EVENTS for each credit: `>3 truba.events id answers`. RESP3 only.",
+      help: "Subscribe to a queue's events. Each credit allows one QUEUE.EVENTS reply, pushed as `>3 truba.events id answers`. RESP3 only.",
       keys: [1, 1, 1],
       pushes: "truba.events",
       async check(parsed, requests) {
-        // Without AFTER it brings every event that comes after its reply.
+        // Without AFTER, the subscription delivers every event that follows its reply.
         const request = { queue: textIn(parsed, "queue") };
         const { last } = await requests.call("queue.events", request, { owner: detached });
         parsed["after"] ??= last;
@@ -230,7 +237,7 @@ export const subscriptionCommands: readonly Command[] = [
     ...subscribe({
       name: "WORKFLOW.WATCH",
       fields: [...verbs["workflow.get"].fields, creditField],
-      help: "Pushes the answer of WORKFLOW.RESULT once, when the run is done, failed or cancelled: `>3 truba.result id answers`. While the connection has many unread answers the list is empty; then ask WORKFLOW.RESULT. RESP3 only.",
+      help: "Subscribe to a run's result. When the run is done, failed or cancelled, the WORKFLOW.RESULT reply is pushed once as `>3 truba.result id answers`. If the connection has too much unread output, the list is empty; call WORKFLOW.RESULT instead. RESP3 only.",
       keys: [0, 0, 0],
       pushes: "truba.result",
       // A missing run ends the subscription, wherever its partition is.

@@ -11,28 +11,28 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
-const unwatch = { ...facts, name: "UNWATCH", help: "Forgets the watched records." };
+const unwatch = { ...facts, name: "UNWATCH", help: "Stop watching all records." };
 
 export const transactionCommands: readonly Command[] = [
   {
     ...facts,
     kind: "control",
     name: "MULTI",
-    help: "Begins an atomic group: commands are queued until EXEC. All keys must be on one partition.",
+    help: "Start an atomic group: commands are queued until EXEC. All keys must be on one partition.",
     control: (_, client) => client.transactions.begin(),
   },
   {
     ...facts,
     kind: "control",
     name: "EXEC",
-    help: "Applies the group: all of it, or nothing with the index and the reason.",
+    help: "Apply the queued commands atomically. If one fails, nothing is applied and the error gives its index and the reason.",
     control: (_, client) => client.transactions.execute(),
   },
   {
     ...facts,
     kind: "control",
     name: "DISCARD",
-    help: "Forgets the group.",
+    help: "Discard the queued commands.",
     control: (_, client) => client.transactions.discard(),
   },
   {
@@ -41,7 +41,7 @@ export const transactionCommands: readonly Command[] = [
     name: "REQUEST",
     arity: 2,
     usage: "id",
-    help: "Inside MULTI: the group's request id. A write takes it behind its arguments.",
+    help: "Set the group's request id inside MULTI. For a single write, append REQUEST id to its arguments instead.",
     control: (call, client) => client.transactions.queueRequestId(call),
   },
   {
@@ -52,7 +52,7 @@ export const transactionCommands: readonly Command[] = [
     since: "0.4.0",
     usage: "key [key ...]",
     keys: [1, -1, 1],
-    help: "The next EXEC does nothing and answers nil if one of these records has another version by then.",
+    help: "Watch records. If any of their versions changes, the next EXEC applies nothing and returns nil.",
     control: (call, client) => client.transactions.watch(call),
   },
   {

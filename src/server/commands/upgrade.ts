@@ -12,7 +12,7 @@ export const finishUpgradeCommand: ControlCommand = {
   group: "cluster",
   since: "0.5.0",
   usage: "[skipped [skipped ...]]",
-  help: "Raises the cluster to this node's highest feature level, and answers that level. All members must support it, except the dead ones named. Older versions cannot run afterwards.",
+  help: "Raise the cluster to this node's highest feature level and return that level. All members must support it, except dead members named as arguments. Older versions cannot run afterwards.",
   keys: [0, 0, 0],
   control(call, client) {
     const without = Array.from({ length: call.count - 1 }, (_, at) => textOf(call, at + 1));

@@ -16,7 +16,7 @@ import type { RouteRole } from "./route.ts";
 
 export interface AdmittanceParts {
   readonly access: Access;
-  /** Of other pages, as browsers write them. */
+  /** Allowed foreign origins, in the form that browsers send. */
   readonly origins: readonly string[];
   /** The configured hosts: the listening host, the advertised host, and those of the origins. */
   readonly hosts: readonly string[];
@@ -40,11 +40,11 @@ export class Admittance {
     if (this.#isOwnHost(host)) return;
     throw new Refusal(
       "BADORIGIN",
-      `the host is ${JSON.stringify(host)}; this node listens on loopback and answers to localhost, to addresses, to the host that it advertises and to those of http-origins (--http-origins, for a proxy in front of it)`,
+      `the host is ${JSON.stringify(host)}; this node listens on loopback and accepts only localhost, IP addresses, its advertised host and the hosts in http-origins (set --http-origins if it is behind a proxy)`,
     );
   }
 
-  /** Whether pages of any origin may use the exercise's addresses. */
+  /** Whether pages of any origin may use the exercise routes. */
   get openToPages(): boolean {
     return this.#parts.listensOnLoopback && !this.#parts.access.required;
   }
@@ -55,15 +55,12 @@ export class Admittance {
     const { origin, "sec-fetch-site": site } = headers;
     if (origin === undefined) {
       if (site === undefined || site === "same-origin" || site === "none") return;
-      throw new Refusal(
-        "BADORIGIN",
-        "a page of another origin has embedded or linked this address",
-      );
+      throw new Refusal("BADORIGIN", "cross-origin pages may not embed or link to this URL");
     }
     if (this.allowsOrigin(origin) || this.#isOwnOrigin(origin, headers.host, secure)) return;
     throw new Refusal(
       "BADORIGIN",
-      `the origin ${JSON.stringify(origin)} is not one that the configuration allows (http-origins)`,
+      `the origin ${JSON.stringify(origin)} is not allowed by the configuration (http-origins)`,
     );
   }
 
@@ -79,7 +76,7 @@ export class Admittance {
     if (allows(given, role)) return given;
     throw new Refusal(
       "NOPERM",
-      `the token ${JSON.stringify(given.name)} has the role ${given.role}; this takes ${role}`,
+      `the token ${JSON.stringify(given.name)} has the role ${given.role}; this request requires ${role}`,
       { headers: { "www-authenticate": 'Bearer error="insufficient_scope"' } },
     );
   }
@@ -90,11 +87,11 @@ export class Admittance {
     if (given.role === "peer" || allows(given, "admin")) return given;
     throw new Refusal(
       "NOPERM",
-      `the token ${JSON.stringify(given.name)} has the role ${given.role}; links between nodes take peer`,
+      `the token ${JSON.stringify(given.name)} has the role ${given.role}; links between nodes require peer`,
     );
   }
 
-  /** The grant behind the request's token, whatever its role. Counts no failure. */
+  /** The grant for the request's token, whatever its role. Does not count failures. */
   shownGrant(headers: IncomingHttpHeaders): Grant | undefined {
     const { authorization = offeredToken(headers) ?? "" } = headers;
     return this.#parts.access.grantOf(Buffer.from(bearer.exec(authorization)?.[1] ?? "", "latin1"));
@@ -105,14 +102,14 @@ export class Admittance {
     if (access.unasked !== undefined) return access.unasked;
     const { authorization = offeredToken(headers) } = headers;
     if (authorization === undefined)
-      throw new Refusal("NOAUTH", "the node wants a token: Authorization: Bearer TOKEN", {
+      throw new Refusal("NOAUTH", "a token is required; send Authorization: Bearer TOKEN", {
         headers: { "www-authenticate": "Bearer" },
       });
     const secret = bearer.exec(authorization)?.[1];
     const grant =
       secret === undefined ? undefined : access.authenticate(Buffer.from(secret, "latin1"));
     if (grant !== undefined) return grant;
-    throw new Refusal("WRONGPASS", "the node does not know the token", {
+    throw new Refusal("WRONGPASS", "unknown token", {
       headers: { "www-authenticate": 'Bearer error="invalid_token"' },
     });
   }
@@ -122,7 +119,9 @@ export class Admittance {
     return origin.toLowerCase() === `${secure ? "https" : "http"}://${host.toLowerCase()}`;
   }
 
-  /** Whether the name is safe from DNS rebinding, because it has no owner or is ours. */
+  /**
+   * Whether the host is safe from DNS rebinding: a loopback name, IP address or configured host.
+   */
   #isOwnHost(host: string): boolean {
     const name = hostName(host);
     return (
@@ -148,7 +147,7 @@ function offeredToken(headers: IncomingHttpHeaders): string | undefined {
 
 const tokenProtocol = "truba.bearer.";
 
-/** Without the port, in small letters; an IPv6 address without its brackets. */
+/** The lower-case host name without its port or IPv6 brackets. */
 function hostName(host: string): string {
   const name = /^(?:\[([^\]]*)\]|([^:]*))(?::\d*)?$/.exec(host);
   return (name?.[1] ?? name?.[2] ?? host).toLowerCase();

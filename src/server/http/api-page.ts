@@ -1,4 +1,4 @@
-/** The OpenAPI document as an HTML page without scripts: routes, requests and answers. */
+/** Renders the OpenAPI document as an HTML page without scripts. */
 import { errorCodes, errorTable } from "../../base/errors.ts";
 import { type OpenApiDocument, type OpenApiOperation } from "./openapi.ts";
 import type { JsonSchema } from "./json-schema.ts";
@@ -31,8 +31,8 @@ export function apiPage(document: OpenApiDocument): string {
 <body class="api">
 <header class="top"><h1><a href="/">Truba</a> <small>HTTP interface</small></h1><nav aria-label="Sections">${links.join(" ")}</nav></header>
 <main>
-<p>Bytes are base64 text in JSON, or stand as they are in <code>text</code> where a request has that; times are milliseconds, and in requests a length of time may have its units (<code>"1m30s"</code>); whole numbers beyond ±(2<sup>53</sup> − 1) are decimal text. A node with tokens wants <code>-H 'Authorization: Bearer TOKEN'</code> with each line. Errors are problems (RFC 9457) with a stable <code>code</code>.
-The same for programs: <a href="/openapi.json">openapi.json</a>.</p>
+<p>In JSON, bytes are base64; some requests also accept plain text in <code>text</code>. Times are in milliseconds, and durations in requests may have units (<code>"1m30s"</code>). Integers beyond ±(2<sup>53</sup> − 1) are decimal strings. If the node has tokens, add <code>-H 'Authorization: Bearer TOKEN'</code> to each command. Errors are problem details (RFC 9457) with a stable <code>code</code>.
+Machine-readable version: <a href="/openapi.json">openapi.json</a>.</p>
 ${sections.join("\n")}
 <section><h2 id="errors">Errors</h2><div class="wide"><table><thead><tr><th>Code</th><th>Status</th><th>Retry</th><th>Meaning</th></tr></thead><tbody>${errorRows()}</tbody></table></div></section>
 </main>
@@ -80,7 +80,7 @@ function curlOf(path: string, method: string, operation: OpenApiOperation): stri
   const required = parameters.filter((each) => each.required);
   const valueOf = (name: string): string => {
     const example = required.find((each) => each.name === name)?.example ?? name;
-    // Lists stand with commas.
+    // Lists are comma-separated.
     const parts: readonly unknown[] = Array.isArray(example) ? example : [example];
     return encodeURIComponent(parts.map(plain).join(","));
   };
@@ -104,7 +104,7 @@ function plain(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-/** For a shell. */
+/** Quotes an argument for a POSIX shell. */
 function quoted(word: string): string {
   return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
@@ -169,7 +169,7 @@ function errorRows(): string {
     .join("");
 }
 
-/** A schema in a few words. */
+/** A short description of a schema's type. */
 function kindOf(schema: JsonSchema): string {
   if (schema.anyOf !== undefined) return schema.anyOf.map(kindOf).join(" or ");
   if (schema.enum !== undefined) return schema.enum.join(", ");

@@ -37,12 +37,12 @@ export function checkBodyHeaders(request: IncomingMessage, route: RouteBody | un
   if (encoding !== undefined && encoding !== "identity")
     throw new Refusal(
       "BADCONTENTTYPE",
-      `the body is encoded as ${JSON.stringify(encoding)}; it is taken as it is only`,
+      `the body is encoded as ${JSON.stringify(encoding)}; only the identity encoding is supported`,
       // RFC 9110 §15.5.16.
       { headers: { "accept-encoding": "identity" } },
     );
   if (route === undefined) {
-    // A body that nobody asked for is of no use, and is not read.
+    // The route takes no body, so the body is not read.
     return;
   }
   const wanted = route.raw === undefined ? "application/json" : route.mediaType;
@@ -55,7 +55,7 @@ export function checkBodyHeaders(request: IncomingMessage, route: RouteBody | un
   if (Number(length) > route.maxBytes) throw tooLarge(length, route.maxBytes);
 }
 
-/** Keeps Fastify from refusing a malformed content type (RFC 9110 §8.3.1) where any is allowed. */
+/** Keeps Fastify from rejecting a malformed content type (RFC 9110 §8.3.1) where any is allowed. */
 export function forgetMediaType({ headers }: IncomingMessage, route: RouteBody | undefined): void {
   if (route?.raw === undefined || route.json !== undefined || route.mediaType !== undefined) return;
   if (headers["content-type"] !== undefined) headers["content-type"] = "application/octet-stream";
@@ -68,7 +68,7 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Reads a whole body, which counts as held until the answer is sent. Rejects with TrubaError
+ * Reads a whole body, which counts as held until the response is sent. Rejects with TrubaError
  * TOOLARGE, OVERLOADED (the node's bodies and partial requests together are too large) or ERR (the
  * client disconnected).
  */
@@ -83,7 +83,7 @@ export function readBody(
     let length = 0;
     const refuse = (error: TrubaError): void => {
       request.off("data", take);
-      // Discard the rest; the connection closes after the answer.
+      // Discard the rest; the connection closes after the response.
       request.resume();
       reject(error);
     };
@@ -106,7 +106,7 @@ export function readBody(
     request.once("end", () => resolve(Buffer.concat(chunks, length)));
     request.once("error", (error) => reject(new TrubaError("ERR", errorText(error))));
     request.once("close", () =>
-      reject(new TrubaError("ERR", "the client went in the middle of the body")),
+      reject(new TrubaError("ERR", "the client disconnected while sending the body")),
     );
   });
 }

@@ -1,17 +1,22 @@
-/** The answers of protocol/heartbeat.ts and protocol/cluster-status.ts, for OpenAPI. */
+/** OpenAPI schemas for the responses in protocol/heartbeat.ts and protocol/cluster-status.ts. */
 import * as z from "zod";
 import { partitionStates } from "../../protocol/cluster-status.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
 
 const listedNode = {
-  address: text({ description: "its client port; empty: none", example: "127.0.0.1:8765" }),
-  role: z.enum(["leader", "follower"]).meta({ description: "a leader leads a partition" }),
+  address: text({
+    description: "address of the client port; empty if there is none",
+    example: "127.0.0.1:8765",
+  }),
+  role: z
+    .enum(["leader", "follower"])
+    .meta({ description: "leader if the node leads any partition" }),
   name: text({ description: "name of the node", example: "node-1" }),
-  http: text({ description: "its HTTP port", example: "127.0.0.1:8080" }).optional(),
+  http: text({ description: "address of the HTTP port", example: "127.0.0.1:8080" }).optional(),
 };
 
 export const clusterIdSchema = text({
-  description: "tells clusters of one name apart",
+  description: "unique id that distinguishes clusters with the same name",
   example: "9f2c41d07be35a68c1d4e0f7a2b6c893",
 });
 
@@ -19,15 +24,15 @@ export const heartbeatSchema = object({
   cluster: text({ description: "name of the cluster", example: "Truba" }),
   nodes: z
     .array(object(listedNode))
-    .meta({ description: "those that are up and not leaving, in join order" }),
-  replicationFactor: count({ description: "copies that the cluster is to keep", example: 3 }),
-  timeMs: moment("log time, by which leases end"),
+    .meta({ description: "nodes that are up and not leaving, in join order" }),
+  replicationFactor: count({ description: "target number of replicas", example: 3 }),
+  timeMs: moment("current time used for lease expiry"),
   warning: text({ description: "set while nodes or voters are missing" }).optional(),
   clusterId: clusterIdSchema,
-  ready: flag("whether this node takes writes"),
+  ready: flag("whether this node accepts writes"),
   level: count({ description: "the feature level that this node has applied", example: 2 }),
   placement: count({
-    description: "only in a spread cluster; changes whenever replicas or leaders do",
+    description: "placement version of a spread cluster; changes whenever replicas or leaders do",
     example: 7,
   }).optional(),
 });
@@ -39,7 +44,7 @@ export const placeSchema = object({
 });
 
 export const memberId = count({
-  description: "the member's id; unlike its name, no other member ever has it",
+  description: "the member's id; unlike its name, it is never reused",
   example: 4_811_096_377_210_734,
 });
 
@@ -52,12 +57,15 @@ export const membersSchema = z
   .array(
     object({
       ...listedNode,
-      self: flag("whether it is the node that answers"),
-      up: flag("whether it is heard"),
+      self: flag("whether this member served the request"),
+      up: flag("whether the member is reachable"),
       votes: flag("whether it counts towards a majority"),
       term: count({ description: "the highest term of its partitions", example: 1 }),
       lag: count({ description: "committed entries that it has not applied" }),
-      version: text({ description: "of Truba; empty: an embedded database", example: "0.5.0" }),
+      version: text({
+        description: "Truba version; empty for an embedded database",
+        example: "0.5.0",
+      }),
       maxLevel: count({ description: "the highest feature level that it supports", example: 2 }),
       id: memberId,
       removal: removalStep,
@@ -69,12 +77,12 @@ const replicaSchema = object({
   name: listedNode.name,
   id: memberId,
   role: z.enum(["leader", "voter", "learner"]).meta({ description: "a leader also votes" }),
-  up: flag("whether its member is heard"),
+  up: flag("whether the replica's node is reachable"),
   move: z
     .enum(["arriving", "draining"])
-    .meta({ description: "set while it is being built, or being removed" })
+    .meta({ description: "set while the replica is being built or removed" })
     .optional(),
-  percent: count({ description: "how much an arriving replica has", example: 40 }).optional(),
+  percent: count({ description: "progress of an arriving replica", example: 40 }).optional(),
 });
 
 export const placementSchema = object({
@@ -90,10 +98,10 @@ export const placementSchema = object({
   ),
   partitions: z.array(
     object({
-      partition: count({ description: "its number" }),
-      state: z.enum(partitionStates).meta({ description: "the worst that applies" }),
+      partition: count({ description: "partition number" }),
+      state: z.enum(partitionStates).meta({ description: "the worst state that applies" }),
       replicas: z.array(replicaSchema).meta({ description: "the leader first" }),
     }),
   ),
-  warnings: z.array(text({ description: "about partitions that are not healthy" })),
-}).meta({ description: "in a cluster that is or was spread, or with placement=true" });
+  warnings: z.array(text({ description: "warning about unhealthy partitions" })),
+}).meta({ description: "present if the cluster is or was spread, or with placement=true" });

@@ -14,12 +14,12 @@ import type { RouteHeader } from "./route.ts";
 
 export const ifMatch: RouteHeader = {
   name: "If-Match",
-  description: "only if the document has one of these hashes; * = if there is one",
+  description: "only if the document has one of these hashes; * means only if it exists",
   example: '"44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a"',
 };
 export const ifNoneMatch: RouteHeader = {
   name: "If-None-Match",
-  description: "only if the document has none of these hashes; * = if there is none",
+  description: "only if the document has none of these hashes; * means only if it does not exist",
   example: "*",
 };
 
@@ -35,8 +35,8 @@ type Tags = "*" | readonly EntityTag[];
 const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*)?(,|$)/y;
 
 /**
- * The refusal for a failed condition. `tag` is the resource's current tag, `undefined` if it is
- * missing. `isWeak`: the condition names that tag, but as a weak one.
+ * Builds the error for a failed condition. `tag` is the resource's current tag, `undefined` if it
+ * is missing. `isWeak`: the condition names that tag, but as a weak one.
  */
 export type ConflictOf = (
   header: "If-Match" | "If-None-Match",
@@ -63,7 +63,7 @@ export class Conditions {
     return this.#match === "*" && this.#noneMatch === undefined ? "*" : undefined;
   }
 
-  /** The one tag that there must be, if that is the whole condition. */
+  /** The required tag, if the whole condition is an If-Match with one strong tag. */
   get only(): string | undefined {
     const tags = this.#noneMatch === undefined ? this.#match : undefined;
     const [first, second] = tags === "*" ? [] : (tags ?? []);
@@ -102,18 +102,15 @@ export function tagOf(hash: string): string {
 }
 
 /** Compressing proxies make tags weak. */
-export const weakNeverMatches =
-  "and the condition names it as a weak tag, which never matches here";
+export const weakNeverMatches = "but the condition lists it as a weak tag, which never matches";
 
 function hashConflict(...[header, hash, isWeak]: Parameters<ConflictOf>): Refusal {
   if (hash === undefined)
-    return new Refusal("HASHCONFLICT", `${header} does not hold: there is no such document`);
+    return new Refusal("HASHCONFLICT", `${header} failed: there is no such document`);
   const other =
-    header === "If-Match"
-      ? "and the condition names no such hash"
-      : "and the condition excludes that";
+    header === "If-Match" ? "which the condition does not list" : "which the condition excludes";
   const why = isWeak ? weakNeverMatches : other;
-  return new Refusal("HASHCONFLICT", `${header} does not hold: the hash is ${hash}, ${why}`, {
+  return new Refusal("HASHCONFLICT", `${header} failed: the hash is ${hash}, ${why}`, {
     headers: { etag: tagOf(hash) },
   });
 }

@@ -11,14 +11,18 @@ export function documentMetrics(documents: Documents): readonly Metric[] {
 
 function stateMetrics(documents: Documents): readonly Metric[] {
   return [
-    metric("truba_documents", "Documents.", () => [...documents.names()].length),
-    metric("truba_documents_tentative", "Documents of which something is not final.", () =>
+    metric("truba_documents", "Number of documents.", () => [...documents.names()].length),
+    metric("truba_documents_tentative", "Documents with transactions that are not final yet.", () =>
       sum(headsOf(documents).map(({ tentative }) => (tentative ? 1 : 0))),
     ),
-    metric("truba_document_transactions_held", "Transactions that all documents hold.", () =>
+    metric("truba_document_transactions_held", "Transactions stored across all documents.", () =>
       sum(headsOf(documents).map(({ vclock }) => sum(Object.values(vclock)))),
     ),
-    metric("truba_document_watchers", "Clients that follow documents.", () => documents.watchers),
+    metric(
+      "truba_document_watchers",
+      "Clients that are watching documents.",
+      () => documents.watchers,
+    ),
   ];
 }
 
@@ -33,27 +37,27 @@ function changeMetrics({ counters }: Documents): readonly Metric[] {
     ),
     metric(
       "truba_document_refused_total",
-      "What came from peers and was refused: other payloads under a known Id, Ids above the cut of an eviction, what is no transaction.",
+      "Transactions from peers that were rejected, by reason: forged (known Id, different payload), evicted (Id above an eviction's cutoff) or malformed.",
       () =>
         (["forged", "evicted", "malformed"] as const).map((reason) => ({
           labels: { reason },
           value: counters[reason],
         })),
     ),
-    counter("redone", "Transactions that were undone and done again.", ({ redone }) => redone),
+    counter("redone", "Transactions that were rolled back and reapplied.", ({ redone }) => redone),
     counter(
       "late",
-      "Transactions that came to stand before final ones, because their author was not known.",
+      "Transactions that were ordered before final ones because their author was unknown.",
       ({ late }) => late,
     ),
     counter(
       "divergences",
-      "Members that said another hash for the same vector clock. More than 0 is an alarm.",
+      "Times a member reported a different hash for the same vector clock. Alert on any value above 0.",
       ({ divergences }) => divergences,
     ),
     metric(
       "truba_document_redone_longest",
-      "The longest run of transactions that was undone and done again at one time.",
+      "Largest number of transactions rolled back and reapplied at once.",
       () => counters.redoneLongest,
     ),
   ];
@@ -67,15 +71,11 @@ function linkMetrics(documents: Documents): readonly Metric[] {
       linksByState(documents.links()),
     ),
     each("backlog", "Transactions that links have not sent yet.", ({ backlog }) => backlog),
-    each("troubled", "Links with something wrong.", ({ trouble }) => (trouble === "" ? 0 : 1)),
-    each(
-      "sent_bytes",
-      "What the links that are open now have sent, in bytes.",
-      ({ bytesSent }) => bytesSent,
-    ),
+    each("troubled", "Links that report a problem.", ({ trouble }) => (trouble === "" ? 0 : 1)),
+    each("sent_bytes", "Bytes sent by the currently open links.", ({ bytesSent }) => bytesSent),
     each(
       "received_bytes",
-      "What the links that are open now have received, in bytes.",
+      "Bytes received by the currently open links.",
       ({ bytesReceived }) => bytesReceived,
     ),
   ];

@@ -18,10 +18,10 @@ import { documentEventsPath } from "./routes/document-event-routes.ts";
 /** A client with more unread bytes counts as slow. Server-sent events buffer about as much. */
 const fullAtBytes = 65_536;
 
-/** Of a client that has nothing to say. */
+/** Small, because client messages are ignored. */
 const clientMessageMaxBytes = 4_096;
 
-/** The address of the streams, for WebSockets. */
+/** The WebSocket route for document event streams. */
 export function documentEventUpgrade(
   streams: DocumentStreams,
   context: Pick<ServerContext, "clock" | "unread">,
@@ -56,7 +56,7 @@ export class SocketEvents implements EventOutput, Reader {
   #over = false;
   #drained: () => void = () => {};
   #closed: () => void = () => {};
-  readonly #goOn = (): void => this.#drained();
+  readonly #retry = (): void => this.#drained();
 
   constructor(link: MessageLink, { clock, unread }: Pick<ServerContext, "clock" | "unread">) {
     this.#link = link;
@@ -65,7 +65,7 @@ export class SocketEvents implements EventOutput, Reader {
     link.bind({
       message: () => {},
       binary: () => {},
-      drained: () => this.#relieve(),
+      drained: () => this.#handleDrain(),
       closed: () => {
         this.#over = true;
         this.#timer?.cancel();
@@ -76,7 +76,7 @@ export class SocketEvents implements EventOutput, Reader {
   }
 
   get full(): boolean {
-    return this.#isSlow || !this.#unread.admits(true, this.#goOn);
+    return this.#isSlow || !this.#unread.admits(true, this.#retry);
   }
 
   get unreadBytes(): number {
@@ -84,7 +84,7 @@ export class SocketEvents implements EventOutput, Reader {
   }
 
   destroy(): void {
-    this.#link.close(closeCodes.refused, "the client takes nothing");
+    this.#link.close(closeCodes.refused, "the client is not reading");
   }
 
   get #isSlow(): boolean {
@@ -102,7 +102,7 @@ export class SocketEvents implements EventOutput, Reader {
     this.#link.send(json.startsWith(kind) ? json : `${kind},${members}`, false);
     if (!this.#isSlow) return;
     this.#unread.count(this);
-    // A client that takes nothing for long is as good as gone.
+    // Disconnect a client that reads nothing for too long.
     this.#timer ??= afterSilence(this.#clock, limits.eventStallMaxMs, () => this.destroy());
   }
 
@@ -119,7 +119,7 @@ export class SocketEvents implements EventOutput, Reader {
     if (this.#over) this.#clock.soon(listener);
   }
 
-  #relieve(): void {
+  #handleDrain(): void {
     if (this.#timer === undefined || this.#isSlow) return;
     this.#unread.count(this);
     this.#timer.cancel();

@@ -16,12 +16,12 @@ export interface EventOutput {
   /** Whether so much output is unread that sending should wait for `drained`. */
   readonly full: boolean;
   send(event: string, data: unknown): void;
-  /** As `send`, for JSON text. */
+  /** Like `send`, for data that is already JSON text. */
   sendText(event: string, json: string): void;
   end(): void;
-  /** Told whenever all that waited is taken. */
+  /** Calls `listener` whenever the client has read all buffered output. */
   onDrained(listener: () => void): void;
-  /** Told once when the connection is over. */
+  /** Calls `listener` once, when the connection closes. */
   onClosed(listener: () => void): void;
 }
 
@@ -34,9 +34,9 @@ export class ResponseEvents implements EventOutput, Reader {
   #fullSinceMs: number | undefined;
   #drained: () => void = () => {};
   #begin: (() => void) | undefined;
-  readonly #goOn = (): void => this.#drained();
+  readonly #retry = (): void => this.#drained();
 
-  /** `begin` writes the head, when the first event is sent. */
+  /** `begin` writes the response headers just before the first event. */
   constructor(
     response: ServerResponse,
     { clock, unread }: { readonly clock: Clock; readonly unread: UnreadAnswers },
@@ -58,7 +58,7 @@ export class ResponseEvents implements EventOutput, Reader {
   }
 
   get full(): boolean {
-    return this.#response.writableNeedDrain || !this.#unread.admits(true, this.#goOn);
+    return this.#response.writableNeedDrain || !this.#unread.admits(true, this.#retry);
   }
 
   get unreadBytes(): number {
@@ -102,7 +102,9 @@ export class ResponseEvents implements EventOutput, Reader {
     this.#unread.count(this);
   }
 
-  /** Also drops a long-stalled client, since it holds work that others could do. */
+  /**
+   * Sends keep-alive comments. Drops a long-stalled client, since it holds work others could do.
+   */
   #keepAlive(): void {
     this.#timer = afterSilence(this.#clock, limits.eventKeepAliveMs, () => {
       const since = this.#fullSinceMs;

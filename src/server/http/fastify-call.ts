@@ -29,11 +29,11 @@ export class FastifyCall implements HttpCall {
   readonly #parts: CallParts;
   readonly #ended = new AbortController();
   #lost: () => void = () => {};
-  /** The system has all of the answer. */
+  /** Whether the whole response was handed to the operating system. */
   #sent = false;
-  /** The connection is over, and the answer was not all sent. */
+  /** Whether the connection closed before the whole response was sent. */
   #closed = false;
-  /** Of its body, in the context's sum. */
+  /** The body's share of the context's `heldBytes`. */
   #heldBytes = 0;
 
   constructor(parts: CallParts) {
@@ -43,13 +43,13 @@ export class FastifyCall implements HttpCall {
     this.grant = parts.grant;
     const { raw } = parts.reply;
     raw.once("finish", () => {
-      // Node tells the same when a connection breaks with a part of the answer still in hand.
+      // Node also emits `finish` when the connection breaks with part of the response unsent.
       this.#sent = !parts.request.raw.socket.destroyed;
     });
     raw.once("close", () => {
       parts.context.heldBytes -= this.#heldBytes;
       if (this.#sent) return;
-      this.end(new TrubaError("CLOSED", "the client is gone"));
+      this.end(new TrubaError("CLOSED", "the client disconnected"));
       this.#closed = true;
       this.#lost();
     });
@@ -59,7 +59,7 @@ export class FastifyCall implements HttpCall {
     return this.#ended.signal;
   }
 
-  /** Aborts its wait. */
+  /** Aborts the request's signal, which ends any wait. */
   end(reason: TrubaError): void {
     this.#ended.abort(reason);
   }
@@ -70,7 +70,7 @@ export class FastifyCall implements HttpCall {
     if (route.role !== "public" && access.renewed(this.grant) === undefined) reply.raw.destroy();
   }
 
-  /** Told once if the client goes before it has all of its answer. */
+  /** Calls `lost` once if the client disconnects before receiving the whole response. */
   onLost(lost: () => void): void {
     this.#lost = lost;
     if (this.#closed) lost();
@@ -80,13 +80,13 @@ export class FastifyCall implements HttpCall {
     return this.#parts.request.socket.localAddress;
   }
 
-  /** Reads and checks all that the route says of a request. Throws TrubaError. */
+  /** Reads the request and validates it against the route's definition. Throws TrubaError. */
   async read(): Promise<void> {
     const { route, request } = this.#parts;
     if (route.query !== undefined) this.#readQuery(route.query);
     const key = this.headers["idempotency-key"];
     if (route.once === true) this.requestId = requestIdOf(key);
-    else if (key !== undefined && changesDocument(route)) throw notOnce(route);
+    else if (key !== undefined && changesDocument(route)) throw idempotencyUnsupported(route);
     refuseUnknownConditions(route, this.headers);
     const { body } = route;
     if (body === undefined) return;
@@ -128,22 +128,22 @@ export class FastifyCall implements HttpCall {
   }
 }
 
-/** Other routes without `Idempotency-Key` are safe to repeat: a lost answer's items go back. */
+/** Other routes without `Idempotency-Key` are safe to retry: undelivered items are released. */
 function changesDocument({ group, role }: Route): boolean {
   return (group === "documents" || group === "exercise") && role !== "read";
 }
 
-/** A client that sends an `Idempotency-Key` relies on it. */
-function notOnce({ method, path }: Route): TrubaError {
+/** The error for an unsupported `Idempotency-Key`, which must not be silently ignored. */
+function idempotencyUnsupported({ method, path }: Route): TrubaError {
   return new TrubaError(
     "BADVALUE",
-    `${method} ${path} takes no Idempotency-Key: sent again, the change would be made again; PUT and PATCH of /v1/documents/{name} take one. Nothing was done`,
+    `${method} ${path} does not support Idempotency-Key, so a retry would repeat the change; use PUT or PATCH on /v1/documents/{name}. Nothing was changed`,
   );
 }
 
 /**
- * A client relies on a write's conditions too, so unsupported ones are refused. Reads and addresses
- * without tags may ignore conditions (RFC 9110 §13.1).
+ * Rejects unsupported conditions on a write, since the client relies on them. Reads and resources
+ * without entity tags may ignore conditions (RFC 9110 §13.1).
  */
 function refuseUnknownConditions(
   { method, path, headers = [] }: Route,
@@ -153,11 +153,14 @@ function refuseUnknownConditions(
   for (const name of ["If-Match", "If-None-Match"]) {
     if (given[name.toLowerCase()] === undefined || headers.some((one) => one.name === name))
       continue;
-    throw new TrubaError("BADVALUE", `${method} ${path} takes no ${name}. Nothing was done`);
+    throw new TrubaError(
+      "BADVALUE",
+      `${method} ${path} does not support ${name}; nothing was changed`,
+    );
   }
 }
 
-/** Checked as in RESP. Bare, or a structured-field string (RFC 9651 §3.3.3), parameters ignored. */
+/** Parses a bare id or a structured-field string (RFC 9651 §3.3.3), and validates it as in RESP. */
 function requestIdOf(header: string | readonly string[] | undefined): string | undefined {
   if (header === undefined) return undefined;
   const text = String(header).trim();

@@ -15,10 +15,10 @@ export interface FieldError {
   readonly data?: unknown;
 }
 
-/** The refusal of a value that is not as its schema says. `where` stands before names of fields. */
+/** The error for a value that does not match its schema. `where` prefixes field names. */
 export function fieldRefusal(errors: readonly FieldError[], where: string): TrubaError {
-  const error = tellingError(errors);
-  if (error === undefined) return new TrubaError("BADVALUE", `${where}the value is not right`);
+  const error = mostUsefulError(errors);
+  if (error === undefined) return new TrubaError("BADVALUE", `${where}the value is invalid`);
   const name = nameOf(where, error.instancePath);
   if (error.keyword === "required")
     return new TrubaError(
@@ -29,7 +29,7 @@ export function fieldRefusal(errors: readonly FieldError[], where: string): Trub
   if (error.keyword === "additionalProperties") {
     const field = String(error.params["additionalProperty"]);
     const text = `${dotted(name, field)} is not a field of this request`;
-    return new TrubaError("BADVALUE", `${text}${meantField(field, schema)}`);
+    return new TrubaError("BADVALUE", `${text}${fieldHint(field, schema)}`);
   }
   const subject = name === "" ? "the body" : name;
   return new TrubaError(
@@ -38,8 +38,8 @@ export function fieldRefusal(errors: readonly FieldError[], where: string): Trub
   );
 }
 
-/** The nearest field, or all that there are. */
-function meantField(given: string, { properties = {} }: JsonSchema): string {
+/** Suggests the closest field name, or lists all fields. */
+function fieldHint(given: string, { properties = {} }: JsonSchema): string {
   const fields = Object.keys(properties);
   if (fields.length === 0) return "; it has none";
   return suggestion(given, fields) || `; its fields are ${fields.join(", ")}`;
@@ -49,7 +49,7 @@ function meantField(given: string, { properties = {} }: JsonSchema): string {
  * The most useful error. For a failed `anyOf` that is the last, which covers all alternatives. For
  * "X or null" it is the error of X.
  */
-function tellingError(errors: readonly FieldError[]): FieldError | undefined {
+function mostUsefulError(errors: readonly FieldError[]): FieldError | undefined {
   const last = errors.at(-1);
   const { anyOf } = (last?.parentSchema ?? {}) as JsonSchema;
   if (last?.keyword !== "anyOf" || anyOf?.length !== 2 || anyOf[1]?.type !== "null") return last;
@@ -71,7 +71,7 @@ function expected({ keyword, message, data }: FieldError, schema: JsonSchema): s
     );
     return `must be ${kinds.join(" or ")}`;
   }
-  return message ?? "is not right";
+  return message ?? "is invalid";
 }
 
 function nameOf(where: string, pointer: string): string {
@@ -86,7 +86,7 @@ function dotted(name: string, field: string): string {
   return name === "" || name.endsWith(" ") ? `${name}${field}` : `${name}.${field}`;
 }
 
-/** A value, short. */
+/** A short description of a value for error messages. */
 function shown(value: unknown): string {
   if (Array.isArray(value)) return `an array of ${value.length}`;
   if (typeof value === "object" && value !== null) return "an object";
@@ -106,7 +106,7 @@ export function takeDurations(
   if (typeof value !== "object" || value === null) return;
   const fields = value as Record<string, unknown>;
   for (const name in properties) {
-    // A nullable field has its own schema first.
+    // In a nullable field's `anyOf`, the non-null schema comes first.
     const field = properties[name]?.anyOf?.[0] ?? properties[name];
     const given = fields[name];
     if (typeof given !== "string" || field === undefined || !isDuration(field)) continue;
@@ -119,7 +119,7 @@ export function takeDurations(
 
 /**
  * Converts query values to the schema's numbers, booleans and lists. An invalid value stays text,
- * which the schema then refuses.
+ * which the schema then rejects.
  */
 export function queryValues(
   query: Readonly<Record<string, unknown>>,

@@ -1,8 +1,8 @@
-/** Plain cells that the HTTP port counts in; metrics read them. */
+/** Counters that the HTTP port updates and the metrics read. */
 import { Histogram } from "../../base/histogram.ts";
 import type { RouteGroup } from "./route.ts";
 
-/** Seconds. */
+/** Histogram bucket bounds, in seconds. */
 const durationBounds = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
@@ -12,11 +12,11 @@ export class HttpCounters {
   connectionsRefused = 0;
   connections = 0;
   requests = 0;
-  /** From the whole request to the answer, waiting included; of streams to their beginning. */
+  /** Time from a complete request to its response (or the start of a stream), including waits. */
   readonly durations = new Histogram(durationBounds);
-  /** `GROUP STATUS` → good answers. */
+  /** `GROUP STATUS` → number of successful responses. */
   readonly answers = new Map<string, number>();
-  /** `CODE STATUS` → refusals. */
+  /** `CODE STATUS` → number of error responses. */
   readonly refusals = new Map<string, number>();
 
   answered(group: RouteGroup, status: number): void {

@@ -56,21 +56,21 @@ export type { HttpBounds } from "./fastify-server.ts";
 export interface HttpPortParts {
   readonly context: ServerContext;
   readonly access: Access;
-  /** Without it the port speaks plain HTTP. */
+  /** If absent, the port serves plain HTTP. */
   readonly tls?: TlsFiles | undefined;
   /** Allowed foreign origins, as browsers write them: `https://example.com`. */
   readonly origins: readonly string[];
   /** WebSocket routes besides the port's own document streams. */
   readonly upgrades?: Upgrades | undefined;
-  /** Free space of the disk that holds the data, in bytes, for metrics. */
+  /** Returns the free space on the data disk in bytes, for metrics. */
   readonly freeBytes?: () => number;
-  /** Whether metrics tell of the process too. Default true. */
+  /** Whether to include process metrics. Default true. */
   readonly processMetrics?: boolean;
-  /** Instead of the limits of the same names. */
+  /** Overrides the limits with the same names. */
   readonly bounds?: Partial<HttpBounds>;
 }
 
-/** How long a close waits for the last answers. */
+/** How long `close` waits for pending responses. */
 const lastAnswersMs = 1_000;
 
 export class HttpPort {
@@ -102,14 +102,14 @@ export class HttpPort {
     parts.context.reloadListeners.push((caller) => this.#closeRevoked(caller));
   }
 
-  /** For later handshakes. Whether clients need a certificate stays as it was at the start. */
+  /** Applies to future handshakes. Whether client certificates are required does not change. */
   replaceTls(files: TlsFiles): void {
     this.#tls = files;
     const server: unknown = this.#app?.server;
     if (server instanceof TlsServer) server.setSecureContext(tlsOptions(files));
   }
 
-  /** Listens; resolves with the address it got. Throws the system's error. */
+  /** Starts listening and resolves with the bound address. Throws the system's error. */
   async listen(address: Address): Promise<Address> {
     const app = this.injectable(address);
     await app.listen({ host: address.host, port: address.port });
@@ -146,7 +146,7 @@ export class HttpPort {
     const admittance = new Admittance({
       access,
       origins,
-      // A page of this node behind a proxy has the proxy's host.
+      // Behind a proxy, this node's own pages are requested with the proxy's host.
       hosts: [
         address.host,
         context.advertised.host,
@@ -170,7 +170,7 @@ export class HttpPort {
     return app;
   }
 
-  /** The whole table. */
+  /** The complete route table. */
   routes(): readonly Route[] {
     const { context, processMetrics = true } = this.#parts;
     const { requests, documents } = context.node;
@@ -218,7 +218,7 @@ export class HttpPort {
     });
   }
 
-  /** Idle connections stay, because each request shows its token anew. */
+  /** Closes requests and streams whose token was revoked. Idle connections hold no grant. */
   #closeRevoked(caller: object): void {
     const { access } = this.#parts;
     for (const call of this.#running) if (call !== caller) call.closeIfRevoked(access);
@@ -256,7 +256,7 @@ export class HttpPort {
     server.removeAllListeners("clientError");
     server.on("clientError", (error: Error, socket: Socket) => {
       const response = (socket as { _httpMessage?: ServerResponse })._httpMessage;
-      // An answer that has begun cannot be followed by another one.
+      // A response that has already started cannot be followed by an error response.
       if (response?.headersSent === true || !socket.writable) socket.destroy();
       else refuseSocket(socket, clientError(error));
     });
@@ -269,12 +269,17 @@ function descriptionRoutes(routes: readonly Route[], version: string): readonly 
   const bytes = () => Buffer.from(JSON.stringify(document), "utf8");
   const page = () => Buffer.from(apiPage(document), "utf8");
   return [
-    staticRoute("/openapi.json", "This surface in OpenAPI 3.1", bytes, "application/json"),
-    staticRoute("/api", "The same for people", page, "text/html; charset=utf-8"),
+    staticRoute(
+      "/openapi.json",
+      "Get the OpenAPI 3.1 description of this API",
+      bytes,
+      "application/json",
+    ),
+    staticRoute("/api", "Show the API reference as a web page", page, "text/html; charset=utf-8"),
   ];
 }
 
-/** Parts of pages. */
+/** Page assets, which the OpenAPI document omits. */
 const unlisted: ReadonlySet<string> = new Set(["/page.css", "/page.js", "/icon.svg"]);
 
 /** Translates Node's error for a malformed or incomplete request. */
@@ -286,11 +291,11 @@ function clientError(error: Error): TrubaError {
       `request line and headers are more than ${limits.httpHeadersMaxBytes} bytes`,
     );
   if (code === "ERR_HTTP_REQUEST_TIMEOUT")
-    return new TrubaError("SLOWREQUEST", "the request did not arrive whole in time");
+    return new TrubaError("SLOWREQUEST", "timed out waiting for the complete request");
   return new TrubaError("ERR", `the request is not HTTP: ${error.message}`);
 }
 
-/** Answers without a request, and closes. */
+/** Writes an error response directly to the socket and closes it. */
 function refuseSocket(socket: Socket, error: TrubaError): void {
   const problem: Problem = problemOf(error);
   const status = error.code === "TOOLARGE" ? 431 : problem.status;

@@ -4,7 +4,7 @@ import { must } from "../../base/assert.ts";
 
 /** The subset of JSON Schema used here. */
 export interface JsonSchema {
-  /** Several for a duration, which is a number or text. */
+  /** A list for durations, which may be a number or a string. */
   readonly type?: string | readonly string[];
   readonly description?: string;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
@@ -23,23 +23,23 @@ export interface JsonSchema {
   readonly "x-code"?: string;
 }
 
-const made = new WeakMap<z.ZodType, JsonSchema>();
+const cache = new WeakMap<z.ZodType, JsonSchema>();
 
 /** Returns the same object for the same schema, since the validator caches by identity. */
 export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
-  const known = made.get(schema);
+  const known = cache.get(schema);
   if (known !== undefined) return known;
   const { $schema: _, ...json } = z.toJSONSchema(schema, { target: "draft-7", io: "input" });
-  made.set(schema, json as JsonSchema);
+  cache.set(schema, json as JsonSchema);
   return json as JsonSchema;
 }
 
-/** A number of milliseconds, or text with units. */
+/** Whether the schema is a duration: a number of milliseconds, or text with units. */
 export function isDuration({ type }: JsonSchema): boolean {
   return Array.isArray(type);
 }
 
-/** An example of it: required fields, and optional ones that name an example. */
+/** Builds an example value with all required fields, and the optional fields that have examples. */
 export function exampleOf(schema: JsonSchema): unknown {
   const { examples, anyOf, properties, items, minimum = 0 } = schema;
   if (examples !== undefined) return examples[0];

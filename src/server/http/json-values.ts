@@ -1,4 +1,4 @@
-/** Verbs carry JSON as text. Routes with `jsonAsValues` accept and answer the values instead. */
+/** Verbs carry JSON as text. Routes with `jsonAsValues` accept and return the values instead. */
 import { TrubaError } from "../../base/errors.ts";
 import { copiedJson } from "../../patch/json-value.ts";
 import type { FieldFacts, Fields } from "../../protocol/field.ts";
@@ -11,7 +11,7 @@ export function withJsonTexts(fields: Fields, request: object): Record<string, u
       return JSON.stringify(copiedJson(value, name));
     } catch (error) {
       if (!(error instanceof TrubaError) || error.code !== "BADPATCH") throw error;
-      throw new TrubaError("BADJSON", `${name} has a number in it that is too large for a double`);
+      throw new TrubaError("BADJSON", `${name} contains a number that is too large for a double`);
     }
   });
 }

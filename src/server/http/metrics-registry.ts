@@ -24,7 +24,7 @@ export function metric(name: string, help: string, read: Metric["read"]): Metric
   return { name, help, read };
 }
 
-/** Makes metrics that have one sample for each item. */
+/** Returns a factory for metrics that have one sample per item. */
 export function metricsOfEach<Item>(
   prefix: string,
   items: () => readonly Item[],
@@ -48,14 +48,14 @@ const unconventional = [
   "nodejs_active_resources_total",
 ];
 
-/** `ofProcess` adds process metrics. Not for tests: they watch the garbage collector for good. */
+/** `ofProcess` adds process metrics. Avoid it in tests: its GC observer can never be removed. */
 export function registryOf(metrics: readonly Metric[], ofProcess: boolean): MetricsRegistry {
   const registry = new Registry();
   if (ofProcess) {
     collectDefaultMetrics({ register: registry });
     for (const name of unconventional) registry.removeSingleMetric(name);
   }
-  // The library's own classes count for themselves, and its histogram cannot be set.
+  // prom-client's classes keep their own counts, and its histogram cannot be set from outside.
   for (const { name, help, read } of metrics)
     registry.registerMetric({
       name,
@@ -66,12 +66,12 @@ export function registryOf(metrics: readonly Metric[], ofProcess: boolean): Metr
 
 export type MetricsRegistry = Pick<Registry, "contentType" | "metrics">;
 
-/** A reading in the library's form. */
+/** Converts a reading to prom-client's format. */
 function scraped(name: string, value: ReturnType<Metric["read"]>): object {
   const type = name.endsWith("_total") ? "counter" : "gauge";
   if (typeof value === "number") return { type, values: [{ labels: {}, value }] };
   if ("bounds" in value) return { type: "histogram", values: bucketsOf(name, value) };
-  // Prometheus refuses two samples with the same labels.
+  // Prometheus rejects two samples with the same labels.
   const distinct = new Map(value.map((sample) => [JSON.stringify(sample.labels), sample]));
   return { type, values: [...distinct.values()] };
 }

@@ -49,7 +49,7 @@ export function databaseMetrics(
     ),
     metric(
       "truba_backup_completed_timestamp_seconds",
-      "When this process last sent a complete backup; 0: never.",
+      "Unix time when this process last sent a complete backup; 0 if never.",
       () => node.backups.completedAtMs / 1_000,
     ),
     ...memoryMetrics(node),
@@ -66,30 +66,30 @@ function pipelineMetrics(node: Node): readonly Metric[] {
   return [
     metric(
       "truba_pipeline_operations",
-      "Operations that are gathered or being confirmed.",
+      "Operations that are being batched or committed.",
       () => load.operations,
     ),
     metric(
       "truba_pipeline_bytes",
-      "Bytes of operations that are gathered or being confirmed.",
+      "Bytes of operations that are being batched or committed.",
       () => load.bytes,
     ),
     metric(
       "truba_operations_accepted_total",
-      "Operations that were sealed into batches by this run of the node.",
+      "Operations sealed into batches since the node started.",
       () => sum(node.replicas.map(({ batches }) => batches.sum)),
     ),
     metric(
       "truba_operations_applied_total",
-      "Operations that the partitions here have applied, those of earlier runs included.",
+      "Operations applied by this node's replicas, including those before the last restart.",
       () => sum(node.replicas.map(({ number }) => number)),
     ),
-    metric("truba_batch_operations", "Operations in one batch.", () =>
+    metric("truba_batch_operations", "Operations per batch.", () =>
       merged(node.replicas.map(({ batches }) => batches)),
     ),
     metric(
       "truba_takers_waiting",
-      "Pops, takes and subscriptions that wait, on each partition where they do.",
+      "Waiting pops, takes and subscriptions, counted once per partition that they wait on.",
       () => node.requests.takes.waiting,
     ),
   ];
@@ -98,8 +98,7 @@ function pipelineMetrics(node: Node): readonly Metric[] {
 function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonly Metric[] {
   const { wal, checkpoints } = node;
   const disk =
-    freeBytes &&
-    metric("truba_disk_free_bytes", "Free space of the disk that holds the data.", freeBytes);
+    freeBytes && metric("truba_disk_free_bytes", "Free space on the data disk.", freeBytes);
   return [
     metric(
       "truba_log_batches_total",
@@ -113,37 +112,37 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
     ),
     metric(
       "truba_log_sync_duration_seconds",
-      "What a write to the log and its fdatasync take.",
+      "Duration of a log write, including fdatasync.",
       () => wal.statistics.syncDurations,
     ),
     metric(
       "truba_log_segments",
-      "Segments that hold entries which no checkpoint holds yet.",
+      "Log segments with entries not yet covered by a checkpoint.",
       () => wal.statistics.liveSegments,
     ),
     metric(
       "truba_log_spare_segments",
-      "Segments that are made ahead of need.",
+      "Preallocated log segments.",
       () => wal.statistics.spareSegments,
     ),
     metric(
       "truba_log_disk_bytes",
-      "Disk space of the log, spare segments included.",
+      "Disk space used by the log, including spare segments.",
       () => wal.statistics.diskBytes,
     ),
     metric(
       "truba_checkpoint_rounds_total",
-      "Rounds of checkpoints that ended with every partition durable.",
+      "Checkpoint rounds that succeeded for every partition.",
       () => checkpoints.completed,
     ),
     metric(
       "truba_checkpoint_last_timestamp_seconds",
-      "When the last of them ended, in seconds since 1970; the start of the node before the first.",
+      "Unix time of the last successful checkpoint round, or of startup if there was none.",
       () => checkpoints.completedMs / 1_000,
     ),
     metric(
       "truba_checkpoint_failed",
-      "1 if the last round of checkpoints did not end with every partition durable.",
+      "1 if the last checkpoint round failed for any partition.",
       () => (checkpoints.durable ? 0 : 1),
     ),
     ...(disk === undefined ? [] : [disk]),
@@ -157,24 +156,24 @@ function partitionMetrics(node: Node): readonly Metric[] {
     ({ id }) => ({ partition: id }),
   );
   return [
-    each("leads", "1 where this node leads the partition.", ({ ledTerm }) => (ledTerm > 0 ? 1 : 0)),
-    each("term", "Raft's term.", ({ log }) => log.status().term),
-    each("first_position", "First entry that is in the log.", ({ log }) => log.status().first),
-    each("last_position", "Last entry that is in the log.", ({ log }) => log.status().last),
+    each("leads", "1 if this node leads the partition.", ({ ledTerm }) => (ledTerm > 0 ? 1 : 0)),
+    each("term", "Current Raft term.", ({ log }) => log.status().term),
+    each("first_position", "Position of the first log entry.", ({ log }) => log.status().first),
+    each("last_position", "Position of the last log entry.", ({ log }) => log.status().last),
     each(
       "committed_position",
-      "Last entry that is confirmed.",
+      "Position of the last committed entry.",
       ({ log }) => log.status().committed,
     ),
-    each("applied_position", "Last entry that is applied.", ({ position }) => position),
+    each("applied_position", "Position of the last applied entry.", ({ position }) => position),
     each(
       "checkpoint_position",
-      "Last entry that a durable checkpoint holds.",
+      "Position of the last entry covered by a durable checkpoint.",
       ({ checkpointer }) => checkpointer.position,
     ),
     each(
       "checkpoint_bytes",
-      "Disk space of the partition's checkpoints.",
+      "Disk space used by the partition's checkpoints.",
       ({ checkpointer }) => checkpointer.runBytes,
     ),
     each(
@@ -184,10 +183,14 @@ function partitionMetrics(node: Node): readonly Metric[] {
     ),
     each(
       "state_memory_bytes",
-      "Memory of the partition's tables.",
+      "Memory used by the partition's tables.",
       ({ state }) => state.memoryBytes,
     ),
-    each("state_live_bytes", "Rows in them.", ({ state }) => state.liveBytes),
+    each(
+      "state_live_bytes",
+      "Bytes of live rows in the partition's tables.",
+      ({ state }) => state.liveBytes,
+    ),
   ];
 }
 
@@ -196,22 +199,24 @@ function machineMetrics(node: Node): readonly Metric[] {
   const totals = () => summedTotals(node.replicas.map(totalsOf));
   const queues = () => firstQueues(node.replicas.flatMap(queuesIn));
   return [
-    metric("truba_records", "Records.", () => total(({ stack }) => stack.records.count)),
-    metric("truba_once_outcomes", "Outcomes that are remembered by their request ids.", () =>
+    metric("truba_records", "Number of records.", () => total(({ stack }) => stack.records.count)),
+    metric("truba_once_outcomes", "Outcomes stored to deduplicate requests by id.", () =>
       total(({ stack }) => stack.once.count),
     ),
     metric(
       "truba_request_ids_bytes",
-      "Memory that request ids take. When it is near its limit, writes with new ids wait.",
+      "Memory used by request ids. Near the limit, writes with new ids wait.",
       () => total(({ stack }) => stack.once.bytes),
     ),
-    metric("truba_queues", "Queues.", () => total(({ stack }) => stack.queues.totals.queues)),
+    metric("truba_queues", "Number of queues.", () =>
+      total(({ stack }) => stack.queues.totals.queues),
+    ),
     metric("truba_tasks", "Tasks of all queues, by state.", () =>
       samplesBy("state", totals().tasks),
     ),
     metric(
       "truba_queue_tasks",
-      `Tasks of a queue, by state; of the first ${limits.queuesShownMaxCount} queues by name.`,
+      `Tasks by queue and state, for the first ${limits.queuesShownMaxCount} queues by name.`,
       () =>
         queues().flatMap((stats) =>
           taskStates.map((state) => ({
@@ -222,7 +227,7 @@ function machineMetrics(node: Node): readonly Metric[] {
     ),
     metric(
       "truba_queue_payload_bytes",
-      `Payloads of a queue's tasks; of the first ${limits.queuesShownMaxCount} queues by name.`,
+      `Total task payload size by queue, for the first ${limits.queuesShownMaxCount} queues by name.`,
       () =>
         queues().map(({ queue, payloadBytes }) => ({
           labels: { queue },
@@ -260,10 +265,10 @@ function clusterMetrics(node: Node): readonly Metric[] {
     ),
     metric(
       "truba_replication_factor",
-      "Copies that the cluster is to keep.",
+      "Target number of replicas per partition.",
       () => node.cluster.replicationFactor,
     ),
-    each("up", "1 if this node hears the member.", ({ isUp }) => isUp),
+    each("up", "1 if the member is reachable from this node.", ({ isUp }) => isUp),
     each("leads", "1 if the member leads a partition.", ({ role }) => role === "leader"),
     each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
     each("leaving", "1 while a member of this name is being removed.", (it) => it.isLeaving),
@@ -274,7 +279,7 @@ function clusterMetrics(node: Node): readonly Metric[] {
   ];
 }
 
-/** A wiped node shares its name with the member that it replaces. The series follow the newer. */
+/** A wiped node has the same name as the member it replaces. Metrics report the newer member. */
 function membersByName({ cluster }: Node): readonly (KnownNode & { isLeaving: boolean })[] {
   const byName = new Map<string, KnownNode & { isLeaving: boolean }>();
   for (const member of cluster.nodes()) {
@@ -291,7 +296,7 @@ function dueMetrics(node: Node): readonly Metric[] {
     ({ kind }) => ({ kind }),
   );
   return [
-    each("due", "Due sessions that nobody has taken.", ({ due }) => due),
+    each("due", "Due sessions that no handler has taken.", ({ due }) => due),
     each(
       "overdue_seconds",
       "How long the oldest due session has waited.",
@@ -311,7 +316,7 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
     each("requests_total", "Requests to a handler.", ({ requests }) => requests),
     each(
       "request_seconds_total",
-      "Time of the requests to a handler.",
+      "Total duration of requests to a handler.",
       ({ requestsMs }) => requestsMs / 1_000,
     ),
     each("failures_total", "Deliveries that failed.", ({ failures }) => failures),
@@ -322,19 +327,21 @@ function memoryMetrics({ memory }: Node): readonly Metric[] {
   return [
     metric(
       "truba_memory_limit_bytes",
-      "The option max-memory, or else the memory of the container or machine.",
+      "Memory limit: max-memory if set, otherwise the memory of the container or machine.",
       () => memory.budget?.limitBytes ?? 0,
     ),
     metric(
       "truba_memory_data_bytes",
-      "Memory of partitions and documents.",
+      "Memory used by partitions and documents.",
       () => memory.dataBytes,
     ),
     metric(
       "truba_memory_fill_ratio",
-      "This node's data as a share of what its limit allows.",
+      "Data size as a fraction of the maximum that the memory limit allows.",
       () => memory.ratio,
     ),
-    metric("truba_memory_full", "1 while new data gets MEMORYFULL.", () => Number(memory.refuses)),
+    metric("truba_memory_full", "1 while new data is rejected with MEMORYFULL.", () =>
+      Number(memory.refuses),
+    ),
   ];
 }

@@ -1,4 +1,4 @@
-/** `/v1/status`: the node's status for people and pages. It needs no majority. */
+/** `/v1/status`: the node's status for operators and the console. It needs no majority. */
 import * as z from "zod";
 import type { Node } from "../../node/node.ts";
 import { upgradeNotice } from "../../node/upgrade.ts";
@@ -22,10 +22,10 @@ const numberOf = (description: string) => count({ description, example: 1 });
 const stateCounts = (names: readonly string[]) =>
   object(Object.fromEntries(names.map((name) => [name, numberOf(`how many are ${name}`)])));
 
-// Other parameters pass: clients add them to get past caches.
+// Unknown parameters are allowed, because clients add them to bypass caches.
 export const statusQuery = z.looseObject({
-  queues: flag("false leaves out the list of queues").optional(),
-  placement: flag("true adds the placement also where the cluster is not spread").optional(),
+  queues: flag("false omits the list of queues").optional(),
+  placement: flag("true includes the placement even if the cluster is not spread").optional(),
 });
 
 export const statusSchema = object({
@@ -34,42 +34,42 @@ export const statusSchema = object({
   version: text({ description: "version of Truba", example: "0.2.0" }),
   condition: z
     .enum(["serving", "diskfull", "draining", "stopped"])
-    .meta({ description: "whether it takes requests" }),
-  ready: flag("as /health/ready"),
-  warning: text({ description: "what to know of the cluster" }).optional(),
-  advice: text({ description: "how the cluster could hold more data" }).optional(),
+    .meta({ description: "the node's operating state" }),
+  ready: flag("whether /health/ready succeeds"),
+  warning: text({ description: "the most urgent warning about the cluster" }).optional(),
+  advice: text({ description: "advice on increasing the cluster's data capacity" }).optional(),
   level: numberOf("the cluster's feature level"),
   upgrade: text({ description: "the next step of an unfinished upgrade" }).optional(),
   token: object({
-    name: text({ description: "its name", example: "dashboard" }),
+    name: text({ description: "name of the token", example: "dashboard" }),
     role: text({ description: "read, write or admin", example: "read" }),
   })
     .meta({ description: "the token of this request; absent if the node has no tokens" })
     .optional(),
-  startedAtMs: moment("when it started, by its clock"),
-  timeMs: moment("log time, by which leases end"),
+  startedAtMs: moment("when the node started, by its own clock"),
+  timeMs: moment("current time used for lease expiry"),
   clientAddress: text({
-    description: "for RESP and the line protocol; absent: it has no port for them",
+    description: "address for RESP and the line protocol; absent if there is no client port",
     example: "127.0.0.1:8765",
   }).optional(),
-  httpAddress: text({ description: "for HTTP", example: "127.0.0.1:8080" }),
-  replicationFactor: numberOf("copies that the cluster is to keep of each partition"),
+  httpAddress: text({ description: "address of the HTTP port", example: "127.0.0.1:8080" }),
+  replicationFactor: numberOf("target number of replicas per partition"),
   clusterId: clusterIdSchema,
   nodes: membersSchema,
   placement: placementSchema.optional(),
   database: object({
     name: text({
-      description: "where the log is",
+      description: "the database and schema that store the log",
       example: "schema truba of postgres://app@db/shop",
     }),
     connection: z
       .enum(["connected", "polling", "unavailable"])
       .meta({ description: "polling: connected, but notifications do not arrive" }),
-    losses: numberOf("times that a partition's log had lost entries"),
-    lostOperations: numberOf("operations made through this node among them, at least"),
+    losses: numberOf("times a partition's log was found to have lost entries"),
+    lostOperations: numberOf("minimum number of lost operations written through this node"),
     inbox: object({
       waiting: numberOf("pushes that committed in SQL transactions, and are not in the log yet"),
-      refused: numberOf("such pushes that were refused, and are retried"),
+      refused: numberOf("committed pushes that were refused and are being retried"),
       oldestMs: numberOf("age of the oldest waiting or refused push"),
       refusedTargets: z
         .array(
@@ -78,33 +78,35 @@ export const statusSchema = object({
               description: "the name of the queue, or `session KIND`",
               example: "emails",
             }),
-            count: numberOf("its refused pushes"),
-            error: text({ description: "of one of them, with its code first" }),
+            count: numberOf("number of refused pushes"),
+            error: text({ description: "error code and message of one refused push" }),
           }),
         )
-        .meta({ description: "those with the most refused pushes" }),
+        .meta({ description: "the targets with the most refused pushes" }),
     }).optional(),
     inboxWarnings: z
       .array(text({ description: "a problem and its cause" }))
-      .meta({ description: "of refused or late pushes, or of a schema without an inbox" }),
+      .meta({ description: "warnings about refused or late pushes, or a missing inbox" }),
   }).optional(),
   connections: object({
-    client: numberOf("of RESP and the line protocol"),
-    http: numberOf("of HTTP"),
+    client: numberOf("RESP and line protocol connections"),
+    http: numberOf("HTTP connections"),
   }),
-  memoryBytes: count({ description: "memory of the process; 0 = not known" }),
+  memoryBytes: count({ description: "resident memory of the process; 0 if unknown" }),
   memoryLimit: object({
     limitBytes: numberOf("max-memory, or else the container's or machine's memory; 0 = none"),
-    dataBytes: numberOf("memory of partitions and documents"),
-    percent: numberOf("how much of the data that the limit allows is there"),
-    full: flag("whether new data gets MEMORYFULL, for this node's sake or another's"),
+    dataBytes: numberOf("memory used by partitions and documents"),
+    percent: numberOf("data size as a percentage of the allowed maximum"),
+    full: flag("whether new data is rejected with MEMORYFULL because this or another node is full"),
   }),
-  logBytes: count({ description: "disk space of the log" }),
+  logBytes: count({ description: "disk space used by the log" }),
   disk: object({
-    freeBytes: count({ description: "space that the node can still write" }),
-    totalBytes: count({ description: "its size" }),
+    freeBytes: count({ description: "space available to the node" }),
+    totalBytes: count({ description: "size of the file system" }),
   })
-    .meta({ description: "the file system of the data folder; absent for a database in memory" })
+    .meta({
+      description: "the file system of the data directory; absent for an in-memory database",
+    })
     .optional(),
   incomplete: flag("set while a partition is missing from the counts and lists").optional(),
   records: numberOf("records"),
@@ -113,46 +115,46 @@ export const statusSchema = object({
   partitions: z
     .array(
       object({
-        partition: numberOf("its number"),
+        partition: numberOf("partition number"),
         role: z
           .enum(["leader", "follower", "stopped"])
-          .meta({ description: "what its copy here is" }),
-        term: numberOf("Raft's term"),
-        position: numberOf("last entry that is applied"),
-        committed: numberOf("last entry that is confirmed"),
-        rows: numberOf("rows of its tables"),
-        bytes: numberOf("what they take in memory"),
-        checkpoint: numberOf("last entry that a durable checkpoint holds"),
+          .meta({ description: "role of the local replica" }),
+        term: numberOf("current Raft term"),
+        position: numberOf("position of the last applied entry"),
+        committed: numberOf("position of the last committed entry"),
+        rows: numberOf("rows in the partition's tables"),
+        bytes: numberOf("memory used by the partition's tables"),
+        checkpoint: numberOf("position of the last entry covered by a durable checkpoint"),
       }),
     )
-    .meta({ description: "those with a replica on this node" }),
+    .meta({ description: "partitions with a replica on this node" }),
   documents: object({
     source: text({ description: "name under which the node writes documents", example: "node-1" }),
     count: numberOf("documents"),
     links: numberOf("links to other nodes"),
-    linksUp: numberOf("those of them that are up"),
+    linksUp: numberOf("links that are up"),
   }),
-  queuesCount: numberOf("queues in all"),
+  queuesCount: numberOf("total number of queues"),
   queues: z
     .array(verbSchemas["queue.stats"].response)
-    .meta({ description: "the first, by name; absent with queues=false" })
+    .meta({ description: "the first queues in name order; absent with queues=false" })
     .optional(),
   kinds: z.array(
     object({
       kind: kindName,
-      closed: flag("not in the configuration any more"),
+      closed: flag("whether the kind was removed from the configuration"),
       active: numberOf("active sessions"),
       stored: numberOf("stored sessions"),
       dead: numberOf("dead sessions"),
-      due: numberOf("due sessions that nobody has taken"),
-      overdueMs: numberOf("how long the oldest of those has waited"),
+      due: numberOf("due sessions that no handler has taken"),
+      overdueMs: numberOf("how long the oldest due item has waited"),
     }),
   ),
   workflows: z.array(
     stateCounts(runStates).extend({
       workflow: verbSchemas["workflow.get"].request.shape.workflow,
       due: numberOf("due runs that no worker has taken"),
-      overdueMs: numberOf("how long the oldest of those has waited"),
+      overdueMs: numberOf("how long the oldest due item has waited"),
     }),
   ),
   failingSchedulesCount: numberOf("schedules whose last attempt to fire failed"),
@@ -166,17 +168,19 @@ export const statusSchema = object({
         error: true,
       }),
     )
-    .meta({ description: "the first of them, by name" }),
+    .meta({ description: "the first failing schedules in name order" }),
   handlers: z.array(
     object({
-      source: z.enum(["kind", "queue"]).meta({ description: "whose handler it is" }),
-      name: text({ description: "of the kind or queue", example: "checkout" }),
-      up: flag("false while its breaker is open, or its queue is missing"),
-      reason: text({ description: "why it is not up" }).optional(),
-      requests: numberOf("requests of this node since its start"),
-      requestsMs: z.number().meta({ description: "time of those requests" }),
+      source: z
+        .enum(["kind", "queue"])
+        .meta({ description: "whether the handler serves a kind or a queue" }),
+      name: text({ description: "name of the kind or queue", example: "checkout" }),
+      up: flag("false while its circuit breaker is open, or its queue is missing"),
+      reason: text({ description: "why the handler is down" }).optional(),
+      requests: numberOf("requests sent by this node since startup"),
+      requestsMs: z.number().meta({ description: "total duration of the requests" }),
       failures: numberOf("deliveries that failed"),
-      lastError: text({ description: "of the last of those" }).optional(),
+      lastError: text({ description: "error of the last failed delivery" }).optional(),
     }),
   ),
 });

@@ -77,7 +77,7 @@ export function openApiOf(routes: readonly Route[], version: string): OpenApiDoc
       summary:
         "A durable, replicated log with records, queues and sessions on top of it, and documents that converge.",
       description:
-        'Bytes are base64 text (RFC 4648 §4) in JSON, but for documents, which are JSON themselves. Times are milliseconds; in requests a length of time may have its units (`"1m30s"`). Whole numbers beyond ±(2^53 - 1) are decimal text. Errors are problems (RFC 9457) with a stable `code`.',
+        'In JSON, bytes are base64 (RFC 4648 §4); documents are plain JSON. Times are in milliseconds, and durations in requests may have units (`"1m30s"`). Integers beyond ±(2^53 - 1) are decimal strings. Errors are problem details (RFC 9457) with a stable `code`.',
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     servers: [{ url: "/" }],
@@ -89,7 +89,7 @@ export function openApiOf(routes: readonly Route[], version: string): OpenApiDoc
         bearer: {
           type: "http",
           scheme: "bearer",
-          description: "A token of this node, if it wants one.",
+          description: "An access token. Required if the node has tokens configured.",
         },
       },
       schemas: { Problem: problemSchema },
@@ -107,7 +107,7 @@ function operationOf(route: Route): OpenApiOperation {
     ...(description === undefined ? {} : { description }),
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === undefined ? {} : { requestBody: bodyOf(body) }),
-    responses: { ...goodAnswers(route), ...problemsOf(route) },
+    responses: { ...successResponses(route), ...problemsOf(route) },
     ...(route.role === "public" ? { security: [{}] } : {}),
     "x-role": route.role,
   };
@@ -139,12 +139,12 @@ function parametersOf(route: Route): readonly Parameter[] {
   for (const { name, description, example } of route.headers ?? [])
     add("header", name, { type: "string", description, examples: [example] }, false);
   if (route.once === true)
-    add("header", "Idempotency-Key", { type: "string", description: onceText }, false);
+    add("header", "Idempotency-Key", { type: "string", description: idempotencyKeyText }, false);
   return found;
 }
 
-const onceText =
-  "id of the request, 1 to 64 printable ASCII characters: sent again with the same id it takes effect once";
+const idempotencyKeyText =
+  "request id of 1 to 64 printable ASCII characters; a request that is retried with the same id takes effect only once";
 
 function bodyOf(body: NonNullable<Route["body"]>): RequestBody {
   const { json, raw, mediaType, example, optional } = body;
@@ -164,17 +164,17 @@ function bodyOf(body: NonNullable<Route["body"]>): RequestBody {
   };
 }
 
-function goodAnswers(route: Route): Readonly<Record<string, Response>> {
+function successResponses(route: Route): Readonly<Record<string, Response>> {
   return Object.fromEntries(
     Object.entries(route.answers).map(([status, answer]) => [
       status,
-      goodAnswer(answer, Number(status) === 201),
+      successResponse(answer, Number(status) === 201),
     ]),
   );
 }
 
-/** `isNew`: the answer reports a creation, so its example does too. */
-function goodAnswer(
+/** `isNew`: the response reports a creation, so its example does too. */
+function successResponse(
   { description, json, mediaType, headers }: RouteAnswer,
   isNew: boolean,
 ): Response {
@@ -202,13 +202,13 @@ function answerExample(schema: JsonSchema, isNew: boolean): unknown {
   const facts = { created: isNew, duplicate: !isNew, status: isNew ? "created" : "updated" };
   const known = Object.entries(facts).filter(([name, fact]) => {
     const given = (example as Readonly<Record<string, unknown>>)[name];
-    // Other answers have other words for their status.
+    // Other responses use different values for `status`.
     return typeof given === typeof fact && (name !== "status" || given === "created");
   });
   return { ...example, ...Object.fromEntries(known) };
 }
 
-/** All codes that a route may answer. */
+/** All error codes that a route may return. */
 export function errorsOf(route: Route): readonly ErrorCode[] {
   const { role, body, query, once, parameters, path } = route;
   const codes = [
@@ -226,7 +226,7 @@ export function errorsOf(route: Route): readonly ErrorCode[] {
   return [...new Set(codes)];
 }
 
-/** Codes of one status are one answer with an example for each. */
+/** Groups the error codes by HTTP status into one response each, with an example per code. */
 function problemsOf(route: Route): Readonly<Record<string, Response>> {
   const byStatus = new Map<number, ErrorCode[]>();
   for (const code of errorsOf(route)) {
@@ -244,7 +244,7 @@ function problemsOf(route: Route): Readonly<Record<string, Response>> {
       ...(codes.some((code) => errorTable[code].retryable) && { headers: retryHeaders }),
       content: {
         ...(route.exercise === true
-          ? { "text/plain": { schema: { type: "string", description: "the problem in words" } } }
+          ? { "text/plain": { schema: { type: "string", description: "the error message" } } }
           : {}),
         [problemMediaType]: {
           schema: { $ref: "#/components/schemas/Problem" },
@@ -262,16 +262,21 @@ const retryHeaders = {
   "Retry-After": { description: "seconds to wait, if known", schema: { type: "integer" } },
 };
 
-/** Answered with 412 where they come from If-Match and If-None-Match. */
+/** Codes that use status 412 when caused by If-Match or If-None-Match. */
 const conditional: ReadonlySet<ErrorCode> = new Set(["EXISTS", "NOTFOUND", "VERSIONCONFLICT"]);
 
 function exampleProblem(code: ErrorCode, status: number): object {
   const detail = errorTable[code].meaning;
-  return { ...problemOf(new TrubaError(code, detail)), status, detail, ...moreOf[code] };
+  return {
+    ...problemOf(new TrubaError(code, detail)),
+    status,
+    detail,
+    ...extraProblemFields[code],
+  };
 }
 
-/** Members that the problems of one code have beside those of all. */
-const moreOf: Partial<Readonly<Record<ErrorCode, object>>> = {
+/** Example values for the extra problem fields of specific codes. */
+const extraProblemFields: Partial<Readonly<Record<ErrorCode, object>>> = {
   EXECABORT: { index: 0, cause: "VERSIONCONFLICT" },
   PATCHFAILED: {
     operation: 0,
@@ -288,19 +293,31 @@ const problemSchema = {
   description: "RFC 9457",
   required: ["type", "title", "status", "detail", "code"],
   properties: {
-    type: { type: "string", format: "uri-reference", description: "where the code is explained" },
+    type: {
+      type: "string",
+      format: "uri-reference",
+      description: "link to the error code's documentation",
+    },
     title: { type: "string", description: "what the code means" },
     status: { type: "integer" },
-    detail: { type: "string", description: "names the thing, the value and the limit" },
-    code: { type: "string", description: "stable: branch on it" },
-    retryAfterMs: { type: "integer", description: "when to come back, if known" },
-    index: { type: "integer", description: "of EXECABORT: which request was refused, from 0" },
-    cause: { type: "string", description: "of EXECABORT: the code of that request" },
-    operation: { type: "integer", description: "of PATCHFAILED: which operation, from 0" },
-    op: { type: "string", description: "of PATCHFAILED: its op" },
-    path: { type: "string", description: "of PATCHFAILED: its path or from, whichever failed" },
-    reason: { type: "string", description: "of PATCHFAILED: stable word for the reason" },
-    expected: { description: "of PATCHFAILED: what a test wanted" },
-    actual: { description: "of PATCHFAILED: what it found; absent: nothing, or it is too long" },
+    detail: { type: "string", description: "error message with the cause, value and limit" },
+    code: { type: "string", description: "stable error code for programs to check" },
+    retryAfterMs: { type: "integer", description: "how long to wait before retrying, if known" },
+    index: {
+      type: "integer",
+      description: "EXECABORT only: zero-based index of the failed request",
+    },
+    cause: { type: "string", description: "EXECABORT only: error code of the failed request" },
+    operation: {
+      type: "integer",
+      description: "PATCHFAILED only: zero-based index of the failed operation",
+    },
+    op: { type: "string", description: "PATCHFAILED only: op of the failed operation" },
+    path: { type: "string", description: "PATCHFAILED only: the path or from pointer that failed" },
+    reason: { type: "string", description: "PATCHFAILED only: stable reason code" },
+    expected: { description: "PATCHFAILED only: the value that a test expected" },
+    actual: {
+      description: "PATCHFAILED only: the value that a test found; absent if missing or too long",
+    },
   },
 } as const;

@@ -1,4 +1,4 @@
-/** Origins of pages, as people write them. */
+/** Normalizes the web origins given in the configuration. */
 
 /** Scheme, host and non-default port, as browsers send them (RFC 6454 §6.1); else `undefined`. */
 export function originOf(given: string): string | undefined {

@@ -1,6 +1,6 @@
 /**
  * Runs a connection's pipelined requests one at a time (RFC 9112 §9.3.2), so a read sees the write
- * before it. Node would run them concurrently and only order the answers. A long pipeline pauses
+ * before it. Node would run them concurrently and only order the responses. A long pipeline pauses
  * the socket.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -9,25 +9,27 @@ import { limits } from "../../base/limits.ts";
 
 interface Pipeline {
   count: number;
-  /** Resolves when the last one of the line is answered. */
+  /** Resolves when the last request in the pipeline has been answered. */
   last: Promise<void>;
 }
 
 export class Pipelines {
-  readonly #lines = new WeakMap<Socket, Pipeline>();
+  readonly #pipelines = new WeakMap<Socket, Pipeline>();
 
-  /** Resolves when all earlier requests of the connection are answered; `undefined`: they are. */
+  /**
+   * Resolves when the connection's earlier requests are answered; `undefined` if there are none.
+   */
   turn({ socket }: IncomingMessage, response: ServerResponse): Promise<void> | undefined {
-    const line = this.#lines.get(socket) ?? begin(socket);
-    this.#lines.set(socket, line);
-    const before = line.count === 0 ? undefined : line.last;
-    line.count++;
-    if (isLong(line)) socket.pause();
-    line.last = new Promise((resolve) => {
+    const pipeline = this.#pipelines.get(socket) ?? begin(socket);
+    this.#pipelines.set(socket, pipeline);
+    const before = pipeline.count === 0 ? undefined : pipeline.last;
+    pipeline.count++;
+    if (isLong(pipeline)) socket.pause();
+    pipeline.last = new Promise((resolve) => {
       response.once("close", () => {
-        const wasLong = isLong(line);
-        line.count--;
-        if (wasLong && !isLong(line)) socket.resume();
+        const wasLong = isLong(pipeline);
+        pipeline.count--;
+        if (wasLong && !isLong(pipeline)) socket.resume();
         resolve();
       });
     });
@@ -36,12 +38,12 @@ export class Pipelines {
 }
 
 function begin(socket: Socket): Pipeline {
-  const line = { count: 0, last: Promise.resolve() };
-  // Node goes on reading for the body of each request, also of those that are here already.
+  const pipeline = { count: 0, last: Promise.resolve() };
+  // Node resumes the socket to read each request's body, even a buffered one, so pause it again.
   socket.on("resume", () => {
-    if (isLong(line)) socket.pause();
+    if (isLong(pipeline)) socket.pause();
   });
-  return line;
+  return pipeline;
 }
 
 function isLong({ count }: Pipeline): boolean {

@@ -25,22 +25,22 @@ export function placementMetrics(node: Node): readonly Metric[] {
     metric("truba_partition_moving", "1 while this replica is being built or removed.", moves),
     metric(
       "truba_partitions_under_replicated",
-      "Partitions of the cluster that have a leader, and too few running voters.",
+      "Partitions in the cluster that have a leader but too few running voters.",
       () => states().filter((state) => state === "under-replicated").length,
     ),
     metric(
       "truba_partitions_unavailable",
-      "Partitions of the cluster whose leader this node cannot reach, or that have none.",
+      "Partitions in the cluster that have no leader reachable from this node.",
       () => states().filter(isUnavailable).length,
     ),
     metric(
       "truba_forwarded_writes_total",
-      "Writes that this node has passed to a replica on another node.",
+      "Writes that this node has forwarded to a replica on another node.",
       () => node.routing.counters.writes,
     ),
     metric(
       "truba_forwarded_reads_total",
-      "Reads that this node has passed to a replica on another node.",
+      "Reads that this node has forwarded to a replica on another node.",
       () => node.routing.counters.queries,
     ),
   ];

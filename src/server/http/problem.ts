@@ -6,28 +6,28 @@ import type { Json } from "../../base/json.ts";
 export const problemMediaType = "application/problem+json";
 
 export interface Problem {
-  /** Where the code is explained; this node serves the page. */
+  /** A link to the code's documentation, which this node serves. */
   readonly type: string;
   readonly title: string;
   readonly status: number;
   readonly detail: string;
   readonly code: string;
   readonly retryAfterMs?: number;
-  /** Of EXECABORT: which request was refused, from 0, and why. */
+  /** EXECABORT only: the zero-based index of the failed request, and its error code. */
   readonly index?: number;
   readonly cause?: string;
-  /** Of PATCHFAILED: which operation failed, from 0, and why. */
+  /** PATCHFAILED only: the zero-based index of the failed operation, and its `op`. */
   readonly operation?: number;
   readonly op?: string;
   /** The pointer that failed: the operation's path, or its from. */
   readonly path?: string;
   readonly reason?: string;
-  /** Of PATCHFAILED: the values of a failed `test`; absent if missing or too long. */
+  /** PATCHFAILED only: the values of a failed `test`; absent if missing or too long. */
   readonly expected?: Json;
   readonly actual?: Json;
 }
 
-/** Where a problem is told as text its code stands here. */
+/** The header that carries the error code when an error is sent as plain text. */
 export const codeHeader = "truba-error";
 
 /** Whether a client names JSON in its `Accept`. */
@@ -37,7 +37,7 @@ export function wantsJson(accept: string | undefined): boolean {
 
 /** An error with its own HTTP status or headers. */
 export class Refusal extends TrubaError {
-  /** Instead of the error table's, where HTTP has a status of its own for the case. */
+  /** Overrides the error table's status when HTTP has a more specific one. */
   readonly status: number | undefined;
   readonly headers: Readonly<Record<string, string>>;
 
@@ -63,7 +63,8 @@ export function problemOf(error: TrubaError): Problem {
     type: `/docs/errors.md#${code.toLowerCase()}`,
     title: titleOf(meaning),
     status: (error instanceof Refusal ? error.status : undefined) ?? status,
-    detail: code === "NOQUEUE" ? `${error.message}; PUT /v1/queues/NAME makes one` : error.message,
+    detail:
+      code === "NOQUEUE" ? `${error.message}; create it with PUT /v1/queues/NAME` : error.message,
     code,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
     ...groupMembers(error),
@@ -79,12 +80,12 @@ export function problemHeaders(error: TrubaError): Readonly<Record<string, strin
   return { ...own, "retry-after": String(Math.max(1, Math.ceil(retryAfterMs / 1_000))) };
 }
 
-/** The answer to an internal bug; it reveals no details. */
+/** The response to an internal error; it reveals no details. */
 export const bugProblem: Problem = {
   type: "about:blank",
   title: "Internal Server Error",
   status: 500,
-  detail: "the node met a bug of its own; its log has the details",
+  detail: "internal error; see the node's log for details",
   code: "ERR",
 };
 

@@ -3,7 +3,7 @@
  * its version in quotes.
  *
  * Native conditions (exists, is absent, has this version) are checked as the write is applied, so a
- * retry with its `Idempotency-Key` gets the first answer. Other conditions use compare-and-set on
+ * retry with its `Idempotency-Key` gets the same response. Other conditions use compare-and-set on
  * the current version.
  */
 import type { IncomingHttpHeaders } from "node:http";
@@ -25,23 +25,23 @@ export function recordConditions(headers: IncomingHttpHeaders, key: string): Con
   return new Conditions(headers, recordConflict(key));
 }
 
-/** Calls `write` if the conditions hold then. Throws its errors, or Refusal with status 412. */
+/** Calls `write` if the conditions hold. Throws its errors, or a Refusal with status 412. */
 export async function writeRecordIf(
   requests: Requests,
   { key, call }: { readonly key: string; readonly call: HttpCall },
   write: (condition: RecordCondition) => Promise<RecordStatusResponse>,
 ): Promise<RecordStatusResponse> {
   const conditions = recordConditions(call.headers, key);
-  const own = ownCondition(conditions);
+  const own = nativeCondition(conditions);
   if (own !== undefined) return write(own);
   for (let tries = 1; ; tries++) {
     const version = await versionOf(requests, key);
     conditions.checkWrite(version === 0 ? undefined : String(version));
-    // Sent again, it would be compared with the version that it made itself.
+    // A retry would be compared against the version that its first attempt wrote.
     if (call.requestId !== undefined)
       throw new TrubaError(
         "BADVALUE",
-        "with an Idempotency-Key there may be one condition: If-None-Match: *, or If-Match with * or one version. Nothing was done",
+        "a request with an Idempotency-Key may have only one condition: If-None-Match: *, or If-Match with * or one version; nothing was changed",
       );
     const response = await write({ ifVersion: version });
     if (response.status !== "conflict" || tries >= triesMaxCount) return response;
@@ -49,7 +49,7 @@ export async function writeRecordIf(
 }
 
 /** The condition as a native record condition, if there is one. */
-function ownCondition({ simple, only }: Conditions): RecordCondition | undefined {
+function nativeCondition({ simple, only }: Conditions): RecordCondition | undefined {
   if (simple === "any") return {};
   if (simple === "*") return { ifPresent: true };
   if (simple === "none") return { ifAbsent: true };
@@ -57,7 +57,7 @@ function ownCondition({ simple, only }: Conditions): RecordCondition | undefined
   return Number.isSafeInteger(version) ? { ifVersion: version } : undefined;
 }
 
-/** 0: there is no such record. */
+/** Returns 0 if the record does not exist. */
 async function versionOf(requests: Requests, key: string): Promise<number> {
   const { version, value } = await requests.call("record.get", { key }, { owner: detached });
   return value === null ? 0 : version;
@@ -69,13 +69,9 @@ function recordConflict(key: string): ConflictOf {
       return new Refusal("NOTFOUND", `there is no record ${key}`, { status: 412 });
     const code = header === "If-Match" ? "VERSIONCONFLICT" : "EXISTS";
     const why = isWeak ? `, ${weakNeverMatches}` : "";
-    return new Refusal(
-      code,
-      `${header} does not hold: the record ${key} has version ${version}${why}`,
-      {
-        status: 412,
-        headers: { etag: `"${version}"` },
-      },
-    );
+    return new Refusal(code, `${header} failed: the record ${key} has version ${version}${why}`, {
+      status: 412,
+      headers: { etag: `"${version}"` },
+    });
   };
 }

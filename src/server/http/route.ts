@@ -10,22 +10,22 @@ import type * as z from "zod";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/** `public`: without a token, and read by any page. */
+/** `public`: needs no token, and pages of any origin may read it. */
 export type RouteRole = NeededRole | "public";
 
 export const groups = {
   records: "Records: small values under UUID keys, linearizable, with versions.",
-  queues: "Queues of tasks that are lent out, and acknowledged or given back.",
-  sessions: "Sessions: jobs in steps that come back until they are done.",
+  queues: "Queues: tasks that workers lease, then acknowledge or return.",
+  sessions: "Sessions: multi-step jobs that are redelivered until they are done.",
   workflows:
     "Workflows are functions whose steps survive crashes. Workers run them with the library.",
   schedules: "Schedules push a task, open a session or start a run at each due time.",
-  groups: "Several requests as one.",
-  subscriptions: "Tasks and sessions as they come, by server-sent events.",
-  documents: "JSON documents that several nodes change at any time and that converge.",
-  exercise: "The same documents at the addresses and in the forms of the course exercise, as text.",
-  verbs: "Every request of the vocabulary in its plain form: the request is the body.",
-  node: "The node itself.",
+  groups: "Atomic groups: several requests applied together or not at all.",
+  subscriptions: "Tasks and sessions streamed as server-sent events.",
+  documents: "Convergent JSON documents that several nodes can change concurrently.",
+  exercise: "Document routes with the paths and text formats of the course exercise.",
+  verbs: "One POST route per verb, with the request as its JSON body.",
+  node: "Health, status, metrics and administration.",
 } as const;
 
 export type RouteGroup = keyof typeof groups;
@@ -35,16 +35,16 @@ export interface RouteBody {
   readonly json?: z.ZodType;
   /** Whether a request without a body counts as `{}`. */
   readonly optional?: boolean;
-  /** Bytes as they are, under any content type, but for JSON where there is `json`. */
+  /** Describes a raw body of any content type. If `json` is also set, JSON bodies use that. */
   readonly raw?: string;
-  /** The only media type that raw bytes may have; they are in UTF-8. */
+  /** The only media type allowed for a raw body, which must be UTF-8. */
   readonly mediaType?: string;
-  /** Of raw bytes. */
+  /** An example of a raw body. */
   readonly example?: unknown;
   readonly maxBytes: number;
 }
 
-/** A request header that means something here. */
+/** A request header that the route supports. */
 export interface RouteHeader {
   readonly name: string;
   readonly description: string;
@@ -54,7 +54,7 @@ export interface RouteHeader {
 export interface RouteAnswer {
   readonly description: string;
   readonly json?: z.ZodType;
-  /** The media type of an answer that is not JSON. */
+  /** The media type of a response that is not JSON. */
   readonly mediaType?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -63,24 +63,24 @@ export interface Route {
   readonly method: Method;
   /** As OpenAPI writes it: `/v1/queues/{queue}/pop`. */
   readonly path: string;
-  /** OpenAPI's operationId. Default: made of method and path. */
+  /** OpenAPI's operationId. By default it is derived from the method and path. */
   readonly id?: string;
   readonly group: RouteGroup;
   readonly role: RouteRole;
   readonly summary: string;
   readonly description?: string;
-  /** Of each part of the path in braces. */
+  /** A schema for each path parameter. */
   readonly parameters?: Readonly<Record<string, z.ZodType>>;
   readonly query?: z.ZodObject;
   readonly headers?: readonly RouteHeader[];
   readonly body?: RouteBody;
-  /** Whether it takes an `Idempotency-Key`. */
+  /** Whether the route supports `Idempotency-Key`. */
   readonly once?: boolean;
-  /** By status. */
+  /** Successful responses, by HTTP status. */
   readonly answers: Readonly<Record<number, RouteAnswer>>;
-  /** Of all problems, where it is not the error table's. */
+  /** Overrides the error table's HTTP status for the codes in `errors`. */
   readonly problemStatus?: number;
-  /** Codes beside those that any route may answer. */
+  /** Error codes in addition to those that any route may return. */
   readonly errors?: readonly ErrorCode[];
   /**
    * A route of the course exercise. Problems are text unless the client asks for JSON;
@@ -90,20 +90,20 @@ export interface Route {
   handle(call: HttpCall): Answer | Promise<Answer>;
 }
 
-/** One request, checked as its route says. */
+/** A request that has been validated against its route. */
 export interface HttpCall {
   readonly parameters: Readonly<Record<string, string>>;
-  /** The address at which the request came in. */
+  /** The local address that received the request. */
   readonly localHost?: string | undefined;
   readonly query: Readonly<Record<string, unknown>>;
   readonly headers: IncomingHttpHeaders;
-  /** JSON, if the request has such a body. */
+  /** The parsed body, if it is JSON. */
   readonly json: unknown;
-  /** The body as it is, if it is not JSON. */
+  /** The raw body, if it is not JSON. */
   readonly bytes: Buffer | undefined;
   readonly requestId: string | undefined;
   readonly grant: Grant;
-  /** Aborted when the client is gone, or the port closes: then the reason is a TrubaError. */
+  /** Aborted with a TrubaError when the client disconnects or the port closes. */
   readonly signal: AbortSignal;
   /** Throws TrubaError unless the value fits the schema; `where` prefixes the field's name. */
   check(schema: z.ZodType, value: unknown, where: string): void;
@@ -113,22 +113,22 @@ export interface Answer {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body: AnswerBody;
-  /** Called if the client disconnects before it has the whole answer. */
+  /** Called if the client disconnects before receiving the whole response. */
   lost?(): void;
 }
 
 export type AnswerBody =
   | { readonly kind: "none" }
-  /** A value of the vocabulary. */
+  /** A protocol response, converted to JSON by wire.ts. */
   | { readonly kind: "json"; readonly value: object }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array; readonly contentType: string }
-  /** Of unknown length. If it throws, the connection ends without the last chunk. */
+  /** A body of unknown length. If `chunks` throws, the connection closes without the last chunk. */
   | {
       readonly kind: "stream";
       readonly chunks: AsyncIterable<Uint8Array>;
       readonly contentType: string;
     }
-  /** Server-sent events; `open` may refuse by throwing TrubaError before it uses the output. */
+  /** Server-sent events. `open` may throw TrubaError before it uses the output. */
   | { readonly kind: "events"; open(output: EventOutput): void };
 
 export function jsonAnswer(value: object, status = 200): Answer {
@@ -151,13 +151,13 @@ export function eventsAnswer(open: (output: EventOutput) => void): Answer {
   return { status: 200, body: { kind: "events", open } };
 }
 
-/** Those at a path of a request, in the order of the table. */
+/** The routes that match a request path, in table order. */
 export function routesAt(routes: readonly Route[], path: string): readonly Route[] {
   if (path !== "/" && path.split("/").includes("", 1)) return [];
   return routes.filter((route) => isAt(route.path, path));
 }
 
-/** Whether a request's path has the form of a route's. */
+/** Whether a request path matches a route's pattern. */
 export function isAt(pattern: string, path: string): boolean {
   const [own, given] = [pattern.split("/"), path.split("/")];
   return (
@@ -165,7 +165,7 @@ export function isAt(pattern: string, path: string): boolean {
   );
 }
 
-/** The decoded parameters of a path that {@link isAt} the pattern. Throws TrubaError BADVALUE. */
+/** Decodes the parameters of a path that matches the pattern. Throws TrubaError BADVALUE. */
 export function parametersIn(pattern: string, path: string): Record<string, string> {
   const [own, given] = [pattern.split("/"), path.split("/")];
   return Object.fromEntries(
@@ -176,7 +176,7 @@ export function parametersIn(pattern: string, path: string): Record<string, stri
       } catch {
         throw new TrubaError(
           "BADVALUE",
-          `path has ${JSON.stringify(part.slice(0, 200))} in it, which is not encoded right`,
+          `path segment ${JSON.stringify(part.slice(0, 200))} has invalid percent-encoding`,
         );
       }
     }),

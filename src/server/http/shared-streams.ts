@@ -32,7 +32,7 @@ export class StreamRegistry {
     throw new TrubaError("NOSUBSCRIPTION", `there is no connection ${JSON.stringify(id)}`);
   }
 
-  /** Ends the streams whose token has lost a right. It need not be that of their connection. */
+  /** Ends the streams whose token has lost a right. It may differ from the connection's token. */
   endRevoked(access: Access): void {
     for (const connection of this.#open.values()) connection.endRevoked(access);
   }
@@ -57,10 +57,10 @@ export class SharedConnection {
   /** Starts a stream, or throws: TrubaError BADVALUE, TOOLARGE, or the error of `open`. */
   add(number: number, grant: Grant, open: (output: EventOutput) => void): void {
     if (this.#streams.has(number))
-      throw new TrubaError("BADVALUE", `there is a stream ${number} on this connection already`);
+      throw new TrubaError("BADVALUE", `stream ${number} already exists on this connection`);
     const max = limits.sharedStreamsMaxCount;
     if (this.#streams.size >= max)
-      throw new TrubaError("TOOLARGE", `the connection has ${max} streams; it may have no more`);
+      throw new TrubaError("TOOLARGE", `the connection has ${max} streams, which is the limit`);
     const stream = new SharedStream({ number, grant }, this.#output, () =>
       this.#streams.delete(number),
     );
@@ -73,7 +73,7 @@ export class SharedConnection {
     }
   }
 
-  /** Ends a stream as if its client had gone. Does nothing if it has ended already. */
+  /** Ends a stream as if its client had disconnected. Does nothing if it has already ended. */
   remove(number: number): void {
     this.#streams.get(number)?.closed();
   }
@@ -87,7 +87,7 @@ export class SharedConnection {
     this.#output.end();
   }
 
-  /** The client is gone. */
+  /** Called when the client disconnects. */
   closed(): void {
     for (const stream of this.#streams.values()) stream.closed();
   }

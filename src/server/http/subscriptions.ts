@@ -1,6 +1,6 @@
 /**
  * Streams tasks or sessions as server-sent events. Each stream has its own owner, so its deliveries
- * go back as soon as the client is gone.
+ * are released as soon as the client disconnects.
  *
  * The client's credit passes to the node one window at a time, and only while the client reads. So
  * a stream keeps at most one window of payloads in memory.
@@ -15,7 +15,7 @@ import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { toWire } from "./wire.ts";
 
-const cutOff = "the node is cut off from its cluster; all that the subscription brought goes back";
+const cutOff = "the node is cut off from its cluster; the subscription's deliveries are released";
 
 /** The source of a stream's items. */
 export interface Subscribed {
@@ -60,7 +60,7 @@ export class EventSubscriptions {
     return this.#must(id).credit(count, ahead);
   }
 
-  /** Stops deliveries. Held items go back uncounted when the client goes. Throws NOSUBSCRIPTION. */
+  /** Stops deliveries. On disconnect, held items are released uncounted. Throws NOSUBSCRIPTION. */
   stop(id: string): void {
     this.#must(id).stop();
   }
@@ -117,7 +117,7 @@ class EventSubscription {
     output.onDrained(() => this.#lend());
   }
 
-  /** The client's free handlers are the first to get credit at the node. */
+  /** The prefetch share of the node's credit. Credit for idle handlers is passed on first. */
   get #lentAhead(): number {
     return Math.max(0, this.#ahead - this.#balance);
   }
@@ -146,7 +146,7 @@ class EventSubscription {
     this.#output.end();
   }
 
-  /** The client is gone. */
+  /** Called when the client disconnects. */
   closed(): void {
     const isOrderly = this.#stopped;
     this.stop();

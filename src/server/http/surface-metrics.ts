@@ -1,4 +1,4 @@
-/** Metrics of the surfaces: connections, requests, answers. */
+/** Metrics of the client and HTTP ports: connections, requests and responses. */
 import type { ServerContext } from "../server-context.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import { type Metric, type Sample, metric, samplesBy } from "./metrics-registry.ts";
@@ -6,9 +6,9 @@ import { type Metric, type Sample, metric, samplesBy } from "./metrics-registry.
 export interface MetricsSources {
   readonly context: ServerContext;
   readonly http: HttpCounters;
-  /** Streams of events that are open. */
+  /** Returns the number of open event streams. */
   readonly streams: () => number;
-  /** Free space of the disk that holds the data, in bytes; `undefined`: not known. */
+  /** Returns the free space on the data disk in bytes; `undefined` if unknown. */
   readonly freeBytes: (() => number) | undefined;
 }
 
@@ -27,18 +27,22 @@ export function surfaceMetrics(sources: MetricsSources): readonly Metric[] {
 function nodeFacts({ node, version }: ServerContext): readonly Metric[] {
   const { identity } = node;
   return [
-    metric("truba_node_info", "The node: its version, its name and its cluster.", () => [
-      {
-        labels: { version, node: identity.name, cluster: identity.clusterName },
-        value: 1,
-      },
-    ]),
-    metric("truba_node_serving", "1 while the node takes requests of all kinds.", () =>
+    metric(
+      "truba_node_info",
+      "Always 1; the labels give the node's version, name and cluster.",
+      () => [
+        {
+          labels: { version, node: identity.name, cluster: identity.clusterName },
+          value: 1,
+        },
+      ],
+    ),
+    metric("truba_node_serving", "1 while the node accepts all kinds of requests.", () =>
       node.condition === "serving" ? 1 : 0,
     ),
     metric(
       "truba_node_start_time_seconds",
-      "When the node started, in seconds since 1970.",
+      "Unix time when the node started.",
       () => node.startedMs / 1_000,
     ),
   ];
@@ -49,23 +53,25 @@ function requestMetrics({ context, http }: MetricsSources): readonly Metric[] {
   return [
     metric(
       "truba_connections",
-      "Connections that are open; client is the port of RESP and the line protocol.",
+      "Open connections, by surface: client (RESP and the line protocol) or http.",
       () => bySurface(context.sessions.size, http.connections),
     ),
-    metric("truba_connections_accepted_total", "Connections that were made.", () =>
+    metric("truba_connections_accepted_total", "Connections accepted, by surface.", () =>
       bySurface(counters.connectionsReceived, http.connectionsReceived),
     ),
-    metric("truba_connections_refused_total", "Connections over the limit.", () =>
-      bySurface(counters.connectionsRefused, http.connectionsRefused),
+    metric(
+      "truba_connections_refused_total",
+      "Connections refused because of the connection limit.",
+      () => bySurface(counters.connectionsRefused, http.connectionsRefused),
     ),
-    metric("truba_requests_total", "Requests that came, by surface.", () =>
+    metric("truba_requests_total", "Requests received, by surface.", () =>
       samplesBy("surface", {
         resp: counters.commandsProcessed - counters.lineCommandsProcessed,
         line: counters.lineCommandsProcessed,
         http: http.requests,
       }),
     ),
-    metric("truba_errors_answered_total", "Requests that were answered with an error.", () =>
+    metric("truba_errors_answered_total", "Error responses, by surface.", () =>
       bySurface(counters.errorsAnswered, sum(http.refusals.values())),
     ),
   ];
@@ -76,41 +82,41 @@ function httpMetrics({ context, http, streams }: MetricsSources): readonly Metri
   return [
     metric(
       "truba_client_received_bytes_total",
-      "Bytes that came to the port of RESP and the line protocol.",
+      "Bytes received on the client port (RESP and the line protocol).",
       () => counters.bytesReceived,
     ),
     metric(
       "truba_authentication_failures_total",
-      "Tokens that were shown and not known.",
+      "Authentication attempts with an unknown token.",
       () => context.access.failures,
     ),
-    metric("truba_http_answers_total", "Good answers of the HTTP port.", () =>
-      pairs(http.answers, "group"),
+    metric(
+      "truba_http_answers_total",
+      "Successful HTTP responses, by route group and status.",
+      () => pairs(http.answers, "group"),
     ),
-    metric("truba_http_refusals_total", "Problems that the HTTP port answered, by code.", () =>
+    metric("truba_http_refusals_total", "HTTP error responses, by error code and status.", () =>
       pairs(http.refusals, "code"),
     ),
     metric(
       "truba_http_request_duration_seconds",
-      "From a whole request to its answer, waiting for tasks included.",
+      "Time from receiving a complete HTTP request to responding, including waits for tasks.",
       () => http.durations,
     ),
-    metric("truba_http_event_streams", "Streams of server-sent events that are open.", () =>
-      streams(),
-    ),
+    metric("truba_http_event_streams", "Open server-sent event streams.", () => streams()),
     metric(
       "truba_unread_answers_bytes",
-      "Answers and events that clients of all ports have not taken.",
+      "Bytes of responses and events that clients have not read yet, on all ports.",
       () => context.unread.bytes,
     ),
     metric(
       "truba_unread_answers_max_bytes",
-      "Over this nothing more is read for clients that do not take their answers.",
+      "Limit on unread bytes. Above it, reads pause for clients that are not reading their responses.",
       () => context.unread.maxBytes,
     ),
     metric(
       "truba_requests_held_bytes",
-      "Parts of requests that have not arrived whole, and bodies of HTTP requests in hand.",
+      "Bytes held by partially received requests and by the bodies of HTTP requests in progress.",
       () => context.heldBytes,
     ),
   ];

@@ -6,11 +6,12 @@ import type { HttpCall, RouteHeader } from "./route.ts";
 
 export const traceHeader: RouteHeader = {
   name: "traceparent",
-  description: "W3C trace context, unless the request has that field; ignored if it is invalid",
+  description:
+    "W3C trace context, used if the request has no traceparent field; ignored if it is invalid",
   example: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
 };
 
-/** A later version begins as 00 does, and may add fields (§3.2.4). A comma joins two headers. */
+/** Later versions start like version 00 and may add fields (§3.2.4). A comma means two headers. */
 const laterVersion = /^(?!00|ff)[\da-f]{2}(-.{52})(?:-[^,]*)?$/;
 
 export function takesTrace(verb: Verb): boolean {

@@ -1,23 +1,23 @@
-/** Counts unread HTTP answers towards the node's limit. */
+/** Counts unread HTTP responses toward the node's limit. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";
 
-/** Connections that have taken an answer. */
-const taking = new WeakSet<Socket>();
+/** Connections whose client has read at least one response. */
+const readingSockets = new WeakSet<Socket>();
 
-/** Resolves when something may be read for a request. */
+/** Resolves when the node can buffer the response to a request. */
 export function roomForAnswer(unread: UnreadAnswers, { socket }: IncomingMessage): Promise<void> {
-  const takes = taking.has(socket);
+  const isReading = readingSockets.has(socket);
   return new Promise((resolve) => {
-    const goOn = (): void => {
-      if (socket.destroyed || unread.admits(takes, goOn)) resolve();
+    const check = (): void => {
+      if (socket.destroyed || unread.admits(isReading, check)) resolve();
     };
-    goOn();
+    check();
   });
 }
 
-/** Counts an answer that is about to be sent, until it is taken. */
+/** Counts a response that is about to be sent, until the client has read it. */
 export function countAnswer(unread: UnreadAnswers, response: ServerResponse, bytes: number): void {
   const { socket } = response;
   const reader: Reader = {
@@ -28,7 +28,7 @@ export function countAnswer(unread: UnreadAnswers, response: ServerResponse, byt
   };
   unread.count(reader);
   response.once("finish", () => {
-    if (socket !== null) taking.add(socket);
+    if (socket !== null) readingSockets.add(socket);
   });
   response.once("close", () => unread.forget(reader));
 }

@@ -33,12 +33,12 @@ interface RouteOptions<V extends Verb> {
   readonly description?: string;
   /** Options of the verb that this route does not have. */
   readonly without?: readonly string[];
-  /** Of good answers; default 200. The first is given, but 200 if `created` is false. */
+  /** Success statuses (default 200). The first is used, or 200 if `created` is false. */
   readonly statuses?: readonly number[];
   /** Turns a regular response of the verb into an HTTP error. */
   readonly refuse?: (response: ResponseOf<V>, request: RequestOf<V>) => TrubaError | undefined;
   readonly errors?: readonly ErrorCode[];
-  /** Fields of type `json` are values in the body and the answer, not text. */
+  /** Whether `json` fields appear as values instead of text in the body and the response. */
   readonly jsonAsValues?: boolean;
 }
 
@@ -113,7 +113,7 @@ function schemasOf(verb: Verb, jsonAsValues: boolean): Record<"request" | "respo
   };
 }
 
-/** {@link verbRoute} for one node. */
+/** Returns {@link verbRoute} bound to one node's `requests`. */
 export function routeMaker(requests: Requests, shared?: { readonly jsonAsValues: boolean }) {
   return <V extends Verb>(
     verb: V,
@@ -132,7 +132,7 @@ export function plainRoutes(requests: Requests): readonly Route[] {
   }));
 }
 
-/** Runs a request and answers it. Items handed to a disconnected client go back at once. */
+/** Runs a request. Items taken for a client that has disconnected are released immediately. */
 export async function doRequest(
   requests: Requests,
   asked: AnyRequest,
@@ -156,7 +156,9 @@ export async function doRequest(
   };
 }
 
-/** Waits no longer than its client. Rejects with the signal's reason. */
+/**
+ * Runs a take, and cancels its wait if the client disconnects. Rejects with the signal's reason.
+ */
 function take(requests: Requests, asked: AnyRequest, signal: AbortSignal): Promise<object> {
   return new Promise((resolve, reject) => {
     const context = { owner: detached };
@@ -199,10 +201,11 @@ function giveBack(requests: Requests, asked: AnyRequest, response: object): void
   }
 }
 
-/** Every read of the partitions takes it. */
+/** The query parameter that every partition read accepts. */
 export const consistencyQuery = {
   consistency: choice(["linearizable", "local"], {
-    description: "local: reads this node's copy, which may lag; a miss asks the leader first",
+    description:
+      "local reads this node's replica, which may lag; a miss is confirmed with the leader",
   }).optional(),
 };
 

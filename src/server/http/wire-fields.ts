@@ -1,5 +1,5 @@
 /**
- * Field schemas for JSON requests and answers: type, range, and `x-code`, the error code for a
+ * Field schemas for JSON requests and responses: type, range, and `x-code`, the error code for a
  * wrong value (default BADVALUE). The state machines check the rest. Use no refinements, transforms
  * or coercions: JSON Schema would lose them.
  */
@@ -34,9 +34,9 @@ export function count(field: FieldNotes & { readonly min?: number; readonly max?
     .meta(notes(field));
 }
 
-/** Milliseconds, or text with units, of which field-check.ts makes a number. */
+/** A duration in ms, or text with units, which field-check.ts converts to a number. */
 export function duration(field: Parameters<typeof count>[0]) {
-  const description = `${field.description}, in ms, or text with units, as 1m30s`;
+  const description = `${field.description}, in ms or as text with units, such as 1m30s`;
   return count({ ...field, description }).meta({
     type: ["integer", "string"],
     pattern: durationPattern,
@@ -54,7 +54,7 @@ export function choice<const Words extends readonly [string, ...string[]]>(
   return z.enum(words).meta(notes(field));
 }
 
-/** An object that takes no other fields. */
+/** An object that rejects unknown fields. */
 export function object<Shape extends z.ZodRawShape>(shape: Shape) {
   return z.strictObject(shape);
 }

@@ -10,7 +10,7 @@ import type { AnyRequest, Verb } from "../../protocol/requests.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
 
-/** The field of a request that `text` may stand for, or `texts` for a list. */
+/** The request's bytes field, which `text` (or `texts`, for a list) may replace. */
 export function textFieldOf(verb: Verb): VerbField | undefined {
   return verbs[verb].fields.find(({ type }) => type === "bytes" || type === "payloads");
 }
@@ -30,13 +30,13 @@ export function fromWire<V extends AnyRequest["verb"]>(
   const text = fields[textName] as string | readonly string[] | undefined;
   if (name !== undefined && text !== undefined) {
     if (name in request)
-      throw new TrubaError("BADVALUE", `${name} and ${textName} are given; one of them must be`);
+      throw new TrubaError("BADVALUE", `${name} and ${textName} are both given; use only one`);
     request[name] = typeof text === "string" ? bytesOfText(text) : text.map(bytesOfText);
   }
   if (name !== undefined && !optional && !(name in request))
     throw new TrubaError(
       "BADVALUE",
-      `${name} is missing: it is base64; text stands in the field ${textName} instead`,
+      `${name} is missing; give it as base64, or give plain text in the field ${textName}`,
     );
   return { verb, request } as unknown as Extract<AnyRequest, { verb: V }>;
 }
@@ -50,7 +50,7 @@ function valueFrom({ name, type }: VerbField, value: unknown): unknown {
   return type === "int64" ? int64From(name, value) : value;
 }
 
-/** An answer as JSON has it. */
+/** Converts a response to its JSON representation. */
 export function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
@@ -65,7 +65,7 @@ function bytesFrom(name: string, text: string, textName = "text"): Buffer {
   if (text.length % 4 === 0 && bytes.toString("base64") === text) return bytes;
   throw new TrubaError(
     "BADVALUE",
-    `${name} is ${text.length} characters that are not base64 (RFC 4648 §4, with padding); text stands in the field ${textName} instead`,
+    `${name} (${text.length} characters) is not base64 (RFC 4648 §4, with padding); give plain text in the field ${textName}`,
   );
 }
 
@@ -73,7 +73,7 @@ function bytesFrom(name: string, text: string, textName = "text"): Buffer {
 function bytesOfText(text: string): Buffer {
   const bytes = Buffer.from(text, "utf8");
   if (bytes.toString("utf8") === text) return bytes;
-  throw new TrubaError("BADVALUE", "text has half a character in it, a lone surrogate");
+  throw new TrubaError("BADVALUE", "text contains a lone surrogate, which UTF-8 cannot encode");
 }
 
 function int64From(name: string, text: string): number | bigint {

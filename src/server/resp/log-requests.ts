@@ -1,10 +1,9 @@
 /**
- * One connection's asynchronous log requests: takes, which may wait, and queue administration. Each
- * holds its place among the answers.
+ * One connection's asynchronous log requests: takes, which may block, and queue administration.
+ * Each has an entry in the reply queue.
  *
- * A waiting take begins when all earlier requests are answered, so there is one at a time. Later
- * writes run meanwhile; later reads wait for their turn. Takes that do not wait are bounded by the
- * possible size of their answers.
+ * A blocking take starts after all earlier replies, so only one runs at a time. Later writes run
+ * meanwhile; later reads wait. Non-blocking takes are limited by the maximum size of their replies.
  */
 import { limits } from "../../base/limits.ts";
 import { type Outcome, errorOutcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
@@ -15,9 +14,9 @@ import type { Render } from "../reply-queue.ts";
 
 export class LogRequests {
   readonly #client: ClientConnection;
-  /** The largest possible size of the pending answers. */
+  /** The maximum total size of the pending replies. */
   #answersBytes = 0;
-  /** The take that waits. */
+  /** The blocking request in progress. */
   #waiting:
     | {
         readonly tag: number;
@@ -25,12 +24,12 @@ export class LogRequests {
         readonly giveUp: (() => void) | undefined;
       }
     | undefined;
-  /** The client can settle nothing any more, so nothing is waited for on its behalf. */
+  /** After end of input the client cannot acknowledge work, so blocking takes are rejected. */
   #inputEnded = false;
   readonly #waitingSink: OutcomeSink = {
     settle: (tag, outcome) => {
       this.#client.queue.settle(tag, outcome);
-      // Nothing was delivered, so the node may have no turn to flush the answer.
+      // Nothing was delivered, so the node may not run a turn that flushes the reply.
       if (itemsCount(outcome) === 0) this.#client.flush();
     },
   };
@@ -39,7 +38,7 @@ export class LogRequests {
     this.#client = client;
   }
 
-  /** Begins a request, now or as soon as it may. `render` writes its answer. */
+  /** Starts a request as soon as it is allowed to run. `render` writes its reply. */
   take(request: PreparedRequest, requestId: string | undefined, render: Render): void {
     if (this.#client.order.holds(request.scope) || !this.#hasRoom(request)) {
       this.#client.hold({
@@ -65,20 +64,20 @@ export class LogRequests {
     this.#client.order.writeAnywhere();
   }
 
-  /** Nobody waits for the answers any more. */
+  /** Cancels the blocking request because the client has disconnected. */
   giveUp(): void {
     this.#waiting?.giveUp?.();
     this.#waiting = undefined;
   }
 
-  /** The client can no longer settle tasks, so the waiting take and later ones are refused. */
+  /** Rejects the blocking take and later ones, since the client cannot acknowledge tasks. */
   inputEnded(): void {
     this.#inputEnded = true;
     const waiting = this.#waiting;
     if (waiting === undefined || waiting.request.onlyReads === true) return;
     this.giveUp();
     this.#client.queue.settle(waiting.tag, clientEnded);
-    // The node may have no further turn to flush it.
+    // The node may not run another turn that flushes the reply.
     this.#client.flush();
   }
 
@@ -93,7 +92,7 @@ export class LogRequests {
     this.#client.order.beginWaits(request.scope);
     this.#client.queue.expectInTurn((tag) => {
       if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
-      // For a connection that is gone nothing is taken.
+      // Do not take work for a closed connection.
       if (!this.#client.closed) this.#begin(request, undefined, tag);
     }, answer);
   }
@@ -115,5 +114,5 @@ export class LogRequests {
 
 const clientEnded = errorOutcome(
   "CLOSED",
-  "the client has ended its side of the connection, so nothing is handed out to it",
+  "cannot deliver work because the client has half-closed the connection",
 );

@@ -1,7 +1,7 @@
 /**
  * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In a
  * cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
- * A read of a partition that has no replica here goes by query.
+ * A read of a partition that has no replica here is forwarded as a query.
  *
  * A call's bytes are in the socket's read buffer, which the next read overwrites. So a command that
  * may finish later gets a copy.
@@ -90,13 +90,13 @@ export class RequestRunner {
     }
   }
 
-  /** Returns a function that takes a copy of the call. */
+  /** Copies the call and returns a function that processes it again. */
   #retry(command: Command, call: Call): () => void {
     const copy = new CopiedCall(call);
     return () => this.#take(command, copy);
   }
 
-  /** Whether the node has room for a write, or for a read's answer. */
+  /** Whether the node has capacity for a write, or for a read's reply. */
   #hasRoomFor({ kind, flags }: Command): boolean {
     if (kind === "write" || kind === "many" || kind === "log") return this.#client.admits();
     return !flags.includes("readonly") || this.#client.admitsAnswer();
@@ -124,7 +124,10 @@ export class RequestRunner {
 
   #logRequest(command: LogCommand, call: Call): void {
     const requestId = command.takesRequestId ? requestIdOf(command, call) : undefined;
-    const prepared = command.prepare(new CopiedCall(without(requestId, call)), this.#client);
+    const prepared = command.prepare(
+      new CopiedCall(withoutRequestId(requestId, call)),
+      this.#client,
+    );
     this.log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
   }
 
@@ -135,7 +138,7 @@ export class RequestRunner {
     const operation =
       requestId === undefined
         ? command.parse(call, client)
-        : command.parse(without(requestId, call), client, {
+        : command.parse(withoutRequestId(requestId, call), client, {
             requestId: requestId.toString("latin1"),
           });
     if (order.holds(operation.slot)) return client.holdWrite(this.#retry(command, call));
@@ -144,16 +147,16 @@ export class RequestRunner {
     context.node.routeOf(operation.slot).submit(operation, queue, tag, requestId);
   }
 
-  /** Each key is an operation of its own. The first error, if any, is the answer. */
+  /** Submits one operation per key. If any fails, the reply is the first error. */
   #writeMany(command: ManyCommand, call: Call): void {
     const client = this.#client;
     const { order, queue, context } = client;
     const requestId = requestIdOf(command, call);
-    const bare = without(requestId, call);
+    const bare = withoutRequestId(requestId, call);
     const count = keysCount(command, bare);
     if (command.isAtomic) return this.#transactions.executeOne(command, bare, requestId);
     if (requestId !== undefined && count > 1)
-      throw new TrubaError("ERR", "a request id goes with one key; put several into MULTI");
+      throw new TrubaError("ERR", "a request id requires a single key; use MULTI for several keys");
     let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
       const { slot, code } = command.parse(call, i, client);
@@ -225,11 +228,15 @@ export class RequestRunner {
       query: () => this.#query(command, call, readsLocally),
     };
     if (requests.isAlone) return client.readInTurn(scope, undefined, ways);
-    // The key of a local read may be gone when its turn comes.
-    const ifGone = (): Promise<void> | undefined =>
+    // The key of a local read may be deleted before the read runs.
+    const barrierIfMissing = (): Promise<void> | undefined =>
       readsLocally && this.#findsLocally(command, call) ? undefined : requests.barrier(scope);
     const isLate = isFound || !requests.isLocal(scope);
-    client.readInTurn(scope, (isLate ? undefined : requests.barrier(scope)) ?? ifGone, ways);
+    client.readInTurn(
+      scope,
+      (isLate ? undefined : requests.barrier(scope)) ?? barrierIfMissing,
+      ways,
+    );
   }
 
   #forward(command: ReadCommand, call: Call, scope: ReadScope): void {
@@ -267,7 +274,7 @@ export class RequestRunner {
     const client = this.#client;
     if (!client.readsLocally) return false;
     if (command.kind === "plain" && command.finds !== undefined) return command.finds(call, client);
-    // A subscription looks for its queue or kinds, which another node may just have made.
+    // A subscription needs a barrier: another node may have just created its queue or kinds.
     if (command.group === "subscriptions") return false;
     const { key, node } = client.context;
     const [first] = command.keys;
@@ -289,7 +296,7 @@ export class RequestRunner {
 }
 
 /** The call without its trailing `REQUEST id`. Throws TrubaError BADVALUE for a malformed id. */
-function without(requestId: Buffer | undefined, call: Call): Call {
+function withoutRequestId(requestId: Buffer | undefined, call: Call): Call {
   if (requestId === undefined) return call;
   checkRequestId(requestId);
   return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });

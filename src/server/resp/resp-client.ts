@@ -5,7 +5,7 @@ import type { Call } from "../call.ts";
 import type { ClientConnection } from "../client-connection.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-/** The commands of transactions. All but `unwatch` answer, at their place. */
+/** The transaction commands. All except `unwatch` queue their own reply. */
 export interface TransactionControl {
   /** Whether MULTI is open. */
   readonly isOpen: boolean;
@@ -17,36 +17,36 @@ export interface TransactionControl {
   discard(): void;
 }
 
-/** Writes an answer when its turn has come. */
+/** Writes a reply once all earlier replies are written. */
 export type WriteReply = (reply: RespWriter) => void;
 
 export interface RespClient extends ClientConnection {
-  /** Where commands that run in turn write their answer. */
+  /** The output buffer for replies. */
   readonly reply: RespWriter;
   /** Owns the items that this connection takes. Created on first use; ends with the connection. */
   readonly owner: Owner;
   readonly subscriptions: Subscriptions;
-  /** READONLY: reads take no barrier unless they find nothing. */
+  /** Set by READONLY: reads skip the barrier unless they find nothing. */
   readsLocally: boolean;
-  /** SUBSCRIPTION.NOTICES: news of the work that it holds is pushed. */
+  /** Set by SUBSCRIPTION.NOTICES: push notifications about the work that this connection holds. */
   getsNotices: boolean;
   readonly transactions: TransactionControl;
   /** Runs a call as if the client had sent it; used by FCALL. */
   dispatch(call: Call): void;
-  /** Answers at its place. */
+  /** Queues a reply in request order. */
   answer(write: WriteReply): void;
-  /** Holds a place for work that has begun. All such work may reject with a TrubaError. */
+  /** Queues the reply of work that is already running. `work` may reject with a TrubaError. */
   answerLater(work: Promise<WriteReply>): void;
-  /** Begins `work` when everything before it is answered. */
+  /** Starts `work` after all earlier replies. It may reject with a TrubaError. */
   answerInTurn(work: () => Promise<WriteReply>): void;
   /** Whether a request given to {@link answerInTurn} is still unanswered. */
   readonly hasTurns: boolean;
-  /** As {@link answerInTurn}, and takes no request until the work has ended. */
+  /** Like {@link answerInTurn}, but reads no further request until the work has finished. */
   answerAlone(work: () => Promise<WriteReply>): void;
-  /** Aborted when the connection is over. */
+  /** Aborted when the connection closes. */
   readonly gone: AbortSignal;
-  /** Answers OK and closes. The work that it holds goes back uncounted. */
+  /** Replies OK and closes. Held work is released without counting as a delivery. */
   quit(): void;
-  /** As a new connection, but for its id. */
+  /** Resets the connection to its initial state, keeping its id. */
   reset(): void;
 }

@@ -1,4 +1,4 @@
-/** One RESP connection: requests in, answers out in order, with one write per turn. */
+/** One RESP connection. Replies are sent in request order, with one socket write per turn. */
 import { unreachable } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
@@ -24,7 +24,7 @@ export class RespConnection extends ClientConnection implements RespClient {
   #owner: Owner | undefined;
   #gone: AbortController | undefined;
   #hasQuit = false;
-  /** Requests that have their turn, or wait for it. */
+  /** The number of unfinished {@link answerInTurn} requests. */
   #turns = 0;
 
   constructor(parts: ConnectionParts, commands: CommandIndex) {
@@ -86,7 +86,7 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   writeError({ code, text, retryAfterMs }: ErrorOutcome): void {
-    const hint = code === "NOQUEUE" ? "; QUEUE.CREATE makes one" : "";
+    const hint = code === "NOQUEUE" ? "; create it with QUEUE.CREATE" : "";
     const retry = retryAfterMs === undefined ? "" : `; retry after ${retryAfterMs} ms`;
     this.context.counters.errorsAnswered++;
     this.reply.error(code, text + hint + retry);
@@ -100,7 +100,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.order.writeAnywhere();
     let write: WriteReply;
     const tag = this.queue.expect(() => write(this.reply));
-    void this.#orRefusal(work).then((answer) => {
+    void this.#orErrorReply(work).then((answer) => {
       write = answer;
       this.settleLate(tag, done);
     });
@@ -114,7 +114,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     let write: WriteReply;
     this.#turns++;
     const begin = async (tag: number): Promise<void> => {
-      write = await this.#orRefusal(work());
+      write = await this.#orErrorReply(work());
       this.#turns--;
       this.settleLate(tag, done);
     };
@@ -129,9 +129,9 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.hold({ ready: () => !this.hasTurns, take: () => {} });
   }
 
-  #orRefusal(work: Promise<WriteReply>): Promise<WriteReply> {
+  #orErrorReply(work: Promise<WriteReply>): Promise<WriteReply> {
     return work.catch((error: unknown) => {
-      // The work was given up with its client, so later requests must not begin either.
+      // The disconnect aborted the work. Never settle, so that later requests do not start.
       if (this.closed && error === this.gone.reason) return new Promise<never>(() => {});
       const failed = outcomeOf(error);
       return () => this.writeError(failed);
@@ -164,7 +164,7 @@ export class RespConnection extends ClientConnection implements RespClient {
 
   /** Tells the library that it may send its unanswered requests to another node. */
   override announceClose(): void {
-    // A refusal may be settled and still wait for its flush.
+    // A settled error reply may still be waiting to be flushed.
     this.flush();
     if (!this.getsNotices || !this.reply.resp3 || this.queue.length > 0) return;
     this.reply.push(1);
@@ -205,7 +205,7 @@ function tooLarge({ tooLargeBytes, tooLargeCount, tooLargeLimitBytes }: RespDeco
     return errorOutcome("TOOLARGE", text);
   }
   const whole =
-    tooLargeLimitBytes === respCommandMaxBytes ? `, a command ${respCommandMaxBytes}` : "";
-  const text = `the command is ${tooLargeBytes} bytes; a value may be ${valueMaxBytes}${whole}`;
+    tooLargeLimitBytes === respCommandMaxBytes ? ` and ${respCommandMaxBytes} per command` : "";
+  const text = `the command is ${tooLargeBytes} bytes; the limit is ${valueMaxBytes} per value${whole}`;
   return errorOutcome("TOOLARGE", text);
 }

@@ -23,11 +23,11 @@ function writeComposite(value: unknown, reply: RespWriter): void {
     reply.array(value.length);
     for (const each of value as readonly unknown[]) writeResponse(each, reply);
   } else if (value instanceof Set) {
-    // As the flags in Redis' COMMAND.
+    // Sets contain simple strings, like the flags in Redis' COMMAND reply.
     reply.set(value.size);
     for (const word of value as ReadonlySet<string>) reply.simple(word);
   } else {
-    assert(typeof value === "object", "a response is made of what RESP has");
+    assert(typeof value === "object", "a response must contain only RESP-encodable values");
     writeMap(value as Readonly<Record<string, unknown>>, reply);
   }
 }
@@ -44,7 +44,7 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
   }
 }
 
-/** Writes an answer or event of documents: see protocol/document-fields.ts. */
+/** Writes a document response or event: see protocol/document-fields.ts. */
 export function writeDocumentAnswer(answer: object, reply: RespWriter): void {
   const fields = Object.entries(answer).filter(([, value]) => value !== undefined);
   reply.map(fields.length);

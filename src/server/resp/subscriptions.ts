@@ -1,17 +1,18 @@
 /**
- * One connection's subscriptions. Items are pushed between answers (RESP3), up to the credit.
+ * One connection's subscriptions. Items are pushed between replies (RESP3), up to the credit.
  *
  *     >3 truba.tasks    <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
- *     >3 truba.events   <id> <array of answers of QUEUE.EVENTS>
- *     >3 truba.result   <id> <array of one answer of WORKFLOW.RESULT, or of none>    only once
+ *     >3 truba.events   <id> <array of QUEUE.EVENTS replies>
+ *     >3 truba.result   <id> <array of at most one WORKFLOW.RESULT reply>    only once
  *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
- *     >4 truba.ended    <id> <code> <text>      it brings nothing more
+ *     >4 truba.ended    <id> <code> <text>      the subscription's last push
  *
- * Documents need no credit: a slow client gets one snapshot when there is room again (P8).
+ * Documents need no credit: a slow client gets one snapshot once it has caught up (P8).
  *
- * A client whose unread pushes exceed the answer limits is disconnected, and its items go back.
+ * A client whose unread pushes exceed the output limits is disconnected, and its items are
+ * released.
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -27,7 +28,7 @@ export class Subscriptions {
   /** The ids in `#open` that await the result of a run. */
   readonly #results = new Set<number>();
   readonly #watches = new Set<DocumentWatch>();
-  /** A watch was told that there is no room. */
+  /** Whether a document watch is paused because the output buffer was full. */
   #held = false;
   readonly #reply: RespWriter;
   readonly #client: ClientConnection;
@@ -61,7 +62,7 @@ export class Subscriptions {
       },
       ended: (error) => {
         this.#end(id, error);
-        // The node may have no further turn to flush it.
+        // The node may not run another turn that flushes the push.
         this.#client.flush();
       },
     });
@@ -109,21 +110,21 @@ export class Subscriptions {
     this.#client.mark();
   }
 
-  /** There is room again, perhaps. */
+  /** Resumes paused document watches if the output buffer has space. */
   resume(): void {
     if (!this.#held || this.#client.full) return;
     this.#held = false;
     for (const watch of this.#watches) watch.resume();
   }
 
-  /** Whether there is one of this id to give credit to. Throws TrubaError. */
+  /** Adds credit to a subscription. Returns false if it does not exist. Throws TrubaError. */
   maybeCredit(id: number, count: number, ahead?: number): boolean {
     const subscription = this.#open.get(id);
     subscription?.credit(count, ahead);
     return subscription !== undefined;
   }
 
-  /** Whether there was one of this id. */
+  /** Closes a subscription. Returns false if it does not exist. */
   maybeClose(id: number): boolean {
     const subscription = this.#open.get(id);
     if (subscription === undefined) return false;

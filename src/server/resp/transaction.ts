@@ -1,4 +1,4 @@
-/** The commands between MULTI and EXEC: checked as they come, encoded as one group at EXEC. */
+/** The commands between MULTI and EXEC: validated on arrival, encoded as one group at EXEC. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -19,7 +19,7 @@ import type { RespClient } from "./resp-client.ts";
 
 export type Queueable = Exclude<Command, { kind: "control" | "log" }>;
 
-/** A watched record: the check of its version, and a tag of its slot. */
+/** A watched record: its version check, and a tag that maps to its slot. */
 export interface Watch {
   readonly check: Operation;
   readonly tag: string | undefined;
@@ -34,16 +34,16 @@ interface Queued {
 
 const crossSlot = errorOutcome(
   "CROSSSLOT",
-  "the keys of a group must be on one partition; give them one {tag}, or create the database with --partitions 1",
+  "the keys of a group must be on one partition; give them the same {tag}, or create the database with --partitions 1",
 );
 
 export class Transaction implements OperationGroup {
   requestId: Buffer | undefined;
-  /** Its operations, the checks of watched records included. */
+  /** The number of operations, including the checks of watched records. */
   count: number;
-  /** Of the commands that it keeps. */
+  /** The total size of the queued commands. */
   bytes = 0;
-  /** The first refusal while queueing: EXEC will not run. */
+  /** The first error while queueing, which makes EXEC fail. */
   failure: ErrorOutcome | undefined;
   readonly #client: RespClient;
   readonly #watches: readonly Watch[];
@@ -88,7 +88,7 @@ export class Transaction implements OperationGroup {
     this.requestId = copy.buffer.subarray(copy.start(1), copy.end(1));
   }
 
-  /** A slot of its partition. If nothing in it names a key, a new tag decides. */
+  /** Returns a slot in the group's partition. If no command has a key, a new tag picks the slot. */
   place(): number {
     const requestId = this.requestId?.toString("latin1");
     this.#tag ??= this.#client.context.node.requests.newTag({ requestId });
@@ -96,7 +96,7 @@ export class Transaction implements OperationGroup {
     return this.#slot;
   }
 
-  /** It must have been placed. */
+  /** Call {@link place} first. */
   *operations(): Iterable<Operation> {
     for (const { check } of this.#watches) yield check;
     const context = { tag: must(this.#tag) };
@@ -105,13 +105,14 @@ export class Transaction implements OperationGroup {
     }
   }
 
-  /** Writes the answer of EXEC; without `asArray` that of its only command. */
+  /** Writes EXEC's reply or, if `asArray` is false, the reply of the group's only command. */
   render(outcome: Outcome, asArray: boolean): void {
     const client = this.#client;
     const { reply } = client;
     if (outcome.kind === "aborted") return this.#renderAborted(outcome);
     if (outcome.kind === "error") return this.#client.writeError(outcome);
-    if (outcome.kind !== "group") throw new Error(`a group has no outcome ${outcome.kind}`);
+    if (outcome.kind !== "group")
+      throw new Error(`unexpected outcome for a group: ${outcome.kind}`);
     if (asArray) reply.array(this.#queued.length);
     let at = this.#watches.length;
     for (const { command, call, operations } of this.#queued) {
@@ -130,7 +131,7 @@ export class Transaction implements OperationGroup {
     }
   }
 
-  /** Nil if a watched record has changed; else the command that failed, counted from 0. */
+  /** Writes nil if a watched record changed, otherwise an error with the failed command's index. */
   #renderAborted({ index, code, text }: AbortedOutcome): void {
     const { reply } = this.#client;
     let end = this.#watches.length;
@@ -149,7 +150,7 @@ export class Transaction implements OperationGroup {
       : crossSlot;
   }
 
-  /** Operation `index` of a command; good until the next parse. */
+  /** Parses operation `index` of a command. The result is valid until the next parse. */
   #parse(command: Queueable, call: Call, index: number, context: WriteContext): Operation {
     const client = this.#client;
     if (command.kind === "write") return command.parse(call, client, context);

@@ -1,6 +1,6 @@
 /**
- * WATCH, MULTI and EXEC of one connection. WATCH notes the versions of records, and the group
- * begins with a check of each. So the log decides a conflict, whichever node the other writer used.
+ * WATCH, MULTI and EXEC for one connection. WATCH saves record versions, and the group starts by
+ * checking them. Conflicts are thus detected in the log, whichever node the other writer used.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -15,14 +15,14 @@ import { queryRecords } from "../record-query.ts";
 import type { RespClient, TransactionControl } from "./resp-client.ts";
 import { type Queueable, Transaction, type Watch } from "./transaction.ts";
 
-/** Memory of one watch, about. */
+/** The approximate memory used by one watch. */
 const watchBytes = 1_024;
 
 export class Transactions implements TransactionControl {
   readonly #client: RespClient;
-  /** By key, a character for each byte. */
+  /** Watches by key, decoded as latin1. */
   readonly #watches = new Map<string, Watch>();
-  /** A WATCH was refused: the group that relies on it must not run. */
+  /** The error of a failed WATCH. The group that relies on it must not run. */
   #watchFailure: ErrorOutcome | undefined;
   #open: Transaction | undefined;
 
@@ -77,15 +77,16 @@ export class Transactions implements TransactionControl {
   queueRequestId(call: Call): void {
     if (this.#open === undefined)
       return this.#misplaced(
-        "REQUEST stands behind a write, or as a command of its own inside MULTI",
+        "REQUEST must follow a write's arguments, or be sent as a command inside MULTI",
       );
-    if (this.requestId !== undefined) throw new TrubaError("ERR", "a group has one request id");
+    if (this.requestId !== undefined)
+      throw new TrubaError("ERR", "a group can have only one request id");
     checkRequestId(bytesOf(call, 1));
     this.#open.queueRequestId(call);
     this.#client.answer((reply) => reply.simple("QUEUED"));
   }
 
-  /** Refuses a request; inside MULTI, EXEC will refuse too. */
+  /** Rejects a request. Inside MULTI, this also makes EXEC fail. */
   reject(failed: ErrorOutcome): void {
     if (this.#open !== undefined) this.#open.failure ??= failed;
     this.#client.refuse(failed);
@@ -115,7 +116,7 @@ export class Transactions implements TransactionControl {
     else this.#client.answer(() => transaction.render({ kind: "group", outcomes: [] }, true));
   }
 
-  /** Does one command as a group of its own. */
+  /** Runs a single command as an atomic group. */
   executeOne(command: ManyCommand, call: Call, requestId: Buffer | undefined): void {
     const transaction = new Transaction(this.#client);
     transaction.queue(command, call);
@@ -159,13 +160,13 @@ export class Transactions implements TransactionControl {
       this.#watches.set(name, { check: record.check(must(found[i]).version), tag });
   }
 
-  /** As in Redis, this does not break an open group. */
+  /** Rejects a misplaced command. As in Redis, this does not abort an open group. */
   #misplaced(text: string): void {
     this.#client.refuse(errorOutcome("ERR", text));
   }
 }
 
-/** A plain command runs when the group is answered, so it must be quick and read no state. */
+/** A plain command runs while EXEC's reply is written, so it must be fast and read no state. */
 function isQueueable(command: Command): command is Queueable {
   const { kind, flags } = command;
   if (kind === "control" || kind === "log" || flags.includes("no_multi")) return false;
@@ -178,7 +179,7 @@ function isQueueable(command: Command): command is Queueable {
 function notInGroup({ name, group }: Command): TrubaError {
   const why =
     group === "documents"
-      ? ": documents are on no partition and take no part in atomic groups"
+      ? ": documents are not partitioned and cannot be part of an atomic group"
       : "";
   return new TrubaError("ERR", `${name} is not allowed inside MULTI${why}`);
 }

@@ -1,17 +1,17 @@
-/** Redis commands that Truba lacks. The refusals and docs/guides/from-redis.md share this table. */
+/** Redis commands that Truba lacks. Error messages and docs/guides/from-redis.md use this table. */
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, isWord, quoted } from "../call.ts";
 
-/** Names with blanks between them, and the advice for their users. */
+/** Space-separated command names, and what to use instead. */
 export const substitutes: readonly (readonly [names: string, advice: string])[] = [
-  ["LPUSH RPUSH LPUSHX RPUSHX XADD", "use QUEUE.PUSH; QUEUE.CREATE makes the queue"],
+  ["LPUSH RPUSH LPUSHX RPUSHX XADD", "use QUEUE.PUSH; QUEUE.CREATE creates the queue"],
   [
     "LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LMOVE BLMOVE RPOPLPUSH BRPOPLPUSH XREAD XREADGROUP",
     "use QUEUE.POP with WAIT, then QUEUE.ACK",
   ],
   [
     "XACK XDEL XCLAIM XAUTOCLAIM XGROUP LREM",
-    "use QUEUE.ACK or QUEUE.NACK; a task comes back by itself when its lease ends",
+    "use QUEUE.ACK or QUEUE.NACK; a task is redelivered automatically when its lease expires",
   ],
   ["LLEN XLEN XPENDING XINFO ZCARD ZCOUNT", "use QUEUE.COUNT or QUEUE.STATS"],
   ["LRANGE LINDEX LPOS XRANGE XREVRANGE", "use QUEUE.PEEK"],
@@ -30,7 +30,7 @@ export const substitutes: readonly (readonly [names: string, advice: string])[] 
   ],
   [
     "INCRBYFLOAT APPEND SETRANGE SETBIT BITFIELD",
-    "use RECORD.GET, then SET with IFVERSION, and repeat if it answers nil",
+    "use RECORD.GET, then SET with IFVERSION, and retry if it returns nil",
   ],
   [
     "HSET HSETNX HMSET HGET HMGET HGETALL HDEL HEXISTS HINCRBY HKEYS HVALS HLEN HSCAN",
@@ -46,13 +46,16 @@ export const substitutes: readonly (readonly [names: string, advice: string])[] 
   ["DUMP RESTORE MIGRATE", "copy records with SCAN, GET, PTTL and SET"],
   [
     "REPLICAOF SLAVEOF SENTINEL FAILOVER SYNC PSYNC",
-    "start nodes with truba serve --join; they fail over by themselves",
+    "start nodes with truba serve --join; they fail over automatically",
   ],
-  ["WAITAOF BGREWRITEAOF", "a write is on disk when it is answered, and the log trims itself"],
+  [
+    "WAITAOF BGREWRITEAOF",
+    "acknowledged writes are already on disk, and the log is trimmed automatically",
+  ],
   ["SHUTDOWN", "send SIGTERM to the process"],
 ];
 
-/** It begins with the words of Redis, which clients look for. */
+/** The error starts with Redis' wording, which clients check for. */
 export function unknownCommand(call: Call): ErrorOutcome {
   const row = substitutes.find(([names]) => names.split(" ").some((name) => isWord(call, 0, name)));
   const advice = row === undefined ? "" : `; ${row[1]}`;

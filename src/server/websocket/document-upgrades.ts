@@ -1,5 +1,5 @@
 /**
- * Where other nodes, plain peers and pages get the transactions of documents:
+ * WebSocket routes that stream document transactions to other nodes, plain peers and web pages:
  *
  *     /ws             the document `default`; /d/NAME/ws another one: whole log, then live
  *     ?since={"a":3}  URL-encoded: only the transactions after this vector clock
@@ -16,7 +16,7 @@ import { stopping } from "../../node/readiness.ts";
 import type { UpgradeCall, UpgradeRoute } from "./upgrades.ts";
 import { versionHeader } from "./web-socket-dialer.ts";
 
-/** Of those that are only to listen. */
+/** The message size limit for clients that only receive. */
 const listenerMessageMaxBytes = 65_536;
 
 export function documentUpgrades(links: Links): readonly UpgradeRoute[] {
@@ -54,7 +54,7 @@ function openTruba(call: UpgradeCall, links: Links, given: string): void {
   if (!Number.isSafeInteger(version) || version < 1)
     throw new TrubaError(
       "BADVALUE",
-      `truba is ${shown(given)}; it must be a version of the links' protocol, a whole number from 1`,
+      `truba is ${shown(given)}; it must be a link protocol version, a positive integer`,
     );
   const link = call.accept({
     maxMessageBytes: limits.documentMessageMaxBytes,
@@ -76,6 +76,6 @@ function sinceOf(given: string | null): VectorClock {
   if (since !== undefined) return since;
   throw new TrubaError(
     "BADVALUE",
-    `since is ${shown(given)}; it must be a JSON object with a count for each source, as /vclock answers`,
+    `since is ${shown(given)}; it must be a JSON object with a count for each source, as returned by /vclock`,
   );
 }

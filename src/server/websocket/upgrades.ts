@@ -1,6 +1,6 @@
 /**
  * WebSocket upgrades on the HTTP port, by a table of paths. Host, origin and token are checked as
- * for any request. A refusal is an HTTP problem, sent before the upgrade.
+ * for any request. Errors are sent as HTTP problem details, before the upgrade.
  *
  * An upgrade to another protocol is ignored, and the request is served normally (RFC 9110 §7.8).
  * Java clients ask for HTTP/2 with every request.
@@ -28,32 +28,32 @@ import {
 import { isAt, parametersIn } from "../http/route.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
 
-/** A request to become a WebSocket that has passed the checks. */
+/** A WebSocket upgrade request that has passed the access checks. */
 export interface UpgradeCall {
-  /** Of the path, by name; decoded. */
+  /** Decoded path parameters, by name. */
   readonly parameters: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
-  /** Takes the connection; `undefined`: the handshake was wrong, and that was answered. */
+  /** Completes the upgrade. Returns `undefined` if the handshake was invalid and was rejected. */
   accept(options: AcceptOptions): MessageLink | undefined;
 }
 
 export interface AcceptOptions {
   /** Longest message that is read; a longer one closes the connection. */
   readonly maxMessageBytes: number;
-  /** Whether messages that ask for it may be compressed. */
+  /** Whether compression may be negotiated. */
   readonly compress: boolean;
-  /** Of the answer. */
+  /** Extra response headers. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface UpgradeRoute {
-  /** As in the table of routes: `/d/{name}/ws`. */
+  /** A path pattern as in the route table: `/d/{name}/ws`. */
   readonly path: string;
-  /** The required role; `peer` also excludes pages. */
+  /** The required role. `peer` also rejects requests from web pages. */
   role(query: URLSearchParams): "read" | "peer";
-  /** An address of the exercise: see admittance.ts. */
+  /** Whether this is a course exercise route: see admittance.ts. */
   readonly exercise: boolean;
-  /** Throws TrubaError before it accepts: that is answered. */
+  /** May throw TrubaError before accepting; the error is sent as the HTTP response. */
   open(call: UpgradeCall): void;
 }
 
@@ -63,14 +63,14 @@ export interface UpgradesParts {
   readonly logger: Logger;
 }
 
-/** How long a close waits for the other sides to answer. */
+/** How long `close` waits for peers to complete the closing handshake. */
 const lastCloseMs = 1_000;
 
 export class Upgrades {
   readonly #parts: UpgradesParts;
   readonly #routes: UpgradeRoute[];
   readonly #open = new Set<WebSocketLink>();
-  /** One for each size and compression that a route asked for. */
+  /** One server per combination of message size limit and compression. */
   readonly #servers = new Map<string, WebSocketServer>();
   #closing = false;
 
@@ -79,7 +79,6 @@ export class Upgrades {
     this.#routes = [...parts.routes];
   }
 
-  /** One more path. */
   add(route: UpgradeRoute): void {
     this.#routes.push(route);
   }
@@ -89,11 +88,11 @@ export class Upgrades {
     server.on("upgrade", (request, socket, head) => {
       if (request.headers.upgrade?.toLowerCase() === "websocket")
         void this.#upgrade({ request, socket, head, admittance });
-      else serveAnyway(server, { request, socket, head });
+      else serveWithoutUpgrade(server, { request, socket, head });
     });
   }
 
-  /** Takes no more, and closes all. */
+  /** Stops accepting upgrades and closes all WebSockets. */
   async close(): Promise<void> {
     this.#closing = true;
     const { clock } = this.#parts;
@@ -114,7 +113,7 @@ export class Upgrades {
       const accept = (options: AcceptOptions) => this.#accept(asked, options);
       route.open({ parameters, query, accept });
     } catch (error) {
-      // A token that is not known costs its client time, so that guessing is slow.
+      // Delay the response to an unknown token to slow down guessing.
       if (error instanceof TrubaError && error.code === "WRONGPASS")
         await delay(this.#parts.clock, limits.authenticationFailureDelayMs);
       this.#refuse(asked, error);
@@ -132,12 +131,12 @@ export class Upgrades {
           query: url.searchParams,
         };
       } catch {
-        // A path that is not encoded right names no route.
+        // A path with invalid percent-encoding matches no route.
       }
     }
     throw new TrubaError(
       "NOROUTE",
-      `there is no WebSocket at ${url.pathname.slice(0, 200)}; there is one at ${this.#routes.map(({ path }) => path).join(", ")}`,
+      `there is no WebSocket at ${url.pathname.slice(0, 200)}; the WebSocket paths are ${this.#routes.map(({ path }) => path).join(", ")}`,
     );
   }
 
@@ -173,7 +172,7 @@ export class Upgrades {
         clientTracking: false,
         maxPayload: maxMessageBytes,
         perMessageDeflate: compress ? compression : false,
-        // Only ours is supported. A browser disconnects unless one of its offers is selected.
+        // Only `truba` is supported. A browser disconnects unless one of its offers is selected.
         handleProtocols: (offered: ReadonlySet<string>) =>
           offered.has(pageProtocol) ? pageProtocol : (false as const),
       };
@@ -188,7 +187,7 @@ export class Upgrades {
     if (!known)
       this.#parts.logger.error(
         { url: request.url?.split("?")[0], error: errorText(error) },
-        "bug: a WebSocket was not opened",
+        "bug: failed to open a WebSocket",
       );
     const problem = known ? problemOf(error) : bugProblem;
     const body = JSON.stringify(problem);
@@ -205,7 +204,6 @@ export class Upgrades {
   }
 }
 
-/** An upgrade request. */
 interface UpgradeRequest {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
@@ -221,9 +219,9 @@ function authorize(
   const { headers } = request;
   const role = route.role(query);
   if (role === "peer") {
-    // A node sends no such header; a page cannot leave it out.
+    // Nodes never send `Origin`, and browsers always do.
     if (headers.origin !== undefined)
-      throw new Refusal("BADORIGIN", "a page cannot be a node: only nodes may ask for this");
+      throw new Refusal("BADORIGIN", "only nodes may open a peer link, not web pages");
     return admittance.peerGrant(headers);
   }
   const secure = request.socket instanceof TLSSocket;
@@ -234,8 +232,8 @@ function authorize(
 /** The subprotocol that a page offers beside its token, since it cannot send `Authorization`. */
 const pageProtocol = "truba";
 
-/** Gives the connection back to the server, with a request that asks for nothing else. */
-function serveAnyway(server: Server, { request, socket, head }: UpgradeRequest): void {
+/** Returns the connection to the HTTP server, replaying the request without its upgrade headers. */
+function serveWithoutUpgrade(server: Server, { request, socket, head }: UpgradeRequest): void {
   const lines = [`${request.method ?? "GET"} ${request.url ?? "/"} HTTP/${request.httpVersion}`];
   for (let at = 0; at < request.rawHeaders.length; at += 2) {
     const [name = "", value = ""] = request.rawHeaders.slice(at, at + 2);

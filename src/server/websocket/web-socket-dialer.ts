@@ -13,16 +13,16 @@ import { defaultDocument } from "../../documents/document-name.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
 
 export interface DialerParts {
-  /** The secret of a token with the role `peer`; `undefined`: none is shown. */
+  /** The secret of a token with the `peer` role; `undefined` to send no token. */
   readonly token?: string | undefined;
   /** For peers over TLS. */
   readonly trust?: TlsTrust | undefined;
 }
 
-/** The header of a Truba node's answer: the version of the protocol that is to be spoken. */
+/** The response header in which a Truba node states the negotiated protocol version. */
 export const versionHeader = "truba-documents";
 
-/** How much of a refusal's body is read and shown. */
+/** How much of an error response's body is read and shown. */
 const refusalMaxBytes = 4_096;
 
 export class WebSocketDialer implements LinkDialer {
@@ -32,7 +32,7 @@ export class WebSocketDialer implements LinkDialer {
     this.#options = optionsOf(parts);
   }
 
-  /** For later links. */
+  /** Replaces the token and TLS settings for future links. */
   replace(parts: DialerParts): void {
     this.#options = optionsOf(parts);
   }
@@ -64,7 +64,7 @@ export class WebSocketDialer implements LinkDialer {
       socket.once("open", () => {
         offAbort(signal, abort);
         socket.off("error", failed);
-        if (answer === undefined) return failed(new Error("the peer answered without an answer"));
+        if (answer === undefined) return failed(new Error("the peer sent no upgrade response"));
         const link = new WebSocketLink(socket, answer.socket);
         return resolve({ link, version: versionOf(answer) });
       });
@@ -103,7 +103,7 @@ function versionOf({ headers }: IncomingMessage): number | null {
 
 /** Describes a peer's refusal to upgrade. */
 async function refusalOf(response: IncomingMessage): Promise<string> {
-  const status = `the peer answered ${response.statusCode ?? 0}`;
+  const status = `the peer responded with ${response.statusCode ?? 0}`;
   let body = "";
   try {
     response.setEncoding("utf8");

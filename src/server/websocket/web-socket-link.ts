@@ -35,7 +35,7 @@ export const compression = {
   concurrencyLimit: 4,
 } as const;
 
-/** Bytes of a reason for closing (RFC 6455 §5.5). */
+/** The maximum size of a close reason (RFC 6455 §5.5). */
 const reasonMaxBytes = 123;
 
 export class WebSocketLink implements MessageLink {
@@ -43,13 +43,13 @@ export class WebSocketLink implements MessageLink {
   readonly #socket: WebSocket;
   readonly #raw: Socket;
   #events: MessageLinkEvents | undefined;
-  /** Bytes on the wire, once the connection is over. */
+  /** Final byte counts, saved when the connection closes. */
   #sent = 0;
   #received = 0;
   #isOver = false;
   #error = "";
 
-  /** Of a socket that is open; nothing of it is read before `bind`. */
+  /** Wraps an open socket. Nothing is read from it before `bind`. */
   constructor(socket: WebSocket, raw: Socket) {
     this.#socket = socket;
     this.#raw = raw;
@@ -80,7 +80,7 @@ export class WebSocketLink implements MessageLink {
   }
 
   bind(events: MessageLinkEvents): void {
-    assert(this.#events === undefined, "a link is bound once");
+    assert(this.#events === undefined, "a link must be bound only once");
     this.#events = events;
     const socket = this.#socket;
     socket.on("message", (data: Buffer, isBinary: boolean) => {
@@ -115,12 +115,12 @@ export class WebSocketLink implements MessageLink {
     this.#socket.close(code, shortened(reason));
   }
 
-  /** Closes without a word. */
+  /** Closes the connection without a close frame. */
   terminate(): void {
     this.#socket.terminate();
   }
 
-  /** Told once, when the connection is over. */
+  /** Calls `listener` once, when the connection closes. */
   onClosed(listener: () => void): void {
     this.#socket.once("close", listener);
   }
@@ -132,7 +132,7 @@ export class WebSocketLink implements MessageLink {
     const words = reason.toString("utf8");
     const meaning =
       code === 1009
-        ? ` (a message was longer than the other side reads, which is ${limits.documentPlainMaxBytes} bytes with plain peers)`
+        ? ` (a message exceeded the peer's size limit, which is ${limits.documentPlainMaxBytes} bytes with plain peers)`
         : "";
     return `closed by the other side with ${code}${words === "" ? "" : `: ${words}`}${meaning}`;
   }

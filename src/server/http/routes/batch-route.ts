@@ -25,8 +25,8 @@ const body = object({
   requests: z
     .array(
       object({
-        verb: z.enum(groupVerbs as [Verb, ...Verb[]]).meta({ description: "what to do" }),
-        request: anyObject.meta({ description: "as the body of POST /v1/{verb}" }),
+        verb: z.enum(groupVerbs as [Verb, ...Verb[]]).meta({ description: "the verb to run" }),
+        request: anyObject.meta({ description: "same as the body of POST /v1/{verb}" }),
       }),
     )
     .max(limits.groupMaxOperations)
@@ -43,7 +43,7 @@ const body = object({
     }),
 });
 
-/** A malformed request gets its own error; a refusal on apply becomes the cause of EXECABORT. */
+/** A malformed request gets its own error; a failure on apply becomes the cause of EXECABORT. */
 const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbs[verb].errors))].filter(
   (code) => errorTable[code].status === 400,
 );
@@ -54,15 +54,15 @@ export function batchRoute(requests: Requests): Route {
     path: "/v1/batch",
     group: "groups",
     role: "write",
-    summary: "Several writes on one partition: all, or none",
+    summary: "Apply several writes on one partition atomically",
     description:
-      "The first request that is refused, conditions among them, undoes all: EXECABORT, with the index of the request and the code as cause. Keys are put on one partition with a {tag}.",
+      "If any request or condition fails, nothing is applied. The error is EXECABORT, with the request's index and its error code as cause. Give keys the same {tag} to place them on one partition.",
     body: { json: body, maxBytes: limits.httpBodyMaxBytes },
     headers: [traceHeader],
     once: true,
     answers: {
       200: {
-        description: "an answer for each request, in order",
+        description: "one response per request, in order",
         json: object({
           responses: z
             .array(anyObject)

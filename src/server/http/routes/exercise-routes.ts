@@ -5,7 +5,7 @@
  *     /get             the document
  *     /replace /post   the body is a JSON Patch, under any content type or none, by POST or PUT
  *
- * People read these answers, so problems are text unless `Accept` names JSON; the code is in
+ * People read these responses, so errors are text unless `Accept` names JSON; the code is in
  * `Truba-Error`. For the exercise's examples, a `replace` of a missing member becomes an add before
  * the transaction is made. See admittance.ts for access rules.
  */
@@ -57,7 +57,7 @@ function vclockRoute(documents: DocumentService, base: string): Route {
   return {
     ...common(base, "/vclock", "GET"),
     role: "read",
-    summary: "Vector clock: the last Id of each source",
+    summary: "Get the vector clock: the last Id of each source",
     answers: { 200: { description: "Ids by source", json: vclock } },
     handle: async (call) => {
       const view = await documents.read(nameOf(call));
@@ -71,10 +71,10 @@ function getRoute(documents: DocumentService, base: string): Route {
   return {
     ...route,
     role: "read",
-    summary: "The document",
+    summary: "Get the document",
     answers: {
       200: { description: "canonical JSON", mediaType: "application/json" },
-      304: { description: "the client has it" },
+      304: { description: "not modified" },
     },
     errors: [...route.errors, "HASHCONFLICT"],
     handle: async (call) =>
@@ -92,8 +92,8 @@ function replaceRoute(
   return {
     ...route,
     role: "write",
-    summary: "Applies a JSON Patch; a replace of what is not there adds it",
-    description: "Answered when the transaction is applied and on disk.",
+    summary: "Apply a JSON Patch; replacing a missing member adds it",
+    description: "Responds when the transaction is applied and on disk.",
     headers: [ifMatch, ifNoneMatch],
     body: {
       raw: "a JSON Patch, under any content type",

@@ -25,10 +25,13 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       path: "/v1/members",
       group: "node",
       role: "read",
-      summary: "All members of the cluster",
+      summary: "List the cluster's members",
       description: "Needs no majority.",
       answers: {
-        200: { description: "as this node knows them", json: object({ members: membersSchema }) },
+        200: {
+          description: "this node's view of the members",
+          json: object({ members: membersSchema }),
+        },
       },
       handle: ({ localHost }) =>
         jsonAnswer({ members: membersOf(context, context.addressAt(localHost)) }),
@@ -38,7 +41,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       path: "/v1/members/{name}",
       group: "node",
       role: "admin",
-      summary: "Begins to remove a member",
+      summary: "Start removing a member",
       description:
         "The removal cannot be cancelled. Follow it at /v1/removals/{id}. Send both requests to a member that stays, because the removed member closes its connections.",
       parameters: { name: text({ description: "name of the member", example: "retired-node" }) },
@@ -47,7 +50,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
         202: {
           description: "the removal has begun",
           json: progressSchema,
-          headers: { Location: "the address of its progress" },
+          headers: { Location: "URL of the removal's progress" },
         },
       },
       errors: ["NOMEMBER", "BADCHANGE", "NOTSUPPORTED"],
@@ -63,7 +66,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       path: "/v1/removals/{id}",
       group: "node",
       role: "read",
-      summary: "The progress of a member's removal",
+      summary: "Get the progress of a member's removal",
       parameters: { id: text({ description: "the member's id", example: "4811096377210734" }) },
       query: object({
         waitMs: duration({
@@ -73,7 +76,10 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
         }).optional(),
       }),
       answers: {
-        200: { description: "when it is complete, or after waitMs", json: progressSchema },
+        200: {
+          description: "the progress, once the removal completes or waitMs elapses",
+          json: progressSchema,
+        },
       },
       handle: async (call) => jsonAnswer(await awaitedProgress(context, call)),
     },
@@ -99,7 +105,7 @@ async function awaitedProgress(context: ServerContext, { parameters, query, sign
   }
 }
 
-/** `removal` is absent too while this node has not yet learned that the member is leaving. */
+/** `removal` is also absent until this node learns that the member is leaving. */
 function progressOf({ node }: ServerContext, id: number) {
   const member = node.cluster.nodes().find((known) => known.node === id);
   return { id, complete: member === undefined, removal: member?.removal };

@@ -29,22 +29,22 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/health/live",
       role: "public",
-      summary: "Whether the process lives",
-      answers: { 200: { description: "it does", json: good("live") } },
+      summary: "Check that the process is alive",
+      answers: { 200: { description: "the process is alive", json: good("live") } },
       handle: () => jsonAnswer({ status: "live" }),
     },
     {
       ...facts,
       path: "/health/ready",
       role: "public",
-      summary: "Whether the node is ready for requests",
+      summary: "Check that the node is ready for requests",
       description:
-        "In a spread cluster it is ready while any partition serves. A rollout asks with strict=true before it stops the next node.",
+        "In a spread cluster, the node is ready while any partition is available. During a rolling restart, check with strict=true before stopping the next node.",
       // Probes may add parameters of their own.
       query: z.looseObject({
         strict: flag("also requires a leader, and all voters up, in every partition").optional(),
       }),
-      answers: { 200: { description: "it is", json: good("ready") } },
+      answers: { 200: { description: "the node is ready", json: good("ready") } },
       problemStatus: 503,
       errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"],
       handle: ({ query }) => {
@@ -57,9 +57,9 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
     {
       ...facts,
       path: "/v1/status",
-      summary: "The node, its partitions, queues and sessions",
+      summary: "Get the status of the node and its partitions, queues and sessions",
       query: statusQuery,
-      answers: { 200: { description: "as it is here now", json: statusSchema } },
+      answers: { 200: { description: "this node's current view", json: statusSchema } },
       handle: async ({ query, grant }) =>
         jsonAnswer(await statusOf(context, http(), { ...query, grant })),
     },
@@ -67,18 +67,20 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
     {
       ...facts,
       path: "/v1/heartbeat",
-      summary: "The nodes that are up, the replication factor and the time",
-      answers: { 200: { description: "as this node knows them", json: heartbeatSchema } },
+      summary: "Get the running nodes, the replication factor and log time",
+      answers: { 200: { description: "this node's view of the cluster", json: heartbeatSchema } },
       handle: (call) => jsonAnswer(heartbeatOf(context, context.addressAt(call.localHost))),
     },
     {
       ...facts,
       path: "/v1/where",
-      summary: "The nodes of a key, the leader first",
+      summary: "Find the nodes that store a key, leader first",
       query: object({
         key: text({ description: "a key, or a queue's name", example: "order:17" }),
       }),
-      answers: { 200: { description: "whether the key exists or not", json: placeSchema } },
+      answers: {
+        200: { description: "the key's location, even if it does not exist", json: placeSchema },
+      },
       errors: ["BADKEY", "NOQUORUM"],
       handle: ({ query, localHost }) => {
         const { slot } = recordKey(query["key"] as string);
@@ -89,7 +91,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
     {
       ...facts,
       path: "/metrics",
-      summary: "Metrics for Prometheus",
+      summary: "Get Prometheus metrics",
       answers: { 200: { description: "in Prometheus' text format", mediaType: "text/plain" } },
       handle: async () => bytesAnswer(Buffer.from(await metrics.metrics()), metrics.contentType),
     },
@@ -97,8 +99,9 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/backup",
       role: "admin",
-      summary: "A backup of all partitions and documents",
-      description: "The same bytes as `truba backup` writes. `truba backup verify` checks them.",
+      summary: "Download a backup of all partitions and documents",
+      description:
+        "Returns the same file that `truba backup` writes. Check it with `truba backup verify`.",
       answers: streamAnswers,
       errors: ["DOCUMENTDAMAGED"],
       handle: () => backupAnswer(node.backups.stream()),

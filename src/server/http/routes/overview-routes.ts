@@ -1,4 +1,4 @@
-/** Reads for dashboards: the search of queues, and the last hour's work. They need no majority. */
+/** Dashboard routes: queue search and the last hour's activity. They need no majority. */
 import * as z from "zod";
 import { limits } from "../../../base/limits.ts";
 import { queueFilters, queueSorts } from "../../../protocol/node-status.ts";
@@ -10,12 +10,18 @@ import { verbSchemas } from "../verb-schemas.ts";
 import { choice, count, flag, moment, object, text } from "../wire-fields.ts";
 
 const searchQuery = object({
-  match: text({ description: "a part of the name, in any case" }),
-  only: choice(queueFilters, { description: "only such queues; dead: those with dead tasks" }),
-  sort: choice(queueSorts, { description: "names ascend and numbers descend; default name" }),
-  reverse: flag("in the opposite order"),
+  match: text({ description: "case-insensitive substring of the name" }),
+  only: choice(queueFilters, { description: "filter; dead selects queues with dead tasks" }),
+  sort: choice(queueSorts, {
+    description: "sort key; names ascend and numbers descend (default: name)",
+  }),
+  reverse: flag("reverse the sort order"),
   offset: count({ description: "queues to skip", max: limits.queueSearchOffsetMaxCount }),
-  count: count({ description: "at most so many; default 100", min: 1, max: limits.listMaxCount }),
+  count: count({
+    description: "maximum number of queues (default: 100)",
+    min: 1,
+    max: limits.listMaxCount,
+  }),
 }).partial();
 
 const foundSchema = object({
@@ -27,7 +33,7 @@ const foundSchema = object({
       ),
     }),
   ),
-  incomplete: flag("set if a partition did not answer").optional(),
+  incomplete: flag("set if a partition did not respond").optional(),
 });
 
 const activityQuery = object({
@@ -57,9 +63,9 @@ export function overviewRoutes(context: ServerContext, activity: ActivityRecorde
       path: "/v1/queue-search",
       group: "queues",
       role: "read",
-      summary: "Finds and sorts queues",
+      summary: "Search and sort queues",
       description:
-        "It needs no majority, and may lack the latest writes. The filter and the order `dead` count a queue's dead tasks and its dead letters.",
+        "Needs no majority, and may miss the latest writes. The `dead` filter and sort key count both a queue's dead tasks and its dead letters.",
       query: searchQuery,
       answers: { 200: { description: "one page of the queues that match", json: foundSchema } },
       handle: async ({ query }) => jsonAnswer(await searchQueues(context, query)),
@@ -69,8 +75,9 @@ export function overviewRoutes(context: ServerContext, activity: ActivityRecorde
       path: "/v1/activity",
       group: "node",
       role: "read",
-      summary: "The work of the whole cluster in the last hour",
-      description: "This node keeps it in memory, from the opening of its HTTP port on.",
+      summary: "Get the cluster's activity over the last hour",
+      description:
+        "The history is kept in this node's memory, and starts when its HTTP port opens.",
       query: activityQuery,
       answers: {
         200: { description: "one item per interval, oldest first", json: activitySchema },

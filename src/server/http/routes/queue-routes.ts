@@ -14,16 +14,17 @@ import { fromWire, toWire } from "../wire.ts";
 export function queueRoutes(requests: Requests): readonly Route[] {
   const route = routeMaker(requests);
   const path = "/v1/queues/{queue}";
-  const create = route("queue.create", `PUT ${path}`, "Makes a queue", {
-    description: "If it is there with these settings, nothing is done; PATCH changes settings.",
+  const create = route("queue.create", `PUT ${path}`, "Create a queue", {
+    description:
+      "Does nothing if the queue already exists with these settings. Use PATCH to change settings.",
     statuses: [201, 200],
   });
   return [
-    route("queue.list", "GET /v1/queues", "Settings and counts of all queues, by name"),
+    route("queue.list", "GET /v1/queues", "List queues by name, with their settings and counts"),
     createRoute(requests, create),
-    route("queue.alter", `PATCH ${path}`, "Alters the policies of a queue; null takes one away"),
-    route("queue.stats", `GET ${path}`, "Settings and counts of a queue"),
-    route("queue.delete", `DELETE ${path}`, "Deletes a queue with all its tasks", {
+    route("queue.alter", `PATCH ${path}`, "Change a queue's policies; null clears a policy"),
+    route("queue.stats", `GET ${path}`, "Get a queue's settings and counts"),
+    route("queue.delete", `DELETE ${path}`, "Delete a queue and all its tasks", {
       errors: ["NOQUEUE"],
       refuse: ({ deleted }, { queue }) =>
         deleted
@@ -37,18 +38,18 @@ export function queueRoutes(requests: Requests): readonly Route[] {
     route("queue.move", `POST ${path}/move`),
     route("queue.progress", `POST ${path}/progress`),
     route("queue.events", `GET ${path}/events`),
-    route("queue.pop", `POST ${path}/pop`, "Takes tasks, for the time of a lease", {
+    route("queue.pop", `POST ${path}/pop`, "Lease tasks from a queue", {
       description:
-        "With waitMs it waits for the first, without polling. A client that goes away gives up waiting, and what it did not get goes back at once.",
+        "With waitMs, blocks until a task is available. If the client disconnects, the wait ends and undelivered tasks return to the queue immediately.",
     }),
-    route("queue.ack", `POST ${path}/ack`, "Tasks are done; they go"),
-    route("queue.nack", `POST ${path}/nack`, "Gives tasks back to their old places"),
-    route("queue.extend", `POST ${path}/extend`, "Leases begin anew"),
-    route("queue.peek", `GET ${path}/peek`, "Looks at tasks without taking them"),
-    route("queue.purge", `POST ${path}/purge`, "Drops tasks that nobody holds"),
-    route("queue.pause", `POST ${path}/pause`, "Hands out nothing more, until it is resumed"),
-    route("queue.resume", `POST ${path}/resume`, "Hands out again"),
-    route("queue.revive", `POST ${path}/revive`, "Dead tasks wait again: one, or all"),
+    route("queue.ack", `POST ${path}/ack`, "Acknowledge tasks as done and remove them"),
+    route("queue.nack", `POST ${path}/nack`, "Return tasks to their original positions"),
+    route("queue.extend", `POST ${path}/extend`, "Renew task leases"),
+    route("queue.peek", `GET ${path}/peek`, "List tasks without leasing them"),
+    route("queue.purge", `POST ${path}/purge`, "Delete tasks that are not leased"),
+    route("queue.pause", `POST ${path}/pause`, "Pause delivery from a queue"),
+    route("queue.resume", `POST ${path}/resume`, "Resume delivery from a queue"),
+    route("queue.revive", `POST ${path}/revive`, "Requeue one or all dead tasks"),
   ];
 }
 
@@ -76,8 +77,8 @@ function createRoute(requests: Requests, route: Route): Route {
         );
         if (other === undefined) return jsonAnswer({ created: false });
         const [name] = other;
-        const text = `there is a queue ${JSON.stringify(queue)}, and its ${name} is ${String(found[name])}`;
-        throw new TrubaError("QUEUEEXISTS", `${text}; PATCH changes what can be changed`);
+        const text = `queue ${JSON.stringify(queue)} already exists, and its ${name} is ${String(found[name])}`;
+        throw new TrubaError("QUEUEEXISTS", `${text}; use PATCH to change its policies`);
       }
     },
   };
@@ -85,28 +86,28 @@ function createRoute(requests: Requests, route: Route): Route {
 
 const pushed = verbSchemas["queue.push"];
 
-/** All but the payload, which is the body. */
+/** All push fields except the payload, which is the body. */
 const rawQuery = pushed.request.omit({ queue: true, payload: true });
 const jsonBody = jsonRequestOf("queue.push").omit({ queue: true });
 
-/** A task may come as JSON, or its payload as it is: then the rest is in the query. */
+/** Accepts a task as JSON, or as a raw payload with the options in the query string. */
 function pushRoute(requests: Requests): Route {
   return {
     method: "POST",
     path: "/v1/queues/{queue}/tasks",
     group: "queues",
     role: "write",
-    summary: "Adds a task",
+    summary: "Add a task to a queue",
     description:
-      "In JSON the payload is `text`, or `payload` in base64. A body of another type is the payload as it is; the options then stand in the query.",
+      "In a JSON body, give the payload as `text`, or as base64 in `payload`. A body of any other content type is the raw payload, and the options go in the query string.",
     parameters: { queue: pushed.request.shape.queue },
     query: rawQuery,
     headers: [traceHeader],
-    body: { json: jsonBody, raw: "the payload as it is", maxBytes: limits.httpBodyMaxBytes },
+    body: { json: jsonBody, raw: "the raw payload", maxBytes: limits.httpBodyMaxBytes },
     once: true,
     answers: {
       201: { description: "the task", json: pushed.response },
-      200: { description: "the dedup id was known; the task pushed then", json: pushed.response },
+      200: { description: "the existing task with the same dedup id", json: pushed.response },
     },
     errors: verbs["queue.push"].errors,
     handle: (call) =>
@@ -123,7 +124,7 @@ function pushFields(call: HttpCall): Readonly<Record<string, unknown>> {
   if (inQuery !== undefined)
     throw new TrubaError(
       "BADVALUE",
-      `${inQuery} stands in the query; with a body of JSON it belongs there`,
+      `${inQuery} is in the query string; with a JSON body it must be in the body`,
     );
   return { ...(call.json as object), ...call.parameters };
 }

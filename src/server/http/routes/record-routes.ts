@@ -28,12 +28,12 @@ const etag = { ETag: "version of the record, in quotes" };
 
 const ifMatch: RouteHeader = {
   name: "If-Match",
-  description: "only if the record has one of these versions; * = if there is such a record",
+  description: "only if the record has one of these versions; * means only if it exists",
   example: '"12"',
 };
 const ifNoneMatch: RouteHeader = {
   name: "If-None-Match",
-  description: "only if the record has none of these versions; * = if there is no such record",
+  description: "only if the record has none of these versions; * means only if it does not exist",
   example: "*",
 };
 
@@ -47,7 +47,7 @@ export function recordRoutes(requests: Requests, node: Node): readonly Route[] {
       path,
       group: "records",
       role: "write",
-      summary: "Deletes a record",
+      summary: "Delete a record",
       parameters,
       headers: [ifMatch, ifNoneMatch],
       once: true,
@@ -78,16 +78,20 @@ function getRoute(requests: Requests): Route {
     path,
     group: "records",
     role: "read",
-    summary: "The value of a record",
+    summary: "Get a record's value",
     parameters,
-    // Other parameters pass: clients add them to get past caches.
+    // Unknown parameters are allowed, because clients add them to bypass caches.
     query: z.looseObject(consistencyQuery),
     headers: [
-      { ...ifNoneMatch, description: "not if the record has this version still", example: '"12"' },
+      {
+        ...ifNoneMatch,
+        description: "respond with 304 if the record still has this version",
+        example: '"12"',
+      },
       ifMatch,
     ],
     answers: {
-      200: { description: "its bytes", mediaType: octets, headers: etag },
+      200: { description: "the raw value", mediaType: octets, headers: etag },
       304: { description: "the record has the version that If-None-Match names", headers: etag },
     },
     errors: ["BADKEY", "NOTFOUND", "VERSIONCONFLICT"],
@@ -113,7 +117,7 @@ function putRoute(requests: Requests): Route {
     path,
     group: "records",
     role: "write",
-    summary: "Writes a record",
+    summary: "Create or update a record",
     description: "The body is the value, whatever its content type.",
     parameters,
     query: putQuery,
@@ -139,8 +143,12 @@ function putRoute(requests: Requests): Route {
 }
 
 const listQuery = object({
-  cursor: count({ description: "where to go on; 0 = from the start" }).optional(),
-  count: count({ description: "about so many", min: 1, max: limits.scanMaxCount }).optional(),
+  cursor: count({ description: "cursor from the previous page; 0 starts a new scan" }).optional(),
+  count: count({
+    description: "approximate number of keys to visit",
+    min: 1,
+    max: limits.scanMaxCount,
+  }).optional(),
   match: text({
     description:
       "a glob, as in SCAN. It filters the keys that were visited, so a page may be empty",
@@ -151,20 +159,22 @@ const listQuery = object({
 });
 
 const listed = object({
-  cursor: count({ description: "where to go on; 0 = that was all" }),
-  keys: z.array(recordKeyText).meta({ description: "in no order" }),
+  cursor: count({ description: "cursor for the next page; 0 if the scan is complete" }),
+  keys: z.array(recordKeyText).meta({ description: "in no particular order" }),
 });
 
-/** As SCAN: a record that is present throughout is listed, and once unless the replica changes. */
+/**
+ * As in SCAN, a record that exists throughout is listed exactly once, unless the replica changes.
+ */
 function listRoute(node: Node): Route {
   return {
     method: "GET",
     path: "/v1/records",
     group: "records",
     role: "read",
-    summary: "Keys of records, some at a time",
+    summary: "List record keys, one page at a time",
     query: listQuery,
-    answers: { 200: { description: "some keys, and the cursor to go on with", json: listed } },
+    answers: { 200: { description: "a page of keys and the next cursor", json: listed } },
     handle: async (call) => {
       const {
         cursor = 0,
@@ -172,7 +182,10 @@ function listRoute(node: Node): Route {
         match = "*",
       } = call.query as z.infer<typeof listQuery>;
       if (!isCursor(cursor, node))
-        throw new TrubaError("BADVALUE", `cursor is ${cursor}; it must be one that was answered`);
+        throw new TrubaError(
+          "BADVALUE",
+          `cursor is ${cursor}; it must be 0 or a cursor from a previous page`,
+        );
       const scan = new RecordScan(node, { cursor, count: wanted });
       await scan.query(consistencyOf(call) === "local");
       const pattern = Buffer.from(match, "utf8").toString("latin1");

@@ -1,4 +1,4 @@
-/** `/v1/streams`: one connection for all streams of events of a client; see shared-streams.ts. */
+/** `/v1/streams`: multiplexes a client's event streams on one connection; see shared-streams.ts. */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
@@ -24,19 +24,19 @@ const id = text({
   example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77",
 });
 
-const number = { description: "number of the stream on its connection, which its client chooses" };
+const number = { description: "client-chosen stream number, unique on the connection" };
 
 const opened = object({
   stream: count({ ...number, example: 1 }),
   path: text({
-    description: "address of a stream of events of this node, with its query",
+    description: "path and query string of an event stream on this node",
     example: "/v1/documents/plan/events",
   }),
 });
 
 const ownErrors = ["NOSUBSCRIPTION", "NOROUTE", "TOOLARGE"] as const;
 
-/** `others`: the addresses whose streams may be shared. */
+/** `others`: the routes whose event streams may be multiplexed. */
 export function sharedStreamRoutes(
   streams: StreamRegistry,
   others: readonly Route[],
@@ -48,9 +48,9 @@ export function sharedStreamRoutes(
       path,
       group: "subscriptions",
       role: "read",
-      summary: "One connection for many streams of events",
+      summary: "Open a connection that multiplexes event streams",
       description:
-        "First the event `connection` {id}. Streams are begun by POST /v1/streams/{id}; each of their events is named by their number and its own name, as `1 snapshot`, and `1 closed` is the last.",
+        "The first event is `connection` {id}. Start streams with POST /v1/streams/{id}. Event names are prefixed with the stream number, as in `1 snapshot`. A stream's last event is `1 closed`.",
       answers: eventAnswers,
       handle: (call) => {
         mustAcceptEvents(call);
@@ -62,11 +62,11 @@ export function sharedStreamRoutes(
       path: `${path}/{id}`,
       group: "subscriptions",
       role: "read",
-      summary: "Begins a stream on a connection",
-      description: "Refused as the address itself would refuse it.",
+      summary: "Start a stream on a multiplexed connection",
+      description: "Returns the same errors as a direct request to the stream's path.",
       parameters: { id },
       body: { json: opened, maxBytes: limits.httpBodyMaxBytes },
-      answers: { 204: { description: "it has begun" } },
+      answers: { 204: { description: "the stream has started" } },
       errors: [...new Set([...ownErrors, ...shareable.flatMap(({ errors = [] }) => errors)])],
       handle: async (call) => {
         const connection = streams.at(must(call.parameters["id"]));
@@ -82,9 +82,9 @@ export function sharedStreamRoutes(
       path: `${path}/{id}/{stream}`,
       group: "subscriptions",
       role: "read",
-      summary: "Ends a stream on a connection; what it brought goes back",
+      summary: "Close a multiplexed stream and release the work it delivered",
       parameters: { id, stream: text({ ...number, example: "1" }) },
-      answers: { 204: { description: "it has ended" } },
+      answers: { 204: { description: "the stream is closed" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
         streams.at(must(call.parameters["id"])).remove(Number(call.parameters["stream"]));
@@ -94,7 +94,7 @@ export function sharedStreamRoutes(
   ];
 }
 
-/** The answer of the route at `given`, if the caller has its role. Throws TrubaError. */
+/** Runs the route at the path `given`, if the caller has the required role. Throws TrubaError. */
 function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
   const url = URL.canParse(given, "http://node") ? new URL(given, "http://node") : undefined;
   const [route] = url?.host === "node" ? routesAt(routes, url.pathname) : [];
@@ -102,13 +102,13 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
     const known = routes.map((each) => each.path).join(", ");
     throw new TrubaError(
       "NOROUTE",
-      `path is ${JSON.stringify(given.slice(0, 200))}; there are streams at ${known}`,
+      `path is ${JSON.stringify(given.slice(0, 200))}; the stream paths are ${known}`,
     );
   }
   if (route.role !== "public" && !allows(call.grant, route.role))
     throw new TrubaError(
       "NOPERM",
-      `the token has the role ${call.grant.role}; ${route.path} takes ${route.role}`,
+      `the token has the role ${call.grant.role}; ${route.path} requires ${route.role}`,
     );
   let query: Readonly<Record<string, unknown>> = Object.fromEntries(url.searchParams);
   if (route.query !== undefined) {

@@ -1,4 +1,4 @@
-/** Tasks and sessions as they come, by server-sent events. */
+/** Routes that stream tasks and sessions as server-sent events. */
 import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
@@ -20,23 +20,22 @@ const facts = { group: "subscriptions", role: "write" } as const;
 const events = "text/event-stream";
 
 const credit = count({
-  description: "so many may be brought before more credit is given",
+  description: "number of items to deliver before more credit is needed",
   max: limits.creditMaxCount,
   example: 64,
 });
 
 const ahead = count({
-  description:
-    "so much of the credit is for tasks that cannot start at once; only first deliveries use it",
+  description: "part of the credit reserved for prefetching; only first deliveries use it",
   max: limits.creditMaxCount,
 }).optional();
 
 const stream = (what: string): string =>
   [
-    `First the event \`subscription\` {id}; then \`${what}\`, each an array; at the end \`ended\`, a problem.`,
+    `The first event is \`subscription\` {id}. Each \`${what}\` event contains an array. The last event, \`ended\`, contains problem details.`,
     "The event `notice` says that a held task was cancelled, or a held session removed or signalled.",
-    "More credit is given by POST /v1/subscriptions/{id}/credit.",
-    "What it brought and is not settled goes back when the connection ends; uncounted after DELETE /v1/subscriptions/{id}.",
+    "Add credit with POST /v1/subscriptions/{id}/credit.",
+    "Unfinished items are released when the connection closes. After DELETE /v1/subscriptions/{id}, they do not count as delivered.",
   ].join(" ");
 
 const { leaseMs } = verbSchemas["queue.pop"].request.shape;
@@ -46,7 +45,7 @@ const sessionQuery = object({
     .array(kindName)
     .min(1)
     .max(limits.kindsMaxCount)
-    .meta({ description: "kinds, joined by commas" }),
+    .meta({ description: "comma-separated session kinds" }),
   credit,
 });
 
@@ -67,7 +66,8 @@ export function subscriptionRoutes(
     subscribed: Subscribed,
   ): Promise<Answer> => {
     mustAcceptEvents(call);
-    // A refusal belongs in the status, and another node may just have made the queue or the kind.
+    // Check first so that an error sets the HTTP status. Another node may have just created the
+    // queue or kind.
     await requests.checkSubscription(source);
     return eventsAnswer((output) => subscriptions.open(subscribed, output));
   };
@@ -76,7 +76,7 @@ export function subscriptionRoutes(
       method: "GET",
       path: "/v1/queues/{queue}/tasks",
       ...facts,
-      summary: "Tasks of a queue as they come",
+      summary: "Subscribe to a queue's tasks",
       description: stream("tasks"),
       parameters: { queue: queueName },
       query: taskQuery,
@@ -103,7 +103,7 @@ export function subscriptionRoutes(
       method: "GET",
       path: "/v1/sessions/due",
       ...facts,
-      summary: "Due sessions as they come",
+      summary: "Subscribe to due sessions",
       description: stream("sessions"),
       query: sessionQuery,
       answers: eventAnswers,
@@ -133,12 +133,12 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       method: "POST",
       path: "/v1/subscriptions/{id}/credit",
       ...facts,
-      summary: "A stream may bring so many more",
+      summary: "Add credit to a subscription",
       parameters,
       body: {
         json: object({
           count: count({
-            description: "so many more; 0 only with ahead",
+            description: "credit to add; may be 0 only with ahead",
             max: limits.creditMaxCount,
             example: 10,
           }),
@@ -147,7 +147,7 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
         maxBytes: limits.httpBodyMaxBytes,
       },
       answers: {
-        200: { description: "the credit that the stream has now", json: object({ credit }) },
+        200: { description: "the subscription's current credit", json: object({ credit }) },
       },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
@@ -162,7 +162,7 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       method: "DELETE",
       path: "/v1/subscriptions/{id}",
       ...facts,
-      summary: "A stream brings nothing more; its deliveries stay held while it is open",
+      summary: "Stop deliveries; delivered items stay held until the stream closes",
       parameters,
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
@@ -175,17 +175,17 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
 }
 
 /**
- * Refuses a request for an embedded image or script. Browsers mark it by `Sec-Fetch-Dest`, older
+ * Rejects a request for an embedded image or script. Browsers mark it by `Sec-Fetch-Dest`, older
  * ones by an `Accept` that names images.
  */
 export function mustAcceptEvents({ headers }: HttpCall): void {
   const { accept, "sec-fetch-dest": use = "empty" } = headers;
-  const takes = accept === undefined || /text\/event-stream|text\/\*|\*\/\*/.test(accept);
+  const acceptsEvents = accept === undefined || /text\/event-stream|text\/\*|\*\/\*/.test(accept);
   const isEmbedded = accept?.includes("image/") === true && !accept.includes(events);
-  if (takes && !isEmbedded && use === "empty") return;
+  if (acceptsEvents && !isEmbedded && use === "empty") return;
   throw new Refusal(
     "BADVALUE",
-    `Accept is ${JSON.stringify(accept)}; this address answers with ${events}`,
+    `Accept is ${JSON.stringify(accept)}; this route responds with ${events}`,
     {
       status: 406,
     },

@@ -17,9 +17,9 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
     }),
     route("workflow.list", `GET ${runs}`),
     route("workflow.get", `GET ${run}`),
-    route("workflow.result", `GET ${run}/result`, "Shows the result of a run", {
+    route("workflow.result", `GET ${run}/result`, "Get the result of a run", {
       description:
-        "With waitMs it waits, without polling, until the run is done, failed or cancelled. The status is 200 in every state.",
+        "With waitMs, blocks until the run is done, failed or cancelled. The HTTP status is 200 in every state.",
     }),
     route("workflow.signal", `POST ${run}/signal`),
     route("workflow.cancel", `POST ${run}/cancel`),
