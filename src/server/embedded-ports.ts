@@ -39,7 +39,7 @@ export interface EmbeddedPortsParts {
   readonly host: string;
   /** The HTTP port. */
   readonly port: number;
-  /** For RESP and the line protocol; `undefined`: none. */
+  /** The port for RESP and the line protocol; `undefined` to open none. */
   readonly clientPort: number | undefined;
   readonly tokens: readonly TokenSettings[];
   readonly httpOrigins: readonly string[];

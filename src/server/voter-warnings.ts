@@ -22,7 +22,7 @@ export function votersWarning(members: readonly Member[], factor: number): strin
   return `only ${sole.name} votes until the other members have caught up; do not stop it meanwhile`;
 }
 
-/** For a replication factor that leaves one voter among several members. */
+/** The warning for a replication factor that leaves one voter among several members. */
 export function factorWarning(
   factor: number,
   membersCount: number,
@@ -35,7 +35,7 @@ export function factorWarning(
   return `with replication factor 1 only one of ${membersCount} members votes: writes stop if it dies, and acknowledged writes can be lost with its disk; ${remedy}`;
 }
 
-/** For status. An even factor has one more voter, whose loss the heartbeat does not report. */
+/** Status also reports the loss of an even factor's extra voter, which the heartbeat ignores. */
 export function downVotersWarning(members: readonly ClusterMemberStatus[]): string | undefined {
   const down = members.filter(({ votes, up }) => votes && !up).map(({ name }) => name);
   return down.length === 0 ? undefined : downText(down);

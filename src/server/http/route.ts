@@ -61,7 +61,7 @@ export interface RouteAnswer {
 
 export interface Route {
   readonly method: Method;
-  /** As OpenAPI writes it: `/v1/queues/{queue}/pop`. */
+  /** The path pattern in OpenAPI syntax: `/v1/queues/{queue}/pop`. */
   readonly path: string;
   /** OpenAPI's operationId. By default it is derived from the method and path. */
   readonly id?: string;

@@ -164,7 +164,7 @@ function take(requests: Requests, asked: AnyRequest, signal: AbortSignal): Promi
     const context = { owner: detached };
     let giveUp: (() => void) | undefined;
     const abort = (): void => {
-      // A take that does not wait completes anyway, and its items are then given back.
+      // A take that does not wait completes anyway, and its items are then released.
       if (giveUp === undefined) return;
       giveUp();
       reject(signal.reason as Error);

@@ -15,7 +15,7 @@ import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
 export interface DialerParts {
   /** The secret of a token with the `peer` role; `undefined` to send no token. */
   readonly token?: string | undefined;
-  /** For peers over TLS. */
+  /** The certificates for connecting to peers over TLS. */
   readonly trust?: TlsTrust | undefined;
 }
 

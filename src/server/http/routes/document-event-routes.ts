@@ -1,4 +1,4 @@
-/** A document's server-sent events. The same address takes WebSockets: see document-socket.ts. */
+/** A document's server-sent events. The same path accepts WebSockets: see document-socket.ts. */
 import { must } from "../../../base/assert.ts";
 import { documentName } from "../document-schemas.ts";
 import type { DocumentStreams } from "../document-streams.ts";
