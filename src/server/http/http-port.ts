@@ -265,9 +265,10 @@ export class HttpPort {
 
 function descriptionRoutes(routes: readonly Route[], version: string): readonly Route[] {
   const described = routes.filter(({ path }) => !unlisted.has(path));
-  const document = openApiOf(described, version);
-  const bytes = () => Buffer.from(JSON.stringify(document), "utf8");
-  const page = () => Buffer.from(apiPage(document), "utf8");
+  // Built on the first request, because it would slow down every startup.
+  const document = () => openApiOf(described, version);
+  const bytes = () => Buffer.from(JSON.stringify(document()), "utf8");
+  const page = () => Buffer.from(apiPage(document()), "utf8");
   return [
     staticRoute(
       "/openapi.json",
