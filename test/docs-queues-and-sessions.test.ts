@@ -231,7 +231,7 @@ suite("docs/reference/queues-and-sessions.md", () => {
     });
   });
 
-  test("S2: sessions follow every transition of the page's state table", () => {
+  test("S1: sessions follow every transition of the page's state table", () => {
     const known = { states: sessionStates, events: Object.keys(sessionEvents) };
     play("### Life of a session", known, (event, state) => {
       const story = sessionThatIs(state, event);
