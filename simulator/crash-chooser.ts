@@ -1,6 +1,6 @@
 /**
  * Chooses the survivors of a power loss. A chooser is asked for every unsynced sector, in the order
- * of the writes over the whole disk, and for every unsynced change of names. So a test can
+ * of the writes over the whole disk, and for every unsynced directory change. So a test can
  * enumerate torn points, and a seed can draw them.
  *
  * The choice is harsher than a page cache: of two unsynced writes to one sector the later may
@@ -16,7 +16,7 @@ import type { NameChange, NameTree } from "./name-tree.ts";
 /** The part of one unsynced write that lies in one sector. */
 export interface SectorWrite {
   readonly path: string;
-  /** In the file. */
+  /** The offset in the file. */
   readonly position: number;
   /** Bytes that the write changes in the sector, 1 to 512. */
   readonly length: number;
@@ -24,19 +24,21 @@ export interface SectorWrite {
 
 export interface CrashChooser {
   /**
-   * Whether the sector survives; a number is a tear: only so many of its bytes, from the first on.
+   * Whether the sector survives. A number means a torn write that keeps only that many leading
+   * bytes.
    */
   keep(index: number, sector: SectorWrite): boolean | number;
   /**
-   * Whether a change of names survives; asked only if all that it builds upon has. Default: all do.
+   * Whether a directory change survives. Called only if all changes it depends on survived.
+   * Default: all survive.
    */
   keepName?(
     index: number,
     change: { readonly kind: NameChange["kind"]; readonly path: string },
   ): boolean;
   /**
-   * Whether a file is as long as it was written, with zeros where bytes were lost. Default: it ends
-   * with the last surviving byte.
+   * Whether a file keeps its written length, with zeros where bytes were lost. Default: it ends at
+   * the last surviving byte.
    */
   keepLength?(path: string): boolean;
 }
@@ -44,7 +46,7 @@ export interface CrashChooser {
 /** Nothing that was not synced survives. */
 export const loseAll: CrashChooser = { keep: () => false, keepName: () => false };
 
-/** All survives: as `kill`, but it is durable then. */
+/** Everything survives, as after `kill`, and also becomes durable. */
 export const keepAll: CrashChooser = { keep: () => true };
 
 /** The first `count` sectors survive and `tornBytes` of the next; all names do. */
@@ -53,8 +55,8 @@ export function keepFirst(count: number, tornBytes = 0): CrashChooser {
 }
 
 /**
- * Draws the style of the loss first, so that the pure ones (nothing, all, all up to a point) are
- * met too, then each sector and name.
+ * Draws the style of the loss first, so that the pure cases (nothing, everything, a prefix) also
+ * occur. Then draws each sector and name.
  */
 export function randomChooser(random: Random, sectors: number): CrashChooser {
   const probabilities = [0, 0.1, 0.5, 0.9, 1] as const;

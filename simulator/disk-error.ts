@@ -1,4 +1,4 @@
-/** Errors as the operating system and Node make them. */
+/** Errors that imitate those of the operating system and Node.js. */
 
 /** `code: call path`, as errors of `node:fs` look. */
 export class DiskError extends Error {
@@ -16,8 +16,8 @@ export class DiskError extends Error {
 }
 
 /**
- * The process that makes this call is dead: the power went, or it was killed. Code under test may
- * take it for an EIO; nothing that it still does has an effect.
+ * Thrown to a process that was killed or lost power. Code under test may treat it as EIO; nothing
+ * it does afterwards has any effect.
  */
 export class PowerLossError extends Error {
   override readonly name = "PowerLossError";

@@ -1,4 +1,4 @@
-/** Errors that a test plants: which calls fail, how often, with which code. */
+/** Errors that a test injects: which calls fail, how often, and with which code. */
 
 /** The operations on a disk. */
 export type OperationKind =
@@ -15,9 +15,9 @@ export type OperationKind =
 
 export interface Operation {
   readonly kind: OperationKind;
-  /** Of a rename the new name. */
+  /** For a rename, the new path. */
   readonly path: string;
-  /** Of a read or write, in bytes. */
+  /** The byte offset of a read or write. */
   readonly position?: number;
   readonly length?: number;
 }
@@ -30,9 +30,9 @@ export interface Fault {
   readonly path?: string | RegExp;
   /** Only reads and writes that touch these bytes, the end excluded. Default: all. */
   readonly range?: { readonly start: number; readonly end: number };
-  /** So many matching calls succeed first. Default 0. */
+  /** The number of matching calls that succeed first. Default 0. */
   readonly skip?: number;
-  /** So many calls fail. Default 1; Infinity for a medium that stays bad. */
+  /** The number of calls that fail. Default 1; Infinity for a permanent fault. */
   readonly times?: number;
 }
 
@@ -53,7 +53,7 @@ export class DiskFaults {
     this.#planted = [];
   }
 
-  /** The code with which this operation fails, if it does. Counts it. */
+  /** Counts the operation against the injected faults, and returns its error code if it fails. */
   take(operation: Operation): string | undefined {
     for (const planted of this.#planted) {
       if (!matches(planted.fault, operation)) continue;

@@ -8,7 +8,7 @@ export const sectorBytes = 512;
 
 /** A write that was not synced. */
 export interface PendingWrite {
-  /** Rises over the whole disk. */
+  /** Increases across the whole disk. */
   readonly sequence: number;
   readonly position: number;
   readonly length: number;
@@ -74,8 +74,8 @@ export class DiskFile {
   }
 
   /**
-   * A sync that failed, as on Linux: the pages count as clean afterwards. The process still sees
-   * its data, but a power loss takes it unless it is rewritten and synced.
+   * A failed sync marks the pages clean, as on Linux. The process still sees its data, but a power
+   * loss discards it unless it is rewritten and synced.
    */
   failSync(sequence: number): void {
     this.#takePending(sequence);

@@ -1,6 +1,6 @@
 /**
- * One direction between two ends: data arrives in order, after a latency. While the way is blocked
- * the data waits, as with TCP's retransmissions.
+ * One direction of a connection. Data arrives in order, after a latency. While the path is blocked
+ * the data waits, as with TCP retransmission.
  */
 import type { Clock } from "../src/base/time/clock.ts";
 
@@ -8,7 +8,7 @@ export interface LaneWorld {
   readonly clock: Clock;
   drawLatencyMs(): number;
   isBlocked(from: string, to: string): boolean;
-  /** The lane waits for the way to be free; `retry` is to be called then. */
+  /** Registers a blocked lane, whose `retry` must be called when the path is unblocked. */
   waitForHeal(lane: Lane): void;
 }
 
@@ -16,9 +16,9 @@ export class Lane {
   readonly #world: LaneWorld;
   readonly #from: string;
   readonly #to: string;
-  /** On the way, in order. A timer stands for each and takes the first, whichever that is. */
-  readonly #underWay: (() => void)[] = [];
-  /** Would have arrived, but the way is blocked. */
+  /** In flight, in order. Each item has a timer, which delivers whichever item is first. */
+  readonly #inFlight: (() => void)[] = [];
+  /** Due for delivery, but held because the path is blocked. */
   readonly #held: (() => void)[] = [];
   #lastArrivalMs = 0;
 
@@ -32,17 +32,17 @@ export class Lane {
     const { clock } = this.#world;
     const now = clock.monotonicMs();
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, now + this.#world.drawLatencyMs());
-    this.#underWay.push(arrive);
+    this.#inFlight.push(arrive);
     clock.after(this.#lastArrivalMs - now, () => this.#arriveNext());
   }
 
-  /** The way may be free again: the waiting data arrives after a latency. */
+  /** Retries the held data after a latency, since the path may be unblocked. */
   retry(): void {
     this.#world.clock.after(this.#world.drawLatencyMs(), () => this.#arriveHeld());
   }
 
   #arriveNext(): void {
-    const arrive = this.#underWay.shift();
+    const arrive = this.#inFlight.shift();
     if (arrive !== undefined) this.#held.push(arrive);
     this.#arriveHeld();
   }

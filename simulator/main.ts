@@ -1,10 +1,10 @@
 /**
  * Plays seeds of the cluster simulation.
  *
- *     npm run simulate                              seeds 1, 2, … until somebody ends it
+ *     npm run simulate                              seeds 1, 2, … until interrupted
  *     npm run simulate -- --seed 1 --minutes 10     for ten minutes
- *     npm run simulate -- --seed 1 --seeds 200      so many
- *     npm run simulate -- --seed 7 --trace          one, with all that happens in it
+ *     npm run simulate -- --seed 1 --seeds 200      200 seeds
+ *     npm run simulate -- --seed 7 --trace          one seed, with its full trace
  *     npm run simulate -- --documents --seeds 50    every run has documents
  *     npm run simulate -- --lifecycle --seeds 50    every run has backups, a restore, an upgrade
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
@@ -12,7 +12,7 @@
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
- *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
+ *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
  *
  * Exits with code 1 at the first violation, and prints it with its replay command and last events.
  * `--brief` leaves out those events, which cost a second run of the seed.
@@ -109,18 +109,18 @@ const numbers = [
 const totals = new Map<string, number>();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
-let toldMs = startedMs;
+let printedMs = startedMs;
 let played = 0;
 
-/** In the code of a node nobody listens to it: a bug, whichever it is. */
+/** An unhandled rejection in node code is always a bug. */
 process.on("unhandledRejection", (error) => {
-  console.log(`violation: a promise was rejected and nobody listened: ${String(error)}`);
+  console.log(`violation: a promise was rejected and not handled: ${String(error)}`);
   console.log(error);
   console.log(`again: npm run simulate -- --seed ${first + played} --seeds 1${wanted}`);
   process.exit(1);
 });
 
-// A seed alone is that one.
+// `--seed` without `--seeds` or `--minutes` runs only that seed.
 const alone =
   values.seed !== undefined && values.seeds === undefined && values.minutes === undefined;
 const last = alone ? first : first + count - 1;
@@ -133,12 +133,12 @@ for (let seed = first; seed <= last; seed++) {
   for (const name of numbers)
     if (counts[name] !== undefined) totals.set(name, (totals.get(name) ?? 0) + counts[name]);
   if (report.violation !== undefined) {
-    await tellViolation(report);
+    await printViolation(report);
     process.exitCode = 1;
     break;
   }
-  if (clock.monotonicMs() - toldMs < progressEveryMs) continue;
-  toldMs = clock.monotonicMs();
+  if (clock.monotonicMs() - printedMs < progressEveryMs) continue;
+  printedMs = clock.monotonicMs();
   console.log(`seed ${seed}: ${summary()}`);
 }
 console.log(summary());
@@ -157,8 +157,8 @@ function summary(): string {
   );
 }
 
-/** Plays the seed once more to have its text. */
-async function tellViolation({
+/** Prints a violation, and replays the seed to get its trace. */
+async function printViolation({
   seed,
   hash,
   violation,
@@ -187,7 +187,7 @@ async function tellViolation({
     },
   });
   if (again.hash !== hash)
-    console.log(`the seed has not played the same way twice: ${hash}, then ${again.hash}`);
+    console.log(`the seed is not deterministic: ${hash}, then ${again.hash}`);
   console.log(`\nwhat happened before, shortened:`);
   const end = Math.min(lines.length, healedAt + shortLinesMax / 3);
   for (const line of lines.slice(Math.max(0, end - shortLinesMax), end))

@@ -1,5 +1,5 @@
 /**
- * Proves that the simulator sees: plants each bug of simulator/mutants/ in a copy of the source and
+ * Checks that the simulator detects bugs: plants each bug of simulator/mutants/ in a copy of the source and
  * plays seeds until it is caught.
  *
  *     npm run mutants                        all of them, two at a time
@@ -70,7 +70,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   store: ["--store"],
 };
 
-/** Bugs that no seed reaches must fail a file of tests. The first prefix that fits counts. */
+/** Bugs that no seed reaches must fail a test file. The first matching prefix applies. */
 const testFiles = [
   ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres.test.ts"],

@@ -5,9 +5,9 @@
  *     the bug, in a line
  *     === src/raft/replica.ts
  *     --- find
- *     the lines that are there, exactly once in that file
+ *     the lines to replace, which occur exactly once in that file
  *     --- replace
- *     the lines that come in their place
+ *     the replacement
  *
  * Further `---` pairs of the same file and further files may follow. A patch whose lines are not
  * found, or found twice, is out of date and an error.
@@ -32,7 +32,7 @@ const fileMark = "=== ";
 const findMark = "--- find";
 const replaceMark = "--- replace";
 
-/** Throws an Error that names the patch and the line when it is not one. */
+/** Throws an Error that names the patch and line if the text is malformed. */
 export function parseMutant(name: string, text: string): Mutant {
   const lines = text.replace(/\n$/, "").split("\n");
   const title = must(lines[0]);
@@ -57,7 +57,7 @@ export function parseMutant(name: string, text: string): Mutant {
       part = find;
     } else if (line === replaceMark) {
       if (part === undefined || part !== find)
-        throw new Error(`${name}:${at + 1}: nothing to find stands before`);
+        throw new Error(`${name}:${at + 1}: no find block precedes this replace block`);
       part = [];
     } else if (part !== undefined) part.push(line);
     else if (line !== "") throw new Error(`${name}:${at + 1}: this line belongs to no part`);
@@ -77,7 +77,7 @@ export function applyMutant(mutant: Mutant, root: string): void {
     const found = source.split(find).length - 1;
     if (found !== 1) {
       throw new Error(
-        `${mutant.name}: what it replaces in ${file} is there ${found} times, not once; the patch must be brought up to date:\n${find}`,
+        `${mutant.name}: the text to replace occurs in ${file} ${found} times, not once; the patch must be brought up to date:\n${find}`,
       );
     }
     writeFileSync(

@@ -1,10 +1,10 @@
 /**
- * The names of the simulated disk. A directory has the names that the process sees and those that
- * are durable; between the two stand the changes that no sync of a directory has covered yet.
+ * The directory tree of the simulated disk. Each directory has the entries that the process sees
+ * and the entries that are durable. They differ by the changes that no directory sync has covered
+ * yet.
  *
- * After a power loss any of these changes may be missing, but of the changes to one name only the
- * last ones. A directory is written as it is at some moment, name by name. A rename is one change
- * of two names, never half done.
+ * A power loss may drop any of these changes, but for each name it drops only the most recent ones.
+ * A rename changes two names atomically.
  */
 import { posix } from "node:path";
 import { must } from "../src/base/assert.ts";
@@ -24,7 +24,7 @@ interface Place {
   readonly name: string;
 }
 
-/** A change of names that was not synced. */
+/** An unsynced directory change. */
 export interface NameChange {
   readonly kind: "create" | "makeDirectory" | "rename" | "unlink";
   readonly path: string;
@@ -117,8 +117,8 @@ export class NameTree {
   }
 
   /**
-   * Makes the names of a directory durable; of a rename into another directory only with that one's
-   * sync.
+   * Makes a directory's entries durable. A rename into another directory needs a sync of that
+   * directory.
    */
   syncDirectory(path: string): void {
     const directory = this.directory(path, "open");
@@ -152,7 +152,7 @@ export class NameTree {
     showDurable(this.root);
   }
 
-  /** Takes a name away for good, as damage does. */
+  /** Removes an entry permanently, as disk damage would. */
   loseName(path: string): void {
     const { directory, name } = this.#place(path, "unlink");
     directory.entries.delete(name);
@@ -173,7 +173,7 @@ export class NameTree {
     return found;
   }
 
-  /** The files that have a name, seen or durable, each once, in the order of the names. */
+  /** Every file with a visible or durable name, once each, sorted by name. */
   files(): DiskFile[] {
     const found = new Set<DiskFile>();
     const walk = (node: DiskNode): void => {

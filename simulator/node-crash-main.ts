@@ -2,7 +2,7 @@
  * Plays seeds of the power-loss simulation.
  *
  *     npm run simulate:crash -- --seed 7               one seed, with the hash of its trace
- *     npm run simulate:crash -- --seed 1 --seeds 2000  so many, from this one on
+ *     npm run simulate:crash -- --seed 1 --seeds 2000  2,000 seeds, starting at 1
  */
 import { parseArgs } from "node:util";
 import { SystemClock } from "../src/base/time/system-clock.ts";

@@ -1,7 +1,7 @@
 /**
- * Seeded power losses of a node under load, with small segments and many checkpoints. Its process
- * dies again and again at a drawn disk operation, also during recovery. After each start all is
- * compared (node-simulation.ts). One seed is one run, to the byte.
+ * Seeded power losses of a node under load, with small segments and many checkpoints. The process
+ * dies repeatedly at a random disk operation, including during recovery. After each start its state
+ * is compared with the model (node-simulation.ts). A seed reproduces its run exactly.
  */
 import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
@@ -14,12 +14,12 @@ import { Workload } from "./node-workload.ts";
 
 export interface CrashRun {
   readonly seed: number;
-  /** Starts of the node, those included that were cut off. */
+  /** Starts of the node, including interrupted ones. */
   readonly starts: number;
   readonly crashes: number;
   readonly operations: number;
   readonly checkpoints: number;
-  /** SHA-256 of everything that the disk was asked for and the clients were told. */
+  /** SHA-256 of all disk operations and client responses. */
   readonly trace: string;
 }
 
@@ -97,8 +97,8 @@ class Run {
   async play(): Promise<CrashRun> {
     const simulation = this.#simulation;
     const lives = 2 + randomBelow(this.#random, livesMax - 1);
-    for (let life = 0; life < lives; life++) await this.#life();
-    await this.#comeUp();
+    for (let life = 0; life < lives; life++) await this.#runProcess();
+    await this.#start();
     await this.#end();
     return {
       seed: simulation.options.seed,
@@ -110,11 +110,11 @@ class Run {
     };
   }
 
-  async #life(): Promise<void> {
+  async #runProcess(): Promise<void> {
     const random = this.#random;
     const { files } = this.#simulation;
     if (chance(random, 0.4)) {
-      // The power goes during the start, if it takes so long.
+      // Cut the power during startup, if startup takes that many operations.
       files.failAfter(randomBelow(random, 40));
       if (!(await this.#open())) {
         await this.#die();
@@ -122,7 +122,7 @@ class Run {
       }
       files.failAfter(Infinity);
     } else {
-      await this.#comeUp();
+      await this.#start();
     }
     if (chance(random, 0.3)) await this.#compareReplicas();
     if (chance(random, 0.85))
@@ -138,7 +138,7 @@ class Run {
     }
   }
 
-  /** Says whether the process still lives. */
+  /** Runs the load and returns whether the process is still alive. */
   async #work(steps: number): Promise<boolean> {
     const random = this.#random;
     const simulation = this.#simulation;
@@ -159,7 +159,7 @@ class Run {
     return true;
   }
 
-  /** Mostly no time at all, so that much is under way when the power goes. */
+  /** Usually lets little or no time pass, so that much is in flight when the power fails. */
   async #passTime(): Promise<void> {
     const random = this.#random;
     const { clock, wall } = this.#simulation;
@@ -201,14 +201,14 @@ class Run {
     return this.#simulation.open();
   }
 
-  async #comeUp(): Promise<void> {
+  async #start(): Promise<void> {
     this.#simulation.files.failAfter(Infinity);
     if (!(await this.#open())) throw new SimulationError("the node does not start");
   }
 
   /**
-   * Two copies of the disk, started apart, have the same digests. That they are right, `open`
-   * compares with the model.
+   * Two clones of the disk, started separately, must have the same digests. `open` checks them
+   * against the model.
    */
   async #compareReplicas(): Promise<void> {
     const found: string[] = [];
@@ -224,17 +224,20 @@ class Run {
       throw new SimulationError(`P5: a copy has the digests ${found[0]}, another ${found[1]}`);
   }
 
-  /** All that was asked for is answered, twice nothing; then checkpoints, and their bounds. */
+  /**
+   * Checks that every request is answered exactly once, then takes checkpoints and checks the disk
+   * usage bounds.
+   */
   async #end(): Promise<void> {
     const simulation = this.#simulation;
     await this.#work(20);
     simulation.files.clearFaults();
     if (simulation.fatal !== undefined) {
       await this.#die();
-      await this.#comeUp();
+      await this.#start();
     }
     await simulation.clock.advanceSettled(3_000);
-    // The node's own operations may be under way at any moment, but not for long.
+    // The node's internal operations may be in flight at any moment, but not for long.
     for (let i = 0; i < 100 && !simulation.quiet; i++) {
       await simulation.clock.advanceSettled(7);
       simulation.reconcile();
@@ -249,7 +252,7 @@ class Run {
       const { node } = simulation;
       await simulation.stop();
       const before = digestsOf(node);
-      await this.#comeUp();
+      await this.#start();
       if (simulation.recovered !== before)
         throw new SimulationError(
           `P5: the digests were ${before}; after a restart they are ${simulation.recovered}`,

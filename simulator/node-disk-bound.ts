@@ -18,11 +18,11 @@ import { SimulatedNetwork } from "./simulated-network.ts";
 
 export interface DiskBound {
   readonly overwrites: number;
-  /** Bytes of the records that live, as a run holds them. */
+  /** Size of the live records as stored in a run. */
   readonly liveBytes: number;
-  /** The most bytes that all files together had. */
+  /** The peak total size of all files. */
   readonly diskMaxBytes: number;
-  /** The most that they had above 3 × live bytes: the constant. */
+  /** The peak size in excess of 3 × live bytes, which is the bound's constant term. */
   readonly constantBytes: number;
   readonly checkpoints: number;
 }

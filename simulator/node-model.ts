@@ -1,7 +1,7 @@
 /**
- * One partition's state machines once more, in plain JavaScript: records, once and groups, without
- * tables, slabs, undo lists or checkpoints. It is fed the batches that are in the log; a node's
- * answers and state must match it.
+ * A reference model of one partition's state machines: records, request ids and groups, without
+ * tables, slabs, undo lists or checkpoints. It is fed the logged batches, and a node's responses
+ * and state must match it.
  */
 import { must, unreachable } from "../src/base/assert.ts";
 import { limits } from "../src/base/limits.ts";
@@ -34,7 +34,7 @@ export class PartitionModel {
   timestamp = 0;
   /** Position of the last entry fed. */
   position = 0;
-  /** Rows, those included that have expired and were not removed yet. */
+  /** All rows, including expired ones that have not been removed yet. */
   #records = new Map<string, ModelRecord>();
   #once = new Map<string, Remembered>();
   #levelRows = 0;
@@ -202,7 +202,7 @@ const abortCodes: Partial<Record<RecordStatus, "EXISTS" | "NOTFOUND" | "VERSIONC
   conflict: "VERSIONCONFLICT",
 };
 
-/** The condition that does not hold, if one does not. */
+/** The failure status if the operation's condition does not hold. */
 function refusal(
   operation: PlainSet | PlainDelete,
   existing: ModelRecord | undefined,
@@ -227,7 +227,7 @@ function versionSevenMs(id: string): number | undefined {
   return match === null ? undefined : Number.parseInt(must(match[1]) + must(match[2]), 16);
 }
 
-/** Equal for outcomes that say the same; texts for people left out. */
+/** Formats an outcome for comparison, omitting human-readable error texts. */
 export function textOfOutcome(outcome: Outcome): string {
   switch (outcome.kind) {
     case "record":
@@ -244,7 +244,7 @@ export function textOfOutcome(outcome: Outcome): string {
       return `integer ${outcome.value}`;
     case "done":
       return "done";
-    // Of queues and sessions, which this simulation does not play.
+    // Outcomes of queues and sessions, which this simulation does not exercise.
     case "queue":
     case "pushed":
     case "tasks":

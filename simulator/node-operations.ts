@@ -1,7 +1,7 @@
 /**
  * Operations as plain data, encoded for simulated clients and decoded from a node's batches. The
- * reading is written anew from the drawings in src/ (batch.ts, operation.ts, records.ts), so that a
- * mistake in the shipped code is not made here as well.
+ * decoder is written independently from the diagrams in src/ (batch.ts, operation.ts, records.ts),
+ * so that it does not share a bug with the production code.
  */
 import { assert, must, unreachable } from "../src/base/assert.ts";
 import { operationCodes } from "../src/machines/operation.ts";
@@ -65,7 +65,7 @@ export interface LoggedBatch {
   readonly operations: readonly LoggedOperation[];
 }
 
-/** Writes the operation as the surfaces do. */
+/** Encodes the operation as the public interfaces do. */
 export function encodeOperation(
   writer: OperationWriter,
   operation: PlainOperation,
@@ -115,8 +115,8 @@ function encodeRecordOperation(
 }
 
 /**
- * Reads a batch; `undefined` for an entry of the log engine itself, and for the one with which a
- * writer begins.
+ * Decodes a batch. Returns `undefined` for the log engine's own entries and for a writer's first
+ * entry.
  */
 export function decodeBatch(bytes: Buffer): LoggedBatch | undefined {
   if (bytes.length === 0) return undefined;

@@ -1,6 +1,6 @@
 /**
- * One node on a simulated disk, with clients that remember their answers, and a model. It lives,
- * dies as the test says, and is started again; then all is compared:
+ * One node on a simulated disk, with clients that remember their answers, and a model. The test
+ * crashes and restarts the node, which is then checked:
  *
  *     P1  answered writes are there, with their versions; answers equal the model's
  *     P3  a request id takes effect once; a repeat gets the first answer
@@ -50,9 +50,9 @@ interface Appended {
 /** The known facts of one partition. */
 interface PartitionView {
   readonly model: PartitionModel;
-  /** Given to the log and not fed to the model yet. */
+  /** Appended to the log but not yet fed to the model. */
   appended: Appended[];
-  /** Asked for in this life and in no batch yet. */
+  /** Submitted to the current process but not yet in a batch. */
   queue: Issued[];
 }
 
@@ -74,7 +74,7 @@ export class NodeSimulation {
   readonly random: Random;
   readonly trace = createHash("sha256");
   readonly #views: readonly PartitionView[];
-  /** The first answer to each request id of version 7. */
+  /** The first answer to each UUIDv7 request id. */
   readonly #firstAnswers: Map<string, string>;
   #process: ProcessClock | undefined;
   #node: Node | undefined;
@@ -129,7 +129,10 @@ export class NodeSimulation {
     return must(this.#process);
   }
 
-  /** Clones the world without its process, to continue in another way: `die` comes next. */
+  /**
+   * Clones the simulation without its process, to explore another continuation. Call `die` on the
+   * clone next.
+   */
   fork(seed = this.options.seed): NodeSimulation {
     this.#checkUnanswered();
     const views = this.#views.map(({ model, appended }) => ({
@@ -178,7 +181,7 @@ export class NodeSimulation {
     return true;
   }
 
-  /** Before the new node's first turn: takes its recovered state, and watches its appends. */
+  /** Checks the recovered state and starts watching appends, before the new node's first turn. */
   #adopt(node: Node): void {
     // Removing a crash's leftovers may fail silently, so a node can open on a dead disk.
     if (!this.files.alive) throw new Error("the power went while the node opened");
@@ -195,11 +198,11 @@ export class NodeSimulation {
     }
   }
 
-  /** Feeds the model the previous life's batches that reached the log. */
+  /** Feeds the model the previous process's batches that reached the log. */
   #compareLog(node: Node, partition: Partition, view: PartitionView): void {
     const { model } = view;
     const end = partition.position;
-    // A term begins with an entry, and so does a writer.
+    // Each term and each writer begins with one extra entry.
     if (end - 2 < model.position) {
       throw new SimulationError(
         `P1: partition ${partition.id} recovered entries up to ${end - 2}; those up to ${model.position} were acknowledged`,
@@ -218,7 +221,7 @@ export class NodeSimulation {
       const batch = decodeBatch(body);
       if (batch?.operations.some(({ operation }) => operation.kind !== "level") === true) {
         throw new SimulationError(
-          `entry ${model.position + 1} of partition ${partition.id} is none that was appended there`,
+          `entry ${model.position + 1} of partition ${partition.id} was never appended there`,
         );
       }
       // The log's own entry, or the level that a start sets: no later append has survived.
@@ -311,7 +314,7 @@ export class NodeSimulation {
     );
   }
 
-  /** P3, from outside: an id of version 7 always has the same outcome. */
+  /** P3 as a client sees it: a UUIDv7 id always has the same outcome. */
   #compareRepeat(requestId: string, outcome: Outcome): void {
     if (requestId[14] !== "7" || outcome.kind === "error") return;
     const text = outcome.kind === "group" ? statusesOf(outcome) : textOfOutcome(outcome);
@@ -325,7 +328,7 @@ export class NodeSimulation {
     }
   }
 
-  /** Compares everything, at a moment when nothing is under way. */
+  /** Compares everything. No operation may be in flight. */
   verify(): void {
     this.reconcile();
     for (const [id, view] of this.#views.entries()) {
@@ -340,7 +343,7 @@ export class NodeSimulation {
     return this.#recovered;
   }
 
-  /** Whether every operation of this life was answered. */
+  /** Whether every operation sent to the current process was answered. */
   get quiet(): boolean {
     return this.#views.every(({ appended, queue }) => appended.length === 0 && queue.length === 0);
   }
@@ -358,7 +361,7 @@ export class NodeSimulation {
     this.#process?.kill();
     if (how === "kill") this.files.kill();
     else this.files.crash(how);
-    // Its calls that are under way come back as errors, and nobody listens.
+    // Let its in-flight calls fail; their errors are ignored.
     await this.clock.advanceSettled(1_000);
     this.files.restart();
     this.#end();

@@ -3,7 +3,7 @@ import type { Node } from "../src/node/node.ts";
 import type { Partition } from "../src/partition/partition.ts";
 import type { ModelRecord, PartitionModel } from "./node-model.ts";
 
-/** The node is not as it must be. */
+/** The simulated node violated an expectation. */
 export class SimulationError extends Error {
   override readonly name = "SimulationError";
 }

@@ -14,7 +14,7 @@ export interface WorkloadOptions {
   readonly partitions: number;
   readonly keys: number;
   readonly valueMaxBytes: number;
-  /** Part of the operations that carry a request id. */
+  /** The fraction of operations that carry a request id. */
   readonly idProbability: number;
 }
 
@@ -24,15 +24,15 @@ interface Asked {
   readonly requestId: string;
 }
 
-/** So many request ids are remembered for repeats. */
+/** The number of request ids remembered for repeats. */
 const askedMaxCount = 60;
 
 export class Workload {
   readonly #random: Random;
   readonly #options: WorkloadOptions;
-  /** Asked for with a request id, the newest last. */
+  /** Operations sent with a request id, oldest first. */
   readonly #asked: Asked[] = [];
-  /** Nobody knows whether they were done: their clients will ask again. */
+  /** Operations with an unknown outcome, which their clients will retry. */
   #unknown: Asked[] = [];
   #issued: Issued[] = [];
   /** The version that a key was last seen with. */
@@ -69,7 +69,10 @@ export class Workload {
     this.#ask(simulation, { partition, operation, requestId: this.#requestId(simulation) });
   }
 
-  /** Reads the answers. Call it after a life ends, to repeat requests of unknown outcome. */
+  /**
+   * Collects the responses. Call it after a process ends, so that requests with unknown outcomes
+   * are retried.
+   */
   collect(lifeEnded: boolean): void {
     const open: Issued[] = [];
     for (const one of this.#issued) {
@@ -113,7 +116,7 @@ export class Workload {
       return { kind: "delete", key, version };
     }
     const conditions = ["none", "none", "none", "nx", "xx", "version"] as const;
-    // In a group a condition that does not hold ends all; so mostly without.
+    // A failed condition aborts the whole group, so groups rarely use conditions.
     const condition =
       inGroup && chance(random, 0.8)
         ? "none"
@@ -128,7 +131,7 @@ export class Workload {
     };
   }
 
-  /** The lower the number, the more often. Some keys have a tag behind the UUID. */
+  /** Draws a key, favouring low numbers. Some keys have a tag after the UUID. */
   #key(partition: number): string {
     const random = this.#random;
     const { keys } = this.#options;
@@ -154,7 +157,7 @@ export class Workload {
     const random = this.#random;
     if (chance(random, 0.2)) return `id-${random.u32().toString(36)}`;
     if (chance(random, 0.1)) return formatUuid(makeUuidV4(random));
-    // Clocks of clients are not right.
+    // Simulates client clock skew.
     const skew = chance(random, 0.1) ? randomBelow(random, 140_000) - 70_000 : 0;
     return formatUuid(makeUuidV7(simulation.wall.wallMs() + skew, random));
   }

@@ -9,7 +9,7 @@ export class ProcessClock implements Clock {
   readonly #time: Clock;
   readonly #wall: DriftingWall;
   #state: "running" | "paused" | "dead" = "running";
-  /** Tasks that came due during a pause, in order; those after them wait here too. */
+  /** Tasks that came due during a pause, in order. Later tasks queue behind them. */
   #held: (() => void)[] = [];
 
   constructor(time: Clock, options: { wallOffsetMs?: number } = {}) {
@@ -51,7 +51,7 @@ export class ProcessClock implements Clock {
     this.#wall.drift(ratio, this.#time.monotonicMs());
   }
 
-  /** As SIGSTOP: nothing runs until `resume`, time goes on. */
+  /** Like SIGSTOP: time passes, but nothing runs until `resume`. */
   pause(): void {
     if (this.#state === "running") this.#state = "paused";
   }
@@ -62,7 +62,7 @@ export class ProcessClock implements Clock {
     this.#time.soon(() => this.#runHeld());
   }
 
-  /** As SIGKILL: nothing of this process runs any more. */
+  /** Like SIGKILL: no task of this process runs again. */
   kill(): void {
     this.#state = "dead";
     this.#held = [];

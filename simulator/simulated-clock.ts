@@ -1,19 +1,18 @@
 /**
- * Virtual time. It stands still while code runs and moves only when a test moves it, so a run of
- * hours takes milliseconds and the same calls give the same order of tasks.
+ * Virtual time. It advances only when a test advances it, so hours of simulation take milliseconds
+ * and the same calls give the same task order.
  *
- * The order: `soon` tasks first in, first out; then timers by (due, creation), one at a time, each
- * followed by the `soon` tasks that it caused. Promises are settled by the event loop of the
- * machine, which this clock does not own. The methods that return promises let it turn once between
- * steps, and one turn runs all microtasks there are. So code under test that awaits only simulated
- * things runs alike each time.
+ * `soon` tasks run first, in FIFO order. Timers follow by due time and creation, each followed by
+ * the `soon` tasks that it caused. Promises are settled by the real event loop, which the async
+ * methods yield to once between steps to drain all microtasks. Code that awaits only simulated
+ * operations is therefore deterministic.
  */
 import { assert } from "../src/base/assert.ts";
 import type { Clock, Timer } from "../src/base/time/clock.ts";
 import { DriftingWall } from "./drifting-wall.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
-/** So many tasks without time moving on are an endless loop. */
+/** This many tasks at one instant indicate an endless loop. */
 const tasksPerInstantMax = 10_000_000;
 
 export interface SimulatedClockOptions {
@@ -26,7 +25,7 @@ export class SimulatedClock implements Clock {
   readonly #timers = new TimerQueue();
   #nowMs = 0;
   #soon: (() => void)[] = [];
-  /** Tasks of `#soon` before this have run. */
+  /** The index of the next task to run in `#soon`. */
   #soonRun = 0;
 
   constructor(options: SimulatedClockOptions = {}) {
@@ -49,7 +48,7 @@ export class SimulatedClock implements Clock {
     this.#soon.push(task);
   }
 
-  /** Timers that have not run, cancelled ones not counted. */
+  /** The number of pending timers, excluding cancelled ones. */
   get timerCount(): number {
     return this.#timers.size;
   }
@@ -105,13 +104,13 @@ export class SimulatedClock implements Clock {
     return this.#timers.size === 0;
   }
 
-  /** As `runReady`, and lets promises settle before, between and after. */
+  /** Like `runReady`, but lets promises settle before, between and after the tasks. */
   async settle(): Promise<void> {
-    await turnOfTheMachine();
-    while (this.runReady() > 0) await turnOfTheMachine();
+    await yieldToEventLoop();
+    while (this.runReady() > 0) await yieldToEventLoop();
   }
 
-  /** As `advance`, and lets promises settle after every instant. */
+  /** Like `advance`, but lets promises settle after every instant. */
   async advanceSettled(ms: number): Promise<void> {
     const end = this.#nowMs + ms;
     await this.settle();
@@ -119,7 +118,7 @@ export class SimulatedClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, end);
   }
 
-  /** As `runUntilIdle`, and lets promises settle after every instant. */
+  /** Like `runUntilIdle`, but lets promises settle after every instant. */
   async runUntilIdleSettled(options: { maxMs: number }): Promise<boolean> {
     const end = this.#nowMs + options.maxMs;
     await this.settle();
@@ -128,8 +127,8 @@ export class SimulatedClock implements Clock {
   }
 
   /**
-   * Runs until the promise settles and gives its outcome. Throws if it is still open when nothing
-   * is left to run, or after `maxMs` of virtual time (default one hour): it would never settle.
+   * Runs until the promise settles and returns its result. Throws if it is still pending when
+   * nothing is left to run, or after `maxMs` of virtual time (default one hour).
    */
   async drive<T>(promise: Promise<T>, options: { maxMs?: number } = {}): Promise<T> {
     const end = this.#nowMs + (options.maxMs ?? 3_600_000);
@@ -168,7 +167,10 @@ export class SimulatedClock implements Clock {
     return task;
   }
 
-  /** Says whether there was a timer up to `endMs`. A timer made late by `elapse` runs now. */
+  /**
+   * Advances to the next timer due by `endMs`, and returns whether there is one. A timer made late
+   * by `elapse` runs now.
+   */
   #moveToNextTimer(endMs: number): boolean {
     const due = this.#timers.nextDueMs();
     if (due === undefined || due > endMs) return false;
@@ -177,7 +179,7 @@ export class SimulatedClock implements Clock {
   }
 }
 
-function turnOfTheMachine(): Promise<void> {
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
   });

@@ -14,11 +14,13 @@ import { chance, randomBelow } from "../src/base/random.ts";
 import type { Random } from "../src/base/random.ts";
 import type { Lane } from "./lane.ts";
 
-/** Over it `drained` is told when all has gone. As Node's. */
+/**
+ * The high-water mark, as in Node.js. Once it is reached, `drained` fires when the buffer empties.
+ */
 const markBytes = 16_384;
 
 export interface ConnectionOptions {
-  /** The network's clock: the kernel goes on when the process is paused or dead. */
+  /** The network's clock, since the kernel keeps running while the process is paused or dead. */
   readonly kernelClock: Clock;
   /** The owner's clock: its events wait while it is paused and end with it. */
   readonly ownerClock: Clock & { readonly lagMs?: number };
@@ -29,7 +31,7 @@ export interface ConnectionOptions {
   readonly windowBytes: number;
   readonly splitProbability: number;
   readonly cutProbability: number;
-  /** Called once when this end is over. */
+  /** Called once when this end closes. */
   readonly onClosed: (end: SimulatedConnection) => void;
 }
 
@@ -39,7 +41,7 @@ export class SimulatedConnection implements Connection {
   #peer: SimulatedConnection | undefined;
   #events: ConnectionEvents | undefined;
   #state: "open" | "closed" | "vanished" = "open";
-  #closedTold = false;
+  #closedEmitted = false;
 
   #out: Uint8Array[] = [];
   #outBytes = 0;
@@ -52,11 +54,11 @@ export class SimulatedConnection implements Connection {
   #flushPlanned = false;
 
   #inbox: Uint8Array[] = [];
-  /** Told to the owner and not yet given back to the peer as credit. */
+  /** Bytes delivered to the owner but not yet credited to the peer. */
   #takenBytes = 0;
   #paused = false;
   #finReceived = false;
-  #endedTold = false;
+  #endedEmitted = false;
   #deliveryPlanned = false;
 
   constructor(options: ConnectionOptions) {
@@ -78,7 +80,7 @@ export class SimulatedConnection implements Connection {
   bind(events: ConnectionEvents): void {
     assert(this.#events === undefined, "a connection is bound once");
     this.#events = events;
-    if (this.#state === "closed") this.#tellClosed();
+    if (this.#state === "closed") this.#emitClosed();
     else this.#planDelivery();
   }
 
@@ -130,9 +132,9 @@ export class SimulatedConnection implements Connection {
     this.#close("closed");
   }
 
-  /** The owner died: as `destroy`, and nobody is told. */
+  /** Like `destroy` but without events, for an owner that has died. */
   abandon(): void {
-    this.#closedTold = true;
+    this.#closedEmitted = true;
     this.destroy();
   }
 
@@ -140,7 +142,7 @@ export class SimulatedConnection implements Connection {
    * The machine lost its power: the peer learns nothing, until it sends and the machine is back.
    */
   vanish(): void {
-    this.#closedTold = true;
+    this.#closedEmitted = true;
     if (this.#state === "open") this.#close("vanished");
   }
 
@@ -149,7 +151,7 @@ export class SimulatedConnection implements Connection {
     if (this.#state === "vanished") this.#state = "closed";
   }
 
-  /** The connection breaks: both ends are told, and data in flight is lost. */
+  /** Breaks the connection. Both ends are notified, and data in flight is lost. */
   cut(): void {
     this.#peer?.receiveReset();
     this.receiveReset();
@@ -161,7 +163,7 @@ export class SimulatedConnection implements Connection {
     this.#close("closed");
   }
 
-  /** Called by the peer's lane, as the next two. */
+  /** This method and the next two are called by the peer's lane. */
   receive(chunk: Uint8Array): void {
     if (this.#state === "closed") return this.#sendReset();
     if (this.#state === "vanished") return;
@@ -180,9 +182,7 @@ export class SimulatedConnection implements Connection {
     if (this.#state === "open") this.#fillKernel();
   }
 
-  /**
-   * A method, since the compiler takes a field for unchanged by the calls between two looks at it.
-   */
+  /** A method, because TypeScript would otherwise keep `#state` narrowed across calls. */
   #isOpen(): boolean {
     return this.#state === "open";
   }
@@ -203,7 +203,7 @@ export class SimulatedConnection implements Connection {
     if (this.#kernel.length > 0) this.#planFlush();
     if (this.#outBytes > 0 || !this.#overMark) return;
     this.#overMark = false;
-    this.#tell((events) => events.drained());
+    this.#emit((events) => events.drained());
   }
 
   #planFlush(): void {
@@ -218,7 +218,7 @@ export class SimulatedConnection implements Connection {
       this.#sendFin();
       this.#closeWhenBothEnded();
     };
-    // Bytes that were written behind a blocking call leave behind it.
+    // Bytes written after a blocking call are sent only once that call has finished.
     const { lagMs = 0 } = ownerClock;
     if (lagMs > 0) kernelClock.after(lagMs, flush);
     else kernelClock.soon(flush);
@@ -275,16 +275,13 @@ export class SimulatedConnection implements Connection {
       } else events?.data(chunk);
     }
     if (!this.#isOpen() || this.#inbox.length > 0 || this.#paused) return;
-    if (!this.#finReceived || this.#endedTold) return;
-    this.#endedTold = true;
+    if (!this.#finReceived || this.#endedEmitted) return;
+    this.#endedEmitted = true;
     this.#events?.ended();
     this.#closeWhenBothEnded();
   }
 
-  /**
-   * In large steps: a credit for each piece would cut the next ones into ever smaller pieces (RFC
-   * 9293, 3.8.6.2.2).
-   */
+  /** Returns credit in large steps, to avoid silly window syndrome (RFC 9293, 3.8.6.2.2). */
   #giveCredit(takenBytes: number): void {
     const { lane, windowBytes } = this.#options;
     this.#takenBytes += takenBytes;
@@ -295,7 +292,7 @@ export class SimulatedConnection implements Connection {
   }
 
   #closeWhenBothEnded(): void {
-    if (this.#finSent && this.#endedTold && this.#state === "open") this.#close("closed");
+    if (this.#finSent && this.#endedEmitted && this.#state === "open") this.#close("closed");
   }
 
   #close(state: "closed" | "vanished"): void {
@@ -304,20 +301,20 @@ export class SimulatedConnection implements Connection {
     this.#outBytes = 0;
     this.#kernel = [];
     this.#options.onClosed(this);
-    this.#tellClosed();
+    this.#emitClosed();
   }
 
-  #tellClosed(): void {
-    if (this.#closedTold || this.#events === undefined) return;
-    this.#closedTold = true;
+  #emitClosed(): void {
+    if (this.#closedEmitted || this.#events === undefined) return;
+    this.#closedEmitted = true;
     const events = this.#events;
     this.#options.ownerClock.soon(() => events.closed());
   }
 
-  /** Unless the connection is over by then. */
-  #tell(tell: (events: ConnectionEvents) => void): void {
+  /** Schedules an event, which is dropped if the connection closes first. */
+  #emit(emit: (events: ConnectionEvents) => void): void {
     this.#options.ownerClock.soon(() => {
-      if (this.#state === "open" && this.#events !== undefined) tell(this.#events);
+      if (this.#state === "open" && this.#events !== undefined) emit(this.#events);
     });
   }
 }

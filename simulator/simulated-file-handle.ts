@@ -1,6 +1,6 @@
 /**
- * An open file of the simulated disk. It also watches that its owner keeps the contract of
- * `FileHandle`.
+ * An open file of the simulated disk. It also asserts that its owner follows the `FileHandle`
+ * contract.
  */
 import { assert } from "../src/base/assert.ts";
 import { isOutOfSpace } from "../src/base/errors.ts";
@@ -13,9 +13,9 @@ import type { Operation } from "./disk-faults.ts";
 export interface DiskAccess {
   /** Throws when the process that opened the handle is dead. */
   mustBeAlive(): void;
-  /** Runs one operation under the disk's faults and power. */
+  /** Runs one operation, subject to injected faults and power loss. */
   run<T>(operation: Operation, effect: () => T): T;
-  /** Lets the time of an operation pass at once. */
+  /** Blocks for the operation's latency. */
   elapse(operation: Operation): void;
   /**
    * Runs `finish` when the time of an operation has passed; rejects if the process died meanwhile.
@@ -33,7 +33,7 @@ export class SimulatedFileHandle implements FileHandle {
   readonly #writable: boolean;
   #open = true;
   #reads = 0;
-  /** A write or sync is under way. */
+  /** Whether a write or sync is in progress. */
   #changing = false;
 
   constructor(file: DiskFile, writable: boolean, disk: DiskAccess) {
@@ -76,8 +76,7 @@ export class SimulatedFileHandle implements FileHandle {
   }
 
   /**
-   * A planted ENOSPC strikes in the middle, as it does where a disk fills up: the first half of the
-   * bytes has arrived.
+   * An injected ENOSPC leaves the first half of the bytes written, as on a real disk that fills up.
    */
   #write(operation: Operation, bytes: Uint8Array, position: number): void {
     let begun = false;

@@ -1,15 +1,15 @@
 /**
- * A disk in memory, as seen by one process. It tells written from synced data, and loses, tears and
- * damages it as disks do. It is the file system of the process and the remote control of the test:
+ * A disk in memory, as seen by one process. It distinguishes written from synced data, and loses,
+ * tears and damages data as disks do. It is the process's file system, and has controls for tests:
  *
- *     failAfter / onOperation      let the power go at a chosen write, sync or change of names
+ *     failAfter / onOperation      cut the power at a chosen write, sync or directory change
  *     crash / kill, then restart   end the process with or without power loss, start the next one
  *     clone                        the disk as it is now, to crash it in many ways
  *     fail, capacityBytes          errors of the operating system
  *     flipBit, overwrite, truncateFile, loseFile        damage to data at rest
  *
  * After a death the old process's calls fail until `restart`. After that they would write to its
- * successor's disk: let the old process end first, or go on with a clone.
+ * successor's disk: let the old process end first, or continue with a clone.
  */
 import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
@@ -29,7 +29,7 @@ import { SimulatedFileHandle } from "./simulated-file-handle.ts";
 import type { DiskAccess } from "./simulated-file-handle.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
 
-/** The clock of the process on the disk, whose calls that block take time. */
+/** The clock of the process that uses the disk. Blocking calls advance it. */
 export interface DiskClock extends Clock {
   elapse(ms: number): void;
 }
@@ -61,10 +61,13 @@ export class SimulatedFileSystem implements FileSystem {
   readonly #locks = new Map<string, symbol>();
   #tree: NameTree;
   #sequence: number;
-  /** `powerless`: the power went during an operation; `crash` or `kill` has yet to follow. */
+  /**
+   * `powerless`: the power failed during an operation, and `crash` or `kill` has not been called
+   * yet.
+   */
   #state: "alive" | "powerless" | "ended" = "alive";
-  /** Rises with each death, so that calls under way know that they are over. */
-  #life = 0;
+  /** Incremented on each death, so that in-flight calls can detect it. */
+  #incarnation = 0;
   #operations = 0;
   #allowed = Infinity;
 
@@ -86,8 +89,8 @@ export class SimulatedFileSystem implements FileSystem {
     const operation: Operation = { kind: mode === "create" ? "create" : "open", path };
     const file = this.#run(operation, () => {
       if (mode !== "create") return this.#tree.file(path, "open");
-      // A name needs room as well, and EEXIST is told first.
-      if (this.#tree.find(path) === undefined && this.#room() === 0) {
+      // Creating a file needs space too, but EEXIST takes precedence.
+      if (this.#tree.find(path) === undefined && this.#freeBytes() === 0) {
         throw new DiskError("ENOSPC", "open", path);
       }
       return this.#tree.createFile(posix.resolve("/", path));
@@ -151,7 +154,7 @@ export class SimulatedFileSystem implements FileSystem {
   freeBytesSync(path: string): number {
     this.#mustBeAlive("statfs");
     if (this.#tree.find(path) === undefined) throw new DiskError("ENOENT", "statfs", path);
-    return this.#room();
+    return this.#freeBytes();
   }
 
   totalBytesSync(path: string): number {
@@ -177,7 +180,7 @@ export class SimulatedFileSystem implements FileSystem {
     });
   }
 
-  // The remote control.
+  // Controls for tests.
 
   /** Operations so far that changed the disk or its durability. */
   get operations(): number {
@@ -190,9 +193,9 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   /**
-   * The next `operations` operations succeed; during the one after the power goes. If that is a
-   * write or a change of names, it is done and not synced, for `crash` to decide upon; if it is a
-   * sync, it makes nothing durable. Its call and every later one throws `PowerLossError`.
+   * Lets the next `operations` operations succeed, and cuts the power during the following one. A
+   * write or directory change is then applied but unsynced, for `crash` to decide; a sync makes
+   * nothing durable. That call and all later ones throw `PowerLossError`.
    */
   failAfter(operations: number): void {
     this.#allowed = operations;
@@ -217,8 +220,8 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   /**
-   * This disk as it is, unsynced writes included, before a living process without open files,
-   * locks, faults and hooks. Cheap: the contents are shared until one side writes.
+   * Copies the disk, including unsynced writes, for a live process with no open files, locks,
+   * faults or hooks. The contents are copy-on-write, so this is cheap.
    */
   clone(): SimulatedFileSystem {
     const disk = { tree: this.#tree.clone(), sequence: this.#sequence };
@@ -233,7 +236,7 @@ export class SimulatedFileSystem implements FileSystem {
     return sectors;
   }
 
-  /** The changes of names that a power loss would offer its chooser now, in order. */
+  /** The directory changes that a power loss would offer its chooser now, in order. */
   unsyncedNames(): { readonly kind: string; readonly path: string }[] {
     return this.#tree.changes.map(({ kind, path }) => ({ kind, path }));
   }
@@ -243,12 +246,12 @@ export class SimulatedFileSystem implements FileSystem {
     this.#faults.plant(fault);
   }
 
-  /** Takes back all that `fail` planted. */
+  /** Removes all faults injected by `fail`. */
   clearFaults(): void {
     this.#faults.clear();
   }
 
-  /** All bytes of a file as a process sees them; also of a dead one's disk. */
+  /** A file's bytes as a process sees them. Also works after the process has died. */
   contents(path: string): Uint8Array {
     const file = this.#tree.file(path, "open");
     const bytes = new Uint8Array(file.size);
@@ -256,7 +259,7 @@ export class SimulatedFileSystem implements FileSystem {
     return bytes;
   }
 
-  /** Paths of all files, sorted; also of a dead process's disk. */
+  /** The sorted paths of all files. Also works after the process has died. */
   paths(): string[] {
     const found: string[] = [];
     const walk = (path: string): void => {
@@ -269,26 +272,26 @@ export class SimulatedFileSystem implements FileSystem {
     return found.sort();
   }
 
-  /** Turns one bit over. `bit` is 0 (lowest) to 7. */
+  /** Flips one bit. `bit` is 0 (lowest) to 7. */
   flipBit(path: string, byteOffset: number, bit: number): void {
     const byte = new Uint8Array(1);
     const count = this.#tree.file(path, "open").read(byte, byteOffset);
-    assert(count === 1, `the bit to flip is behind the end of "${path}"`);
+    assert(count === 1, `the bit to flip is past the end of "${path}"`);
     byte[0] = (byte[0] ?? 0) ^ (1 << bit);
     this.overwrite(path, byteOffset, byte);
   }
 
-  /** Puts other bytes, durably, where some were, as a fault of the medium does. */
+  /** Durably overwrites bytes, as a media fault would. */
   overwrite(path: string, byteOffset: number, bytes: Uint8Array): void {
     this.#tree.file(path, "open").damage((content) => content.write(bytes, byteOffset));
   }
 
-  /** Cuts a file, durably. */
+  /** Durably truncates a file. */
   truncateFile(path: string, sizeBytes: number): void {
     this.#tree.file(path, "open").damage((content) => content.truncate(sizeBytes));
   }
 
-  /** A file that is there no more, without anybody having removed it. */
+  /** Makes a file disappear without an unlink, as disk damage would. */
   loseFile(path: string): void {
     this.#tree.file(path, "open");
     this.#tree.loseName(path);
@@ -300,10 +303,10 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   #access(): DiskAccess {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     return {
       mustBeAlive: () => {
-        if (life !== this.#life) throw new PowerLossError("a file that it had opened is used");
+        if (incarnation !== this.#incarnation) throw new PowerLossError("a file that it had opened is used");
         this.#mustBeAlive("a file is used");
       },
       run: <T>(operation: Operation, effect: () => T) => this.#run(operation, effect),
@@ -342,13 +345,13 @@ export class SimulatedFileSystem implements FileSystem {
   /** Writes as much as fits on the disk, then throws ENOSPC if that was not all. */
   #write(file: DiskFile, bytes: Uint8Array, position: number): void {
     const end = position + bytes.length;
-    const room = end <= file.size ? Infinity : this.#room();
+    const room = end <= file.size ? Infinity : this.#freeBytes();
     const length = Math.max(0, Math.min(bytes.length, file.size + room - position));
     file.write(bytes.subarray(0, length), position, ++this.#sequence);
     if (length < bytes.length) throw new DiskError("ENOSPC", "write", file.path);
   }
 
-  #room(): number {
+  #freeBytes(): number {
     const files = new Set(this.#tree.visibleFiles());
     for (const { file } of this.#handles) files.add(file);
     let sum = 0;
@@ -364,12 +367,12 @@ export class SimulatedFileSystem implements FileSystem {
 
   #later<T>(operation: Operation, finish: () => T): Promise<T> {
     this.#mustBeAlive(operation.kind);
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const latency = this.#options.latencyMs?.(operation) ?? 0;
     return new Promise((resolve, reject) => {
       const done = (): void => {
         try {
-          if (life !== this.#life) throw new PowerLossError(operation.kind);
+          if (incarnation !== this.#incarnation) throw new PowerLossError(operation.kind);
           this.#mustBeAlive(operation.kind);
           resolve(finish());
         } catch (error) {
@@ -387,7 +390,7 @@ export class SimulatedFileSystem implements FileSystem {
 
   #die(): void {
     this.#state = "ended";
-    this.#life++;
+    this.#incarnation++;
     this.#handles.clear();
     this.#locks.clear();
   }

@@ -17,7 +17,7 @@ import { SimulatedConnection } from "./simulated-connection.ts";
 export interface SimulatedNetworkOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** One way. Default 0.1 to 1. */
+  /** One-way latency. Default 0.1 to 1. */
   readonly latencyMs?: { readonly min: number; readonly max: number };
   /**
    * How often bytes that were sent together arrive apart, and bytes waiting at a receiver are not
@@ -32,7 +32,7 @@ export interface SimulatedNetworkOptions {
   readonly windowBytes?: number;
 }
 
-/** As Node's: `code` is ECONNREFUSED, ETIMEDOUT, ENOTFOUND, EADDRINUSE. */
+/** Like Node.js network errors: `code` is ECONNREFUSED, ETIMEDOUT, ENOTFOUND or EADDRINUSE. */
 export class NetworkError extends Error {
   override readonly name = "NetworkError";
   readonly code: string;
@@ -67,7 +67,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
     this.cutProbability = options.cutProbability ?? 0;
     this.connectTimeoutMs = options.connectTimeoutMs ?? 10_000;
     this.windowBytes = options.windowBytes ?? 65_536;
-    assert(this.splitProbability < 1, "a piece must become whole at last");
+    assert(this.splitProbability < 1, "splitProbability is below 1");
   }
 
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {
@@ -79,8 +79,8 @@ export class SimulatedNetwork implements Network, LaneWorld {
   }
 
   /**
-   * A host's running process, or a new one after its death. Its events are told through `clock`,
-   * which so can pause and end them; default is the network's.
+   * Returns a host's running process, or a new one if it has died. Its events run on `clock`, which
+   * can pause or cancel them and defaults to the network's clock.
    */
   host(name: string, clock?: Clock): SimulatedHost {
     const known = this.#hosts.get(name);
@@ -94,7 +94,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
     return host;
   }
 
-  /** Nothing passes between two hosts, in both directions. Connections live on and wait. */
+  /** Blocks both directions between two hosts. Connections stay open and their data waits. */
   partition(a: string, b: string): void {
     this.partitionOneWay(a, b);
     this.partitionOneWay(b, a);
@@ -102,13 +102,13 @@ export class SimulatedNetwork implements Network, LaneWorld {
 
   /** Nothing passes from one host to another; the other direction is as it was. */
   partitionOneWay(from: string, to: string): void {
-    this.#blocked.add(wayName(from, to));
+    this.#blocked.add(pathKey(from, to));
   }
 
   /** Ends the partition between two hosts, in both directions. Waiting data arrives. */
   heal(a: string, b: string): void {
-    this.#blocked.delete(wayName(a, b));
-    this.#blocked.delete(wayName(b, a));
+    this.#blocked.delete(pathKey(a, b));
+    this.#blocked.delete(pathKey(b, a));
     this.#retryWaiting();
   }
 
@@ -118,7 +118,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
     this.#retryWaiting();
   }
 
-  /** Breaks all connections between two hosts; both ends are told at once. */
+  /** Breaks all connections between two hosts, and notifies both ends immediately. */
   cut(a: string, b: string): void {
     const [host, other] = [this.#hosts.get(a), this.#hosts.get(b)];
     if (host === undefined || other === undefined) return;
@@ -135,7 +135,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
     return this.#refusing.has(name);
   }
 
-  /** The host that `name` means to `asking`. */
+  /** Resolves `name` as seen from the host `asking`. */
   resolve(name: string, asking: SimulatedHost): SimulatedHost | undefined {
     return ownNames.has(name) ? asking : this.#hosts.get(name);
   }
@@ -146,7 +146,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
   }
 
   isBlocked(from: string, to: string): boolean {
-    return this.#blocked.has(wayName(from, to));
+    return this.#blocked.has(pathKey(from, to));
   }
 
   waitForHeal(lane: Lane): void {
@@ -212,7 +212,7 @@ export class SimulatedHost implements Network {
         fail("ETIMEDOUT");
       });
       out.send(() => {
-        // The listener is found on arrival: the process may be another by now.
+        // Resolve the listener on arrival, since the process may have been replaced by then.
         const accepted = network.resolve(address.host, this)?.accept(address.port, this.name, back);
         if (accepted === "silent") return;
         if (accepted instanceof SimulatedConnection) SimulatedConnection.join(end, accepted);
@@ -227,8 +227,8 @@ export class SimulatedHost implements Network {
   }
 
   /**
-   * A connect arrives: the new connection's end here, a refusal, or no answer from a machine
-   * without power.
+   * Handles an incoming connect. Returns this end of the new connection, "refused", or "silent" if
+   * the machine is powered off.
    */
   accept(port: number, from: string, lane: Lane): SimulatedConnection | "refused" | "silent" {
     if (this.#state === "powerless") return "silent";
@@ -243,10 +243,7 @@ export class SimulatedHost implements Network {
     return [...this.#connections].filter(([, to]) => to === name).map(([end]) => end);
   }
 
-  /**
-   * The process dies and the machine lives: its kernel ends the connections, the process is told
-   * nothing more.
-   */
+  /** Kills the process. The kernel closes its connections, and the process gets no more events. */
   kill(): void {
     if (this.#state === "alive") this.#state = "killed";
     for (const end of this.#connections.keys()) end.abandon();
@@ -293,6 +290,6 @@ export class SimulatedHost implements Network {
   }
 }
 
-function wayName(from: string, to: string): string {
+function pathKey(from: string, to: string): string {
   return `${from} > ${to}`;
 }

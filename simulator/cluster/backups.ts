@@ -3,8 +3,8 @@
  *
  *     backup    each partition has the digest that the log had at its position, and that position
  *               is at least the highest that any node had applied when the backup began
- *     restore   a power loss leaves a whole target or a refused one; the restored node serves
- *               alone, nothing is leased, and no operation number of the old cluster comes again
+ *     restore   a power loss leaves a target that is complete or is rejected; the restored node serves
+ *               alone, nothing is leased, and no operation number of the old cluster is reused
  */
 import { must } from "../../src/base/assert.ts";
 import type { Environment } from "../../src/base/environment.ts";
@@ -24,7 +24,7 @@ import { Violation } from "./violation.ts";
 interface Taken {
   readonly host: number;
   readonly chunks: readonly Buffer[];
-  /** By partition: the highest position that was applied anywhere at its beginning. */
+  /** Per partition, the highest position applied on any node when the backup began. */
   readonly barriers: readonly number[];
 }
 
@@ -140,7 +140,7 @@ export class Backups {
     for (const { id, number, serves, stack } of node.partitions) {
       const old = this.#cluster.checks.applied(id).number;
       if (!serves || node.identity.membership !== undefined)
-        throw new Violation(id, "Restore: the node takes itself for a member of the old cluster");
+        throw new Violation(id, "Restore: the node still acts as a member of the old cluster");
       if (number <= old)
         throw new Violation(
           id,
@@ -167,7 +167,7 @@ export class Backups {
   }
 }
 
-/** A machine on a time line of its own, with an empty directory. */
+/** Creates a machine with its own clock and an empty directory. */
 function machine(random: Random) {
   const clock = new SimulatedClock();
   const files = new SimulatedFileSystem({ clock, directories: [directory] });

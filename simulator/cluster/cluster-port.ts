@@ -1,4 +1,4 @@
-/** A simulated cluster as its clients see it: the nodes, and their deaths. */
+/** A simulated cluster as its clients see it: its nodes and their crashes. */
 import type { SimulationError } from "../node-state.ts";
 import type { LogTimes } from "./checkers/log-times.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -6,29 +6,30 @@ import type { Node } from "../../src/node/node.ts";
 export interface ClusterPort {
   /** How many partitions there are; the same on every host. */
   readonly partitions: number;
-  /** Not every node has every replica, so requests for records take the way of the surfaces. */
+  /**
+   * Set if not every node has every replica, so record requests must be routed as the public
+   * interfaces route them.
+   */
   readonly forwards?: true;
   /** The numbers of the hosts in service, up or down. */
   readonly hosts: readonly number[];
   /** The node that runs on a host; `undefined` while the host is down or its node opens. */
   nodeOn(host: number): Node | undefined;
   /**
-   * Delivers input to a host. Like bytes in a socket's buffer, `task` waits until the process runs,
-   * and is lost with it. Without a process it runs at once.
+   * Delivers input to a host. Like bytes in a socket buffer, `task` waits until the process runs
+   * and is lost if it dies. If there is no process, the task runs immediately.
    */
   arrive(host: number, task: () => void): void;
   /**
-   * The process on a host has died: killed, out of power, or stopped by its own fatal error.
-   * Nothing that was asked of its node will be answered any more. `nodeOn` gives `undefined`
-   * already.
+   * Reports that a host's process died from a kill, a power loss or a fatal error. Its pending
+   * requests will never be answered, and `nodeOn` already returns `undefined`.
    */
   onHostDown(listener: (host: number) => void): void;
-  /**
-   * The process on a host may be taken for dead although it lives: its clients may lose their
-   * leases.
-   */
+  /** Reports that a live process may be considered dead, so its clients may lose their leases. */
   onHostSuspected?(listener: (host: number) => void): void;
-  /** The process on a host stops in order, so the deliveries that it gives back do not count. */
+  /**
+   * Reports that a process is stopping gracefully, so the deliveries it returns are not counted.
+   */
   onHostStopping?(listener: (host: number) => void): void;
   /** Facts that only the simulator knows, where available. */
   readonly oracle?: Oracle;
@@ -36,11 +37,11 @@ export interface ClusterPort {
 
 export interface Oracle {
   /**
-   * Up to here entries of a partition are known to be committed, by any of its replicas: a read
-   * that is asked for now must see them.
+   * The highest index known to be committed on any replica of a partition. A read requested now
+   * must see it.
    */
   committed(partition: number): number;
-  /** Log time by the numbers of operations. */
+  /** Log time by operation number. */
   readonly times: LogTimes;
   violate(error: SimulationError): void;
 }

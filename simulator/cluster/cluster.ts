@@ -27,7 +27,7 @@ import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 import { Upgrades } from "./upgrades.ts";
 
-/** How long it is between two looks whether something is violated in a promise's continuation. */
+/** The interval between checks for violations reported from promise callbacks. */
 const stepMs = 50;
 const messageNames: ReadonlyMap<number, string> = new Map(
   Object.entries(messageTypes).map(([name, type]) => [type, name]),
@@ -46,25 +46,25 @@ export class Cluster implements ClusterPort, HostWorld {
   readonly network: Paths;
   readonly streams: StreamNetwork;
   readonly joined: JoinedNodes;
-  /** Of a run that begins at feature level 1. */
+  /** Set if the run begins at feature level 1. */
   readonly upgrades: Upgrades | undefined;
   /** Wiped hosts return under their old names, and so replace their old members. */
   readonly keepsNames: boolean;
   readonly checks: Checks;
   readonly nemesis: Nemesis;
-  /** Processes that ended; checkpoints that went from one host to another. */
+  /** Counts of ended processes and of checkpoints transferred between hosts. */
   deaths = 0;
   checkpointsInstalled = 0;
-  /** Of Raft. */
+  /** Number of Raft messages sent. */
   messages = 0;
-  /** Of a run that has documents. */
+  /** Set if the run has documents. */
   readonly documents: DocumentRun | undefined;
   readonly #duplicates: LateDuplicates | undefined;
   #violation: SimulationError | undefined;
   #healing = false;
   readonly #downListeners: ((host: number) => void)[] = [];
   readonly #suspicionListeners: ((host: number) => void)[] = [];
-  /** Hosts that have sent something, and are looked at before it arrives. */
+  /** Hosts that have sent a message and are checked before it arrives. */
   readonly #senders = new Set<Host>();
 
   constructor(parts: {
@@ -161,7 +161,7 @@ export class Cluster implements ClusterPort, HostWorld {
     }
   }
 
-  /** No more faults: all machines run, and the network is as it should be. */
+  /** Ends all faults, restarts stopped machines and restores the network. */
   heal(): void {
     this.trace.say("fault", -1, "all is healed");
     this.#healing = true;
@@ -206,7 +206,7 @@ export class Cluster implements ClusterPort, HostWorld {
       if (damage !== undefined && !host.doubtful)
         this.violate(
           new SimulationError(
-            `P7: host ${host.number} retires its copy of partition ${copy.partition}, which nothing has damaged: ${damage}`,
+            `P7: host ${host.number} retired its undamaged replica of partition ${copy.partition}: ${damage}`,
           ),
         );
       if (damage !== undefined) {
@@ -257,12 +257,12 @@ export class Cluster implements ClusterPort, HostWorld {
     });
   }
 
-  /** Keeps the first violation for {@link pass} to throw, since foreign code is running here. */
+  /** Saves the first violation for {@link pass} to throw, since the caller may be product code. */
   violate(error: SimulationError): void {
     this.#violation ??= error;
   }
 
-  /** For places where an exception would reach foreign code. */
+  /** Runs a check where an exception would otherwise propagate into product code. */
   #guard(look: () => void): void {
     try {
       look();

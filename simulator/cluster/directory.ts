@@ -11,7 +11,7 @@ export interface PlacedReplica {
   readonly host: number;
   /** `lost`: its disk is gone or damaged. `removed`: its node is no longer a member. */
   state: "alive" | "lost" | "removed";
-  /** Its disk may be damaged, and nobody has looked since. */
+  /** Its disk may be damaged, and no node has opened it since. */
   doubtful: boolean;
 }
 
@@ -27,7 +27,7 @@ export class Directory {
     for (const partition of this.partitions) this.add({ partition, replica: 1, host: 0 });
   }
 
-  /** All replicas that there ever were of a partition, oldest first. */
+  /** Every replica that a partition has ever had, oldest first. */
   copies(partition: number): readonly PlacedReplica[] {
     return must(this.#copies[partition]);
   }
@@ -36,7 +36,7 @@ export class Directory {
     return this.#copies[partition]?.find((copy) => copy.replica === replica);
   }
 
-  /** The replica that a host is to have, if any. */
+  /** The live replica assigned to a host, if any. */
   on(partition: number, host: number): PlacedReplica | undefined {
     return this.copies(partition).find((copy) => copy.host === host && copy.state === "alive");
   }

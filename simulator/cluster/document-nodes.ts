@@ -16,8 +16,8 @@ export class DocumentNodes {
   }
 
   /**
-   * Asks the documents on a host that is up, once its process runs; nobody answers if that ends
-   * before.
+   * Calls the document service of a running host once its process is scheduled. Never settles if
+   * the process ends first.
    */
   ask<T>(
     host: number,

@@ -40,7 +40,7 @@ export class DocumentRun {
   readonly #shape: DocumentShape;
   readonly #nodes: DocumentNodes;
 
-  /** The cluster has its hosts and its network. */
+  /** The cluster's hosts and network must already exist. */
   constructor(cluster: DocumentWorld, { shape, random }: DocumentDraw) {
     const { time, trace, machines, network } = cluster;
     this.#cluster = cluster;
@@ -83,7 +83,7 @@ export class DocumentRun {
     this.watch.start();
   }
 
-  /** All is healed. */
+  /** Called once all faults are healed. */
   calm(): void {
     this.workload.stop();
     this.net.calm();
@@ -127,13 +127,13 @@ export class DocumentRun {
         finalsHold: this.watch.births(name) === 0,
         isLost: (host, disk) => this.#nodes.disk(host) !== disk,
       });
-      for (const { host } of ends) await this.#look(host, name);
+      for (const { host } of ends) await this.#recheckFinals(host, name);
     }
   }
 
   /**
-   * A checkpoint begins between two patches of one journal entry, and the node is killed after it.
-   * Chance seldom arranges that, and then peers hide the loss. Throws Violation.
+   * Starts a checkpoint between two patches of one journal entry, then kills the node. Random runs
+   * rarely hit this case, and peers hide the loss when they do. Throws Violation.
    */
   async drill(): Promise<void> {
     const host = must(this.#cluster.machines[0]);
@@ -168,7 +168,7 @@ export class DocumentRun {
   }
 
   /** Checks from the beginning that old final transactions are unchanged. */
-  async #look(host: number, name: string): Promise<void> {
+  async #recheckFinals(host: number, name: string): Promise<void> {
     this.watch.hostDown(host);
     const state = { over: false };
     const look = this.watch.look(host, name).finally(() => {
@@ -180,7 +180,7 @@ export class DocumentRun {
   }
 }
 
-/** Lets promises settle, while no turn of the node passes. */
+/** Lets promises settle without running a turn of the node. */
 async function withinTurn(): Promise<void> {
   for (let step = 0; step < 50; step++) await Promise.resolve();
 }

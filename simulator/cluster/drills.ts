@@ -1,7 +1,7 @@
 /**
- * The last phase of a seed: the cluster's promises in fair weather. A short absence
- * costs no checkpoint and no lease, and a closed connection gives its task back. A killed leader is
- * followed within a second, while the writes of a connection keep their order.
+ * The last phase of a seed checks the guarantees of a healthy cluster. A short absence causes no
+ * checkpoint transfer or lease loss, and a closed connection returns its task. A killed leader is
+ * replaced within a second, and a connection's writes stay in order.
  */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -12,8 +12,8 @@ import { Liveness } from "./checkers/liveness.ts";
 import { submitProbe } from "./workloads/probe.ts";
 import { Violation } from "./violation.ts";
 
-const lookEveryMs = 20;
-/** Long enough for a look of the leader to find the node silent. */
+const pollEveryMs = 20;
+/** Long enough for one of the leader's checks to find the node silent. */
 const pauseMs = 2_200;
 
 export class Drills {
@@ -24,7 +24,10 @@ export class Drills {
     this.#cluster = cluster;
   }
 
-  /** Until no lead is handed over any more: no disk has stalled lately, and one node leads all. */
+  /**
+   * Waits until leadership is stable: no disk has stalled recently, and one node leads all
+   * partitions.
+   */
   async settle(): Promise<void> {
     const { directory, machines, swarm } = this.#cluster;
     const { slowDisk, strandLeader } = swarm.faultEveryMs;
@@ -56,7 +59,9 @@ export class Drills {
     if (this.#cluster.joined.voters > 1) await this.#failover(leader, follower);
   }
 
-  /** Among other faults damage is seldom allowed, since it needs all other replicas whole. */
+  /**
+   * Damage requires all other replicas to be intact, so it rarely happens among the random faults.
+   */
   async #damage(follower: Host, strike: () => boolean): Promise<void> {
     await this.settle();
     if (!strike()) return;
@@ -117,7 +122,7 @@ export class Drills {
       if (sent === count / 2) leader.die("kill");
     }
     await this.#until(
-      "writes go on after the leader's death",
+      "writes resume after the leader's death",
       1_000,
       () => answers.length === count,
     );
@@ -133,9 +138,9 @@ export class Drills {
   }
 
   async #until(what: string, maxMs: number, holds: () => unknown): Promise<void> {
-    for (let waitedMs = 0; !holds(); waitedMs += lookEveryMs) {
-      if (waitedMs >= maxMs) throw new Violation(-1, `after ${maxMs} ms it is not so that ${what}`);
-      await this.#cluster.pass(lookEveryMs);
+    for (let waitedMs = 0; !holds(); waitedMs += pollEveryMs) {
+      if (waitedMs >= maxMs) throw new Violation(-1, `after ${maxMs} ms this is still false: ${what}`);
+      await this.#cluster.pass(pollEveryMs);
     }
   }
 }

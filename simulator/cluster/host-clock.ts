@@ -12,14 +12,14 @@ export class HostClock implements Clock {
   readonly #onTask: () => void;
   /** The delay before a task that is to run soon, as if others ran before it. */
   readonly #turnMs: number;
-  /** Until then a call of this process blocks. */
+  /** The time until which this process is blocked in a call. */
   #busyUntilMs = 0;
   #waiting: (() => void)[] = [];
   /** The latest wall time that the process was shown, as of {@link #shownAtMs}. */
   #shownMs = -Infinity;
   #shownAtMs = 0;
 
-  /** `onTask` is told after each task of the process. */
+  /** `onTask` is called after each task of the process. */
   constructor(time: Clock, options: { wallOffsetMs: number; onTask: () => void; turnMs?: number }) {
     this.#time = time;
     this.#process = new ProcessClock(time, options);
@@ -43,9 +43,7 @@ export class HostClock implements Clock {
     return this.#time.monotonicMs() + this.lagMs;
   }
 
-  /**
-   * How far the process is ahead of the time of the world: it will go on when that much has passed.
-   */
+  /** How far the process is ahead of simulated time. It resumes once that much time has passed. */
   get lagMs(): number {
     return Math.max(0, this.#busyUntilMs - this.#time.monotonicMs());
   }
@@ -71,7 +69,7 @@ export class HostClock implements Clock {
     else this.#process.soon(() => this.#run(task));
   }
 
-  /** A call of this process blocks for so long. */
+  /** Blocks this process for `ms`. */
   elapse(ms: number): void {
     this.#busyUntilMs = this.monotonicMs() + ms;
   }
@@ -92,7 +90,7 @@ export class HostClock implements Clock {
     this.#process.resume();
   }
 
-  /** Nothing of this process runs any more. */
+  /** Cancels all current and future tasks of this process. */
   kill(): void {
     this.#process.kill();
     this.#waiting = [];
@@ -116,7 +114,7 @@ export class HostClock implements Clock {
         this.#process.after(lagMs, () => this.#runWaiting());
         return;
       }
-      // Stays in line while it runs, so that nothing overtakes the tasks behind it.
+      // The task stays queued while it runs, so that new tasks cannot overtake the waiting ones.
       const task = this.#waiting[0];
       if (task === undefined) return;
       task();

@@ -1,9 +1,12 @@
-/** The lives of hosts: each process is a new life, and a dead life's answers do not count. */
+/**
+ * Numbers the incarnations ("lives") of each host's process. Responses from a dead incarnation are
+ * ignored.
+ */
 import type { ClusterPort } from "./cluster-port.ts";
 
 export class HostLives {
   readonly #lives = new Map<number, number>();
-  /** Life → moment of its end. */
+  /** The moment at which each incarnation ended. */
   readonly #ended = new Map<number, number>();
   readonly #stopped = new Set<number>();
   #next = 1;
@@ -22,12 +25,12 @@ export class HostLives {
     });
   }
 
-  /** The moment at which a life ended, or could be taken for ended; Infinity if it has not. */
+  /** The moment at which an incarnation ended or could be considered dead; otherwise Infinity. */
   endOf(life: number): number {
     return this.#ended.get(life) ?? Infinity;
   }
 
-  /** Whether a life has begun an orderly stop. */
+  /** Whether an incarnation has begun a graceful stop. */
   hasStopped(life: number): boolean {
     return this.#stopped.has(life);
   }

@@ -1,6 +1,6 @@
 /**
- * One machine of a simulated cluster: a lasting disk, and a process that runs the shipped node.
- * Each death is reported to the cluster, which decides when the next process begins.
+ * One machine of a simulated cluster: a persistent disk, and a process that runs the production
+ * node. Each crash is reported to the cluster, which decides when to restart the process.
  */
 import { AssertionError, assert, must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
@@ -30,7 +30,7 @@ import { UnreliableSender } from "./network/unreliable-sender.ts";
 export const dataDirectory = "/srv/data";
 export const diskBytes = 2 ** 40;
 
-/** How a process ends: the machine goes on, or loses its power and with it the unsynced writes. */
+/** How a process ends. A power loss also discards unsynced writes. */
 export type Death = "kill" | "power loss";
 
 /** The cluster, as a host needs it. */
@@ -47,40 +47,40 @@ export interface HostWorld {
   /** A task of the process has run. */
   ranTask(host: Host): void;
   opened(host: Host): void;
-  /** The process ends now; its state can be seen for the last time. */
+  /** Called just before the process ends, while its state can still be inspected. */
   dies(host: Host, how: Death): void;
   died(host: Host): void;
-  /** It has an empty disk now. */
+  /** The host's disk was replaced with an empty one. */
   diskReplaced(host: Host): void;
-  /** A message of a replica leaves. */
+  /** A replica is sending a message. */
   sent(host: Host, partition: number, message: Message): void;
-  /** Something is as it must never be. */
+  /** Reports a violated invariant. */
   violate(error: SimulationError): void;
 }
 
 export class Host {
   readonly number: number;
-  /** Disks that it has had. */
+  /** Number of disks this host has had. */
   disks = 0;
   files: SimulatedFileSystem;
-  /** A disk that is slow for a while: so many times. */
+  /** The factor by which disk latency is temporarily multiplied. */
   slowness = 1;
-  /** The next sync of the log takes so long; 0 = its usual time. */
+  /** Duration of the next log sync; 0 means the usual latency. */
   stallMs = 0;
-  /** Times that something on its disk was damaged. */
+  /** Number of times its disk was corrupted. */
   rots = 0;
-  /** How many of them preceded the process's start, and so were found if they matter. */
+  /** The value of `rots` when the process started. Recovery has found those that matter. */
   rotsAtStart = 0;
   /** Its disk was damaged since the node opened: any replica may be retired, even a newer one. */
   doubtful = false;
-  /** The disk of this process was made to fail: it may stop for that. */
+  /** A disk fault was injected into this process, so it is allowed to stop itself. */
   troubled = false;
   readonly #world: HostWorld;
   #state: "down" | "opening" | "up" = "down";
-  #life = 0;
+  #incarnation = 0;
   #clock: HostClock | undefined;
-  /** By so much the clock of the machine was set, over all its processes. */
-  #setMs = 0;
+  /** The total adjustment of the machine's wall clock, kept across restarts. */
+  #wallAdjustmentMs = 0;
   #node: Node | undefined;
   #sockets: SimulatedHost | undefined;
   readonly #pathNumbers = new Map<string, number>();
@@ -105,7 +105,7 @@ export class Host {
     return this.#clock;
   }
 
-  /** The replica of a partition that is here, once it has started. */
+  /** This host's replica of a partition, once it has started. */
   group(partition: number): RaftGroup | undefined {
     const group = this.node?.groups[partition];
     return group?.started === true ? group : undefined;
@@ -113,7 +113,7 @@ export class Host {
 
   /** Moves the machine's wall clock forward or back; the change survives restarts. */
   setClock(ms: number): void {
-    this.#setMs += ms;
+    this.#wallAdjustmentMs += ms;
     this.#clock?.jumpWall(ms);
   }
 
@@ -122,14 +122,14 @@ export class Host {
     assert(this.#state === "down", "a host runs one process at a time");
     const { time, random, streams, trace, swarm } = this.#world;
     const { wallOffsetMaxMs } = swarm;
-    const life = ++this.#life;
+    const incarnation = ++this.#incarnation;
     this.#state = "opening";
     this.troubled = this.files.capacityBytes < diskBytes;
     this.rotsAtStart = this.rots;
     if (!this.files.alive) this.files.restart();
     const clock = new HostClock(time, {
-      wallOffsetMs: this.#setMs + randomBelow(random, 2 * wallOffsetMaxMs + 1) - wallOffsetMaxMs,
-      onTask: () => this.#ranTask(life),
+      wallOffsetMs: this.#wallAdjustmentMs + randomBelow(random, 2 * wallOffsetMaxMs + 1) - wallOffsetMaxMs,
+      onTask: () => this.#ranTask(incarnation),
       turnMs: swarm.turnMs,
     });
     this.#clock = clock;
@@ -148,18 +148,22 @@ export class Host {
       partitions: swarm.partitions,
       name: `h${this.number}.${this.#world.keepsNames ? 1 : this.disks}`,
       walSegmentBytes: swarm.segmentBytes,
-      // More than the nemesis leaves free, so at times only operations that make room are served.
+      // More than the nemesis leaves free, so at times only operations that free space are
+      // accepted.
       diskReserveBytes: 2 ** 25,
       kinds: swarm.kinds,
       maxLevel: this.#world.upgrades?.maxLevelOf(this),
-      ...this.#amongOthers(sockets),
+      ...this.#clusterOptions(sockets),
     }).then(
-      (node) => this.#opened(life, node),
-      (error: unknown) => this.#failedToOpen(life, error),
+      (node) => this.#opened(incarnation, node),
+      (error: unknown) => this.#failedToOpen(incarnation, error),
     );
   }
 
-  /** Ends the process without warning. Even without one, a power loss takes unsynced writes. */
+  /**
+   * Ends the process without warning. A power loss discards unsynced writes even if no process is
+   * running.
+   */
   die(how: Death): void {
     const { random, trace } = this.#world;
     if (this.#state === "down") {
@@ -173,7 +177,7 @@ export class Host {
     if (how === "kill") this.#sockets?.kill();
     else this.#sockets?.powerOff();
     this.#state = "down";
-    this.#life++;
+    this.#incarnation++;
     this.#node = undefined;
     this.#clock = undefined;
     this.files.clearFaults();
@@ -181,7 +185,7 @@ export class Host {
     this.#world.died(this);
   }
 
-  /** All that was done to the machine is undone. */
+  /** Removes all faults injected into this machine. */
   heal(): void {
     this.files.clearFaults();
     this.files.failAfter(Infinity);
@@ -204,7 +208,7 @@ export class Host {
     else this.#clock.soon(task);
   }
 
-  #amongOthers(network: SimulatedHost): Partial<NodeOptions> {
+  #clusterOptions(network: SimulatedHost): Partial<NodeOptions> {
     const { replicationFactor, deadAfterMs, hosts } = this.#world.swarm;
     const advertised = addressOf(this.number);
     const port: OwnPort = { advertised, listen: (accept) => network.listen(advertised, accept) };
@@ -217,7 +221,9 @@ export class Host {
     return { cluster: { ...cluster, join: isNew ? others.map(addressOf) : [] } };
   }
 
-  /** The node's links begin. The world sees Raft's messages as they leave, before any fault. */
+  /**
+   * Starts the node's links. The simulator sees each Raft message as it is sent, before any fault.
+   */
   #listen({ peers }: Node, sockets: SimulatedHost): void {
     const shipped = { send: peers.send.bind(peers), flush: () => peers.flush() };
     const sender = this.#world.swarm.network === "datagrams" ? this.#unreliable(shipped) : shipped;
@@ -241,22 +247,22 @@ export class Host {
     });
   }
 
-  #opened(life: number, node: Node): void {
-    if (life !== this.#life) return;
+  #opened(incarnation: number, node: Node): void {
+    if (incarnation !== this.#incarnation) return;
     if (!this.files.alive) {
-      this.#ranTask(life);
+      this.#ranTask(incarnation);
       return;
     }
     this.#node = node;
     this.#state = "up";
     this.#listen(node, must(this.#sockets));
-    node.onFatal((error) => this.#stoppedItself(life, error));
+    node.onFatal((error) => this.#stoppedItself(incarnation, error));
     this.#world.trace.say("host", -1, `h${this.number} open`);
     this.#world.opened(this);
   }
 
-  #failedToOpen(life: number, error: unknown): void {
-    if (life !== this.#life) return;
+  #failedToOpen(incarnation: number, error: unknown): void {
+    if (incarnation !== this.#incarnation) return;
     if (!this.files.alive) {
       this.die("power loss");
       return;
@@ -267,19 +273,19 @@ export class Host {
       this.replaceDisk();
       return;
     }
-    this.#mustBeTroubled(error, "does not open");
+    this.#requireDiskFault(error, "does not open");
     this.die("kill");
   }
 
-  #stoppedItself(life: number, error: Error): void {
-    if (life !== this.#life) return;
+  #stoppedItself(incarnation: number, error: Error): void {
+    if (incarnation !== this.#incarnation) return;
     this.#world.trace.say("host", -1, `h${this.number} stops itself: ${errorText(error)}`);
-    if (this.files.alive) this.#mustBeTroubled(error, "stopped itself");
+    if (this.files.alive) this.#requireDiskFault(error, "stopped itself");
     this.die(this.files.alive ? "kill" : "power loss");
   }
 
-  /** A node may end by itself when its disk fails, and for no other cause. */
-  #mustBeTroubled(error: unknown, what: string): void {
+  /** A node may stop itself only because its disk failed. */
+  #requireDiskFault(error: unknown, what: string): void {
     const code = systemErrorCode(error);
     const ofDisk = code === "EIO" || code === "ENOSPC" || error instanceof TrubaError;
     if (this.troubled && ofDisk && !(error instanceof AssertionError)) return;
@@ -287,7 +293,7 @@ export class Host {
     this.#world.violate(new SimulationError(text, { cause: error }));
   }
 
-  /** Whether the disk may have been damaged: then its replicas are lost. */
+  /** Marks possibly damaged replicas as lost, and returns whether there were any. */
   #giveUpDoubtful(): boolean {
     const { directory, swarm } = this.#world;
     let doubtful = false;
@@ -300,8 +306,8 @@ export class Host {
     return doubtful;
   }
 
-  #ranTask(life: number): void {
-    if (life !== this.#life) return;
+  #ranTask(incarnation: number): void {
+    if (incarnation !== this.#incarnation) return;
     if (!this.files.alive) {
       this.die("power loss");
       return;
@@ -312,7 +318,7 @@ export class Host {
   #newDisk(): SimulatedFileSystem {
     const { time } = this.#world;
     this.disks++;
-    // The clock of whichever process runs now.
+    // Delegates to the clock of the current process.
     const clock: DiskClock = {
       wallMs: () => time.wallMs(),
       monotonicMs: () => (this.#clock ?? time).monotonicMs(),

@@ -1,7 +1,8 @@
 /**
- * The shipped cluster runs itself: nodes join at random moments, and the keeper chooses the voters.
- * The simulator mirrors the roster into its directory, checks it, and breaks connections. As an
- * operator it changes the replication factor and transfers leadership for no reason.
+ * The production cluster code manages itself: nodes join at random moments, and the reconciler
+ * chooses the voters. The simulator mirrors the roster into its directory, checks it, and breaks
+ * connections. It also acts as an operator who randomly changes the replication factor and
+ * transfers leadership.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
@@ -47,7 +48,7 @@ export class JoinedNodes {
     this.#streams = streams;
   }
 
-  /** Voters of a partition when nothing is left to do. */
+  /** The number of voters per partition once membership has settled. */
   get voters(): number {
     const wanted = this.#roster === undefined ? 1 : votersWanted(this.#roster);
     return Math.min(wanted, (this.#world.machines.length - 1) | 1);
@@ -62,7 +63,7 @@ export class JoinedNodes {
     if (weather.loss > 0) this.#every(cutEveryMs, () => this.#cut());
     if (changeEveryMs === 0) return;
     this.#every(2 * changeEveryMs, () => this.#transferLeadership());
-    // A disk must not be lost while the voters become fewer.
+    // A disk must not be lost while the number of voters shrinks.
     if (faultEveryMs.rot === undefined && faultEveryMs.wipe === undefined)
       this.#every(changeEveryMs, () => this.#changeFactor());
   }
@@ -76,7 +77,7 @@ export class JoinedNodes {
     this.#watchSilence(node);
   }
 
-  /** The node may have changed. Throws Violation. */
+  /** Checks a node after it may have changed. Throws Violation. */
   look(host: Host, node: Node): void {
     const { membership } = node.identity;
     if (membership === undefined) return;
@@ -85,30 +86,33 @@ export class JoinedNodes {
       host.group(0)?.raft.isAlone === true &&
       node.partitions[0]?.ledTerm
     )
-      throw new Violation(0, `P7: h${host.number} is the only voter, and would retire its copy`);
+      throw new Violation(0, `P7: h${host.number} is the only voter, and would retire its replica`);
     for (const partition of this.#world.directory.partitions)
       this.#noteConfiguration(partition, host.group(partition));
     if (membership.roster.version > (this.#roster?.version ?? 0)) this.#mirror(membership.roster);
   }
 
   /**
-   * Whether a host may lose its disk within Raft's promises. All replicas must be whole, not only
-   * the voters: the keeper may give a vote to any learner at any time.
+   * Whether a host can lose its disk without breaking Raft's assumptions. All replicas must be
+   * intact, not only the voters, because the reconciler may promote any learner at any time.
    */
   mayLose(host: Host): boolean {
     const { machines, directory } = this.#world;
     if (host.node?.identity.membership?.isReplaceable !== true) return false;
-    const isWhole = (each: Host, partition: number): boolean =>
+    const isIntact = (each: Host, partition: number): boolean =>
       !each.doubtful &&
       directory.on(partition, each.number) !== undefined &&
       each.group(partition)?.raft.configuration.voters.length === this.voters;
     return directory.partitions.every(
-      (id) => machines.every((each) => isWhole(each, id)) && this.#bearsLoss(id, host),
+      (id) => machines.every((each) => isIntact(each, id)) && this.#toleratesLoss(id, host),
     );
   }
 
-  /** No change of members is pending, and a voter leaves at least two other voters, all whole. */
-  #bearsLoss(partition: number, host: Host): boolean {
+  /**
+   * True if no membership change is pending and, if the host votes, at least two other intact
+   * voters remain.
+   */
+  #toleratesLoss(partition: number, host: Host): boolean {
     const { machines, directory } = this.#world;
     const raft = this.#world.leader(partition)?.raft;
     if (raft === undefined || !raft.hasCommittedInTerm || raft.isChanging) return false;
@@ -160,14 +164,14 @@ export class JoinedNodes {
       for (const [partition, replica] of replicas.entries()) {
         if (directory.copy(partition, replica) !== undefined) continue;
         if (disk === host.disks && directory.on(partition, host.number) !== undefined)
-          throw new Violation(partition, `h${host.number} gets r${replica} beside a sound copy`);
+          throw new Violation(partition, `h${host.number} gets r${replica} although it has an intact replica`);
         const state = disk === host.disks ? "alive" : "lost";
         directory.add({ partition, replica, host: host.number, state, doubtful: host.doubtful });
       }
     }
   }
 
-  /** Measures by the clock, where the shipped code counts looks. */
+  /** Measures silence by the clock, whereas the production code counts ticks. */
   #watchSilence({ peers }: Node): void {
     const { time, swarm } = this.#world;
     const heard = peers.heard.bind(peers);
@@ -177,7 +181,7 @@ export class JoinedNodes {
       if (isHeard) sinceMs.delete(other);
       else if (!sinceMs.has(other)) sinceMs.set(other, time.monotonicMs());
       const silentMs = time.monotonicMs() - (sinceMs.get(other) ?? Infinity);
-      // The first look stands for the second before it.
+      // The first tick accounts for the second before it.
       if (silentMs + 1_100 >= swarm.deadAfterMs)
         this.#world.suspected(must(this.#places.get(other)).host.number);
       return isHeard;

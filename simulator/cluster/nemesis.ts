@@ -1,7 +1,7 @@
 /**
- * The faults of a run, each at its own random times. None of them may make a promise void: disks
- * are lost or damaged only where the other voters are whole (`JoinedNodes.mayLose`); everything
- * else a cluster must bear in any number.
+ * Injects a run's faults, each kind at its own random times. No fault may void a guarantee: a disk
+ * is lost or damaged only while the other voters are intact (`JoinedNodes.mayLose`). The cluster
+ * must tolerate any number of the other faults.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
@@ -29,7 +29,7 @@ export interface NemesisWorld {
   readonly swarm: Swarm;
   readonly hosts: readonly Host[];
   readonly network: Paths;
-  /** Whether a disk may go without breaking Raft's promises. */
+  /** Whether the host can lose its disk without breaking Raft's assumptions. */
   mayLose(host: Host): boolean;
   /** Marks the replicas on a host: their disk is gone, or may be damaged. */
   loseReplicas(host: Host): void;
@@ -42,7 +42,7 @@ export class Nemesis {
   readonly #world: NemesisWorld;
   readonly #faults: Readonly<Record<FaultName, () => boolean>>;
   #stopped = false;
-  /** The next joint configuration loses its leader. */
+  /** Set to silence the leader of the next joint configuration. */
   #awaitsJoint = false;
 
   constructor(world: NemesisWorld) {
@@ -82,7 +82,7 @@ export class Nemesis {
     this.#stopped = true;
   }
 
-  /** The node of a host may have changed. */
+  /** Called after a host's node may have changed. */
   look(host: Host): void {
     if (!this.#awaitsJoint || this.#stopped) return;
     const { hosts, swarm } = this.#world;
@@ -91,7 +91,7 @@ export class Nemesis {
       if (raft?.role !== roles.follower || raft.configuration.outgoing.length === 0) continue;
       const leader = hosts.find((each) => each.group(partition)?.replica === raft.leader);
       if (leader === undefined) continue;
-      // A joint configuration lasts one round trip, so a fault at a random time seldom meets it.
+      // A joint configuration lasts one round trip, so a randomly timed fault rarely hits it.
       this.#awaitsJoint = false;
       this.#silence(leader);
       this.#say(`h${leader.number} is not heard, in a joint configuration`);
@@ -113,7 +113,7 @@ export class Nemesis {
     return true;
   }
 
-  /** Ends a lasting fault later, unless all was healed before. */
+  /** Schedules the end of an ongoing fault, unless everything is healed first. */
   #later(meanMs: number, end: () => void): void {
     const { time, random } = this.#world;
     time.after(drawInterval(random, meanMs), () => {
@@ -137,7 +137,7 @@ export class Nemesis {
     return this.#say(`partition: h${[...side].join(" h")} | rest${oneWay ? ", one way" : ""}`);
   }
 
-  /** Nothing that the host sends arrives for a while. It still hears the others. */
+  /** Temporarily blocks the host's outgoing messages. It still receives from the others. */
   #silence({ number }: Host): void {
     const { hosts, network, time } = this.#world;
     for (const other of hosts) if (other.number !== number) network.block(number, other.number);
@@ -147,8 +147,8 @@ export class Nemesis {
   }
 
   /**
-   * A leader's disk stalls while nobody hears it. Its successor then replaces entries whose writes
-   * are still in flight.
+   * Stalls a leader's disk while its outgoing messages are blocked. Its successor then replaces
+   * entries whose writes are still in flight.
    */
   #strandLeader(): boolean {
     const { hosts, random, swarm } = this.#world;
@@ -172,7 +172,7 @@ export class Nemesis {
     return this.#say(`h${host.number} leads partition ${id} unheard, on a stalled disk`);
   }
 
-  /** One host alone, each by a coin, or a minority. */
+  /** Draws one side of a network partition: a single host, a random subset, or a minority. */
   #drawSide(): Set<number> {
     const { hosts, random } = this.#world;
     const style = randomBelow(random, 3);
@@ -210,10 +210,9 @@ export class Nemesis {
   }
 
   /**
-   * A machine has slept, or its clock was hours ahead and is set right; or so it is with all
-   * machines, as when a host of virtual ones is paused. Whether a machine slept or its clock was
-   * set forward makes no difference to its process: in both cases the wall clock jumps and
-   * monotonic time does not.
+   * Moves the wall clock of one machine or of all by hours, as after a suspend, a clock correction
+   * or a paused hypervisor. A process cannot tell these apart: the wall clock jumps and monotonic
+   * time does not.
    */
   #setClock(): boolean {
     const { random, hosts } = this.#world;
@@ -241,7 +240,7 @@ export class Nemesis {
     return true;
   }
 
-  /** The power goes at a write, sync or change of names soon. */
+  /** Schedules a power loss at an upcoming write, sync or directory change. */
   #powerLossAtWrite(): boolean {
     const host = this.#anyRunning();
     if (host === undefined) return false;
@@ -250,7 +249,7 @@ export class Nemesis {
     return this.#say(`power loss: h${host.number}, ${operations} disk operations from now`);
   }
 
-  /** All at once, so that only the disks remember anything. */
+  /** Crashes all hosts together, so that only on-disk state survives. */
   #restartAll(): boolean {
     const { hosts, random } = this.#world;
     const how = chance(random, 0.5) ? "kill" : "power loss";
@@ -297,7 +296,7 @@ export class Nemesis {
     return this.#say(`${on} error ${code} at ${path.source} on h${host.number}`);
   }
 
-  /** The host returns with an empty disk, unless the cluster cannot do without its data. */
+  /** Restarts the host with an empty disk, unless the cluster needs its data. */
   wipe(host: Host): boolean {
     if (!this.#world.mayLose(host)) return false;
     this.#say(`h${host.number} loses its disk`);
@@ -308,15 +307,15 @@ export class Nemesis {
   }
 
   /**
-   * Flips bits in old data of the host, unless the cluster cannot do without it. The process ends
-   * soon after, and its successor must notice.
+   * Flips bits in the host's older data, unless the cluster needs it. The process is killed soon
+   * after, and the next one must detect the damage.
    */
   rot(host: Host | undefined): boolean {
     const { random } = this.#world;
     if (host === undefined || !this.#world.mayLose(host)) return false;
-    const path = this.#rotting(host);
+    const path = this.#pickFileToCorrupt(host);
     if (path === undefined) return false;
-    const { from, to } = rottingRange(host, path);
+    const { from, to } = corruptibleRange(host, path);
     if (to <= from) return false;
     this.#world.doubtReplicas(host);
     host.troubled = true;
@@ -327,7 +326,7 @@ export class Nemesis {
     return this.#say(`rot on h${host.number}: ${flips} bits in ${path}`);
   }
 
-  #rotting(host: Host): string | undefined {
+  #pickFileToCorrupt(host: Host): string | undefined {
     const paths = host.files.paths().filter((path) => path.startsWith(dataDirectory));
     const segments = paths.filter((path) => isSegment.test(path));
     const runs = paths.filter((path) => path.endsWith(".run"));
@@ -358,14 +357,15 @@ export class Nemesis {
 const isSegment = /\/wal\/[0-9a-f]{16}\.wal$/;
 
 /**
- * Of the newest segment of the log its first half, as far as it is written: at the end of the log
- * damage and a torn write look alike. Not a header: a log without any readable one is refused, and
- * is for an operator. (A segment that is recycled has old bytes behind its end.)
+ * The byte range that may be corrupted. In the newest log segment, this is the first half of the
+ * written part, because damage at the end looks like a torn write. Headers are excluded, because a
+ * log without a readable header needs an operator. (A recycled segment has stale bytes after its
+ * end.)
  */
-function rottingRange(host: Host, path: string): { from: number; to: number } {
+function corruptibleRange(host: Host, path: string): { from: number; to: number } {
   const { length } = host.files.contents(path);
   if (!isSegment.test(path)) return { from: 0, to: length };
-  // On a copy of the disk: looking is no operation of the node.
+  // Read a clone of the disk, so that this does not count as the node's I/O.
   const nodeId = host.node?.identity.nodeId ?? 0;
   const { segments, position } = readLog(
     host.files.clone(),

@@ -24,7 +24,7 @@ import { Workload } from "./workloads/workload.ts";
 export interface SeedReport {
   readonly seed: number;
   readonly swarm: Swarm;
-  /** Of everything that happened, in order. */
+  /** A hash of all events, in order. */
   readonly hash: string;
   readonly events: number;
   readonly virtualMs: number;
@@ -35,7 +35,7 @@ export interface SeedReport {
   readonly configurations: number;
   readonly reads: number;
   readonly writes: number;
-  /** Of documents. */
+  /** Acknowledged document patches. */
   readonly patches: number;
   /** Complete backups; upgrades that were finished. */
   readonly backups: number;
@@ -48,15 +48,15 @@ export interface SeedReport {
 }
 
 export interface RunOptions {
-  /** Is given the text of everything that happens. */
+  /** Receives every trace line. */
   readonly onLine?: ((line: TraceLine) => void) | undefined;
-  /** Changes the seed's draw. */
+  /** Modifies the configuration drawn from the seed. */
   readonly adjust?: ((swarm: Swarm) => Swarm) | undefined;
-  /** The nodes deliver to a handler, in the place of all other load. */
+  /** Replaces all other load with deliveries to a handler. */
   readonly handlers?: boolean | undefined;
-  /** Poison jobs, throttling, outages and orderly restarts, in the place of all other load. */
+  /** Replaces all other load with poison jobs, throttling, outages and graceful restarts. */
   readonly attempts?: boolean | undefined;
-  /** In the place of the network that the seed draws. */
+  /** Overrides the network type drawn from the seed. */
   readonly network?: Swarm["network"] | undefined;
   /** Forces backups and a rolling upgrade into the run. Default: every fourth seed. */
   readonly lifecycle?: boolean | undefined;
@@ -76,7 +76,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));
 }
 
-/** A load that takes the place of all others. */
+/** The workload that replaces all others, if the options select one. */
 function ownLoadOf({ handlers, attempts }: RunOptions) {
   if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload };
   return handlers === true ? { swarmOf: handlerSwarm, Load: HandlerWorkload } : undefined;
@@ -101,7 +101,7 @@ async function runSwarm(
       : options.adjustDocuments(documentsDrawn, swarm);
   const documents = shape === undefined ? undefined : { shape, random: documentRandom };
   if (shape !== undefined) trace.say("fault", -1, `documents: ${JSON.stringify(shape)}`);
-  // A generator of its own, so that the seed's other draws stay the same.
+  // A separate generator, so that the seed's other draws stay the same.
   const operator = new SeededRandom(seed ^ 0xbac);
   const hasLifecycle = options.lifecycle === true || (seed % 4 === 0 && own === undefined);
   const upgrade = hasLifecycle ? operator : undefined;
@@ -149,7 +149,7 @@ async function runSwarm(
   };
 }
 
-/** Returns how many keys were not decided. */
+/** Returns the number of keys whose linearizability was undecided. */
 async function play(cluster: Cluster, workload: Workload, backups?: Backups): Promise<number> {
   cluster.start();
   workload.start();
@@ -168,7 +168,7 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   return undecided;
 }
 
-/** A failed assertion of the shipped code is a violation too. */
+/** A failed assertion in production code also counts as a violation. */
 export function describe(error: unknown): { readonly text: string; readonly partition: number } {
   if (error instanceof Violation) return { text: error.message, partition: error.partition };
   if (!(error instanceof Error)) return { text: String(error), partition: -1 };

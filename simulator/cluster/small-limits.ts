@@ -1,7 +1,7 @@
 /**
- * Limits so small that runs come to them: windows fill, outcomes are forgotten, entries leave
- * memory, runs are merged, work is done in slices. In some runs, some of them; each with a value at
- * which a cluster can still do all that its clients want.
+ * Limits small enough for a run to reach: windows fill, outcomes are forgotten, entries are
+ * evicted, runs are merged and work is sliced. Some runs use a random subset. Each value still lets
+ * the cluster serve all its clients.
  */
 import { chance } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -37,7 +37,7 @@ export function drawLimits(random: Random): DrawnLimits {
   return drawn;
 }
 
-/** Runs with these limits instead of the shipped ones. One run at a time. */
+/** Calls `run` with these limits in place of the production ones. Not reentrant. */
 export async function withLimits<T>(drawn: DrawnLimits, run: () => Promise<T>): Promise<T> {
   const current: Limits = limits;
   const shipped = { ...current };

@@ -1,6 +1,7 @@
 /**
- * A seed's draw: the shape of the cluster, and which faults there are and how often. Each run has
- * some faults only, since one fault may hide another (Groce et al., Swarm Testing, 2012).
+ * The configuration drawn from a seed: the cluster's shape, and the kinds and rates of faults. Each
+ * run enables only some faults, since one fault may hide another (Groce et al., Swarm Testing,
+ * 2012).
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -36,8 +37,8 @@ export type FaultName = (typeof faultNames)[number];
 
 export interface Swarm {
   /**
-   * The shipped links run over TCP in both. With `datagrams` the weather also drops, duplicates and
-   * reorders Raft's messages.
+   * Both modes run the production links over TCP. `datagrams` also drops, duplicates and reorders
+   * Raft messages.
    */
   readonly network: "datagrams" | "streams";
   readonly deadAfterMs: number;
@@ -45,14 +46,14 @@ export interface Swarm {
   readonly keepsNames: boolean;
   readonly hosts: number;
   readonly partitions: number;
-  /** At the start. */
+  /** The initial value. */
   readonly replicationFactor: number;
   /** Small segments fill soon, and bound the clients' requests: see {@link recordLimits}. */
   readonly segmentBytes: number;
   readonly weather: Weather;
   /** The delay of a process's `soon` tasks, so that other work interleaves; 0 = none. */
   readonly turnMs: number;
-  /** They replace the shipped limits. */
+  /** Overrides of the production limits. */
   readonly limits: DrawnLimits;
   /** Mean time of a synchronous disk call; 0 = nothing takes time. */
   readonly diskMs: number;
@@ -60,18 +61,18 @@ export interface Swarm {
   readonly faultEveryMs: Readonly<Partial<Record<FaultName, number>>>;
   /** Mean time between needless changes of the replication factor or the leader; 0 = none. */
   readonly changeEveryMs: number;
-  /** Mean time of a process that is down. */
+  /** Mean downtime of a crashed process. */
   readonly downMs: number;
   readonly wallOffsetMaxMs: number;
-  /** How long faults happen. */
+  /** Duration of the fault injection phase. */
   readonly safetyMs: number;
-  /** The kinds of sessions, alike on all nodes. */
+  /** The session kinds, identical on all nodes. */
   readonly kinds: readonly KindSettings[];
 }
 
 /**
- * How often a run has the fault at all, and between two of them: milliseconds, drawn evenly on a
- * logarithmic scale.
+ * For each fault: the fraction of runs that enable it, and the range in ms from which its mean
+ * interval is drawn log-uniformly.
  */
 const ranges: Readonly<
   Record<FaultName, { readonly share: number; readonly every: readonly [number, number] }>
@@ -105,7 +106,7 @@ export function drawSwarm(random: Random, sizes: Random, network?: Swarm["networ
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
   const swarm = {
     hosts,
-    // Every host holds every partition, and a second of the run costs by the number of replicas.
+    // Every host holds every partition, and the cost of a run grows with the number of replicas.
     partitions: Math.min(pick(random, [1, 1, 2, 3]), Math.floor(replicasMaxCount / hosts)),
     replicationFactor,
     segmentBytes: pick(random, [32_768, 262_144, 4_194_304]),
@@ -158,8 +159,8 @@ function drawFaults(
 }
 
 /**
- * So that the batch which gathers while the disk is slow fits half a segment, however many clients
- * there are.
+ * Limits request sizes so that the batch built up during a slow disk fits in half a segment, with
+ * any number of clients.
  */
 export function recordLimits(segmentBytes: number): Partial<RecordShape> {
   if (segmentBytes > 1_048_576) return {};
@@ -168,7 +169,7 @@ export function recordLimits(segmentBytes: number): Partial<RecordShape> {
     : { valueMaxBytes: 50, burstMaxCount: 2, groupMaxCount: 2 };
 }
 
-/** Exponentially distributed: the time to the next of events that come at random. */
+/** Draws an exponentially distributed interval, as between Poisson events. */
 export function drawInterval(random: Random, meanMs: number): number {
   return Math.max(1, -Math.log((random.u32() + 1) / 0x1_0000_0001) * meanMs);
 }

@@ -10,16 +10,16 @@ export type Topic = (typeof topics)[number];
 
 export interface TraceLine {
   readonly topic: Topic;
-  /** -1: of no partition. */
+  /** -1 if the line concerns no particular partition. */
   readonly partition: number;
   readonly text: string;
 }
 
-/** Two lanes of FNV-1a over 32-bit words: to compare runs, not to withstand anybody. */
+/** Two lanes of FNV-1a over 32-bit words. Good enough to compare runs; not cryptographic. */
 const firstPrime = 0x01000193;
 const secondPrime = 0x85ebca6b;
 
-/** Usual are some thousands. */
+/** A normal run has a few thousand. */
 const eventsPerSecondMaxCount = 300_000;
 
 export class Trace {
@@ -33,7 +33,7 @@ export class Trace {
   #second = 0x9747b28c;
   #events = 0;
 
-  /** The second of virtual time in which events are counted, and how many came in it. */
+  /** The current second of virtual time, and the number of events in it. */
   #countedSecond = 0;
   #countedEvents = 0;
 
@@ -54,8 +54,8 @@ export class Trace {
   }
 
   /**
-   * Throws SimulationError, once, when there are more than anybody needs: something asks itself
-   * again and again, and the run would never end.
+   * Counts an event. Throws SimulationError once if the rate indicates a livelock, which would keep
+   * the run from ending.
    */
   #count(): void {
     this.#events++;
@@ -70,7 +70,10 @@ export class Trace {
       );
   }
 
-  /** An event as numbers. If {@link verbose}, `tell` with its text follows. */
+  /**
+   * Hashes an event given as numbers. If {@link verbose}, the caller then passes its text to
+   * `tell`.
+   */
   mix(topic: Topic, a: number, b: number, c: number, d: number): void {
     this.#count();
     this.#word(topics.indexOf(topic));
@@ -81,7 +84,7 @@ export class Trace {
     this.#float(d);
   }
 
-  /** The text of an event that was mixed in already. */
+  /** Prints the text of an event that was already hashed. */
   tell(topic: Topic, partition: number, text: string): void {
     if (this.#sink === undefined) return;
     const time = this.#nowMs().toFixed(3).padStart(10);
@@ -89,7 +92,7 @@ export class Trace {
     this.#sink({ topic, partition, text: `${time} ${where} ${topic.padEnd(7)} ${text}` });
   }
 
-  /** An event as text. */
+  /** Hashes and prints an event given as text. */
   say(topic: Topic, partition: number, text: string): void {
     this.#count();
     this.#word(topics.indexOf(topic));

@@ -48,7 +48,10 @@ export class Upgrades {
     return this.#raisedAt.size > 0;
   }
 
-  /** The version that the host starts now. A replaced disk gets the new one. */
+  /**
+   * The highest feature level of the version that the host starts. A host with a replaced disk gets
+   * the new version.
+   */
   maxLevelOf(host: Host): number {
     return this.#upgraded.has(host.number) || host.disks > 1 ? maxLevel : firstLevel;
   }
@@ -67,7 +70,7 @@ export class Upgrades {
     this.#isOver = true;
   }
 
-  /** The node may have changed. Throws Violation. */
+  /** Checks a node after it may have changed. Throws Violation. */
   look(host: Host, node: Node): void {
     for (const { id, level, position } of node.partitions) {
       const at = `Levels: partition ${id} on h${host.number} is at level ${level}`;

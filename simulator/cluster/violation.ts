@@ -1,6 +1,6 @@
 import { SimulationError } from "../node-state.ts";
 
-/** A promise is broken; says of which partition, if it is one's. */
+/** A broken guarantee, with the partition that it concerns, if any. */
 export class Violation extends SimulationError {
   readonly partition: number;
 

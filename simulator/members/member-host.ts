@@ -23,7 +23,7 @@ export interface HostWorld {
   readonly random: Random;
   readonly trace: Trace;
   readonly network: SimulatedNetwork;
-  /** The node has opened, and is about to meet the others. */
+  /** The node has opened and is about to connect to its peers. */
   opened(host: MemberHost, node: Node, environment: Environment): void;
   stops(host: MemberHost): void;
   ended(host: MemberHost, how: Ending): void;
@@ -55,7 +55,9 @@ export class MemberHost {
   refusal: string | undefined;
   /** The last process stopped because its node was removed. */
   wasRemoved = false;
-  /** The last process stopped in order, and did not warn that it keeps document changes. */
+  /**
+   * The last process stopped gracefully, without warning of document changes that only it holds.
+   */
   hasHandedOver = false;
   /** The warnings of all its processes. */
   readonly warnings: string[] = [];
@@ -87,7 +89,7 @@ export class MemberHost {
     return this.#process?.clock;
   }
 
-  /** As `/health/ready` answers. */
+  /** Same as `/health/ready`. */
   get isReady(): boolean {
     const { node } = this;
     return node !== undefined && unready(node) === undefined;
@@ -105,7 +107,7 @@ export class MemberHost {
     this.#serve(process).catch((error: unknown) => this.#exit(process, error));
   }
 
-  /** As SIGTERM. */
+  /** Stops the process as SIGTERM would. */
   stop(): void {
     const process = this.#process;
     if (process?.node === undefined) this.end("kill");
@@ -135,7 +137,7 @@ export class MemberHost {
     this.#process = undefined;
     if (how === "kill") this.files.kill();
     else this.files.crash(new SeededRandom(random.u32()));
-    // Calls of the old process that are under way must not reach its successor's disk.
+    // In-flight calls of the old process must not reach the next process's disk.
     this.files = this.files.clone();
     this.#world.ended(this, how);
   }

@@ -19,7 +19,7 @@ interface Acknowledged {
 const document = "changes";
 
 export class MemberLoad {
-  /** As the library does, the clients keep to one cluster. `undefined`: any. */
+  /** Clients stick to one cluster, as the library does. `undefined` accepts any cluster. */
   clusterId: string | undefined;
   acknowledged: Acknowledged[] = [];
   isPaused = false;
@@ -80,7 +80,10 @@ export class MemberLoad {
     for (const [key, isFinal] of this.#changes) if (!isFinal) this.#changes.delete(key);
   }
 
-  /** A change at the host becomes final, and then it has all earlier ones. Throws Violation. */
+  /**
+   * Writes a change at the host and waits until it is final; the host must then have all earlier
+   * changes. Throws Violation.
+   */
   async requireDocument({ name, node }: MemberHost): Promise<void> {
     const { documents } = must(node);
     const expected = [...this.#changes.keys()];
@@ -98,7 +101,7 @@ export class MemberLoad {
     if (lost.length > 0) throw new Violation(-1, `Documents: ${name} lacks ${lost.join(", ")}`);
   }
 
-  /** The host must be ready. Throws Violation. */
+  /** Checks that a ready host returns every acknowledged record. Throws Violation. */
   async require(host: MemberHost): Promise<void> {
     const { requests } = must(host.node);
     const owner = requests.openOwner();

@@ -17,7 +17,7 @@ import { RosterChecks } from "./roster-checks.ts";
 
 const stepMs = 10;
 
-/** On whole milliseconds, so that many arrivals share an instant. */
+/** Rounds latency up to whole milliseconds, so that many arrivals share an instant. */
 class CoarseNetwork extends SimulatedNetwork {
   override drawLatencyMs(): number {
     return Math.ceil(super.drawLatencyMs());
@@ -27,7 +27,7 @@ class CoarseNetwork extends SimulatedNetwork {
 interface WorldOptions {
   readonly onLine?: ((line: TraceLine) => void) | undefined;
   readonly hosts?: number;
-  /** One way. */
+  /** The maximum one-way latency. */
   readonly latencyMaxMs?: number;
 }
 
@@ -40,9 +40,9 @@ export class MemberWorld implements HostWorld {
   readonly rosters: RosterChecks;
   /** Run after each step; they throw Violation. */
   readonly checks: (() => void)[] = [];
-  /** Told when the process on a host has ended. */
+  /** Called when a host's process has ended. */
   readonly endListeners = new Set<(host: MemberHost) => void>();
-  /** Told when the process on a host gets SIGTERM. */
+  /** Called when a host's process gets SIGTERM. */
   readonly stopListeners = new Set<(host: MemberHost) => void>();
   deaths = 0;
   readonly #links: LinkNetwork;
@@ -98,7 +98,7 @@ export class MemberWorld implements HostWorld {
     this.violate(new Violation(-1, `${name} has failed: ${errorText(cause)}`, { cause }));
   }
 
-  /** For callbacks: the next step throws it. */
+  /** Saves a violation found in a callback, for the next step to throw. */
   violate(violation: Violation): void {
     this.#violation ??= violation;
   }

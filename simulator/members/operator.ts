@@ -1,6 +1,6 @@
 /**
- * Changes the members as docs/operations/cluster.md says, and waits for no more than that page
- * does. Each step destroys a disk as soon as the cluster claims that it can do without.
+ * Changes membership as docs/operations/cluster.md describes, and waits no longer than that page
+ * requires. Each step destroys a disk as soon as the cluster reports that it is not needed.
  */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
@@ -98,16 +98,19 @@ export class Operator {
     await this.#takeDown(host);
     host.wipe();
     if (host.options.cluster?.join?.length === 0) await this.#foundByMistake(host);
-    // Their silence must not be taken for emptiness.
+    // The wiped node must not mistake unreachable peers for empty ones.
     if (chance(random, 0.3))
       for (const other of this.members)
         outages.interrupt(other, 1_000 + randomBelow(random, 4_000));
     await world.pass(randomBelow(random, 300));
-    this.#enlist(host, members);
+    this.#startMember(host, members);
     await this.until(`the wiped ${host.name} is ready`, () => host.isReady);
   }
 
-  /** The usual command of a first node without `--join`, on an empty disk. */
+  /**
+   * Starts a first node's usual command, without `--join`, on an empty disk. The node must refuse
+   * to run.
+   */
   async #foundByMistake(host: MemberHost): Promise<void> {
     for (let starts = 0; starts < 2; starts++) {
       host.start();
@@ -124,7 +127,7 @@ export class Operator {
     const { nodeId } = must(host.node).identity;
     const isDead = this.members.length > 2 && chance(random, 0.4);
     if (isDead) await this.#takeDown(host);
-    // A service manager does not start a removed node again, so its refusal is no fault.
+    // A service manager does not restart a removed node, so its refusal to start is expected.
     outages.targets.delete(host);
     let isBegun = false;
     await this.until(`${host.name} is removed`, () => {
@@ -150,7 +153,7 @@ export class Operator {
 
   async #refuseRemoved(host: MemberHost): Promise<void> {
     await this.until(`the removed ${host.name} stops`, () => !host.isRunning);
-    // It may have died before it stored its removal, and then stops in order once more.
+    // If it died before storing its removal, it starts and stops gracefully once more.
     await this.until(`the removed ${host.name} is refused`, () => {
       if (host.refusal === undefined) host.start();
       return host.refusal !== undefined;
@@ -162,7 +165,7 @@ export class Operator {
     const { world, outages } = this.#parts;
     const host = world.hosts.find((each) => !outages.targets.has(each));
     if (host === undefined) return;
-    this.#enlist(host, [...this.members, host]);
+    this.#startMember(host, [...this.members, host]);
     await this.settle();
   }
 
@@ -185,7 +188,7 @@ export class Operator {
     const straggler = members.length > 2 ? survivors[1] : undefined;
     await recoverOnto(world, survivors);
     load.clusterId = undefined;
-    this.#enlist(main, []);
+    this.#startMember(main, []);
     await this.until("the recovered node serves", () => main.isReady);
     load.clusterId = must(main.node).identity.clusterId;
     load.isPaused = true;
@@ -195,7 +198,7 @@ export class Operator {
     load.isPaused = false;
     this.#configure(main, members);
     for (const host of members.filter((each) => each !== main)) host.wipe();
-    for (const host of members.filter((each) => each !== main)) this.#enlist(host, members);
+    for (const host of members.filter((each) => each !== main)) this.#startMember(host, members);
     await this.settle();
   }
 
@@ -203,7 +206,7 @@ export class Operator {
     const { world, random, outages, load } = this.#parts;
     outages.targets.delete(host);
     if (chance(random, 0.5)) {
-      // Its last change of the document is held up for a moment.
+      // Briefly delay its last document change.
       if (chance(random, 0.5))
         for (const other of this.members) outages.partition(host, other, 300);
       load.patchAt(host);
@@ -216,12 +219,12 @@ export class Operator {
 
   #requireRefusal({ name, refusal, files }: MemberHost, reason: RegExp): void {
     if (!reason.test(refusal ?? ""))
-      throw new Violation(-1, `Members: ${name} is not refused by ${reason}, but: ${refusal}`);
+      throw new Violation(-1, `Members: ${name} was expected to exit with ${reason}, but got: ${refusal}`);
     if (!files.paths().some((path) => path.includes("/wal/")))
       throw new Violation(-1, `Members: the refused ${name} has deleted its log`);
   }
 
-  #enlist(host: MemberHost, join: readonly MemberHost[]): void {
+  #startMember(host: MemberHost, join: readonly MemberHost[]): void {
     this.#configure(host, join);
     this.#parts.outages.targets.add(host);
     host.start();

@@ -6,10 +6,10 @@ import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "./member-host.ts";
 import type { MemberWorld } from "./member-world.ts";
 
-/** Beyond `dead-after`, so that votes move too. */
+/** Longer than `dead-after`, so that voters are replaced too. */
 const outageMaxMs = 3_000;
 
-/** A step gets this long under faults, then the second span without them. */
+/** The time limit for a step under faults, followed by the limit without them. */
 const faultyMs = 6_000;
 const calmMs = 60_000;
 
@@ -19,7 +19,7 @@ export type OutageKind = "end" | "pause" | "partition" | "cut" | "isolate" | "mu
 const usualKinds: readonly OutageKind[] = ["end", "end", "pause", "partition", "cut"];
 
 export class Outages {
-  /** The hosts in service. Faults strike only these, and they are started again. */
+  /** The hosts in service. Only these get faults and are restarted. */
   readonly targets = new Set<MemberHost>();
   isCalm = false;
   #endMs = -Infinity;
@@ -40,14 +40,14 @@ export class Outages {
     return this.#world.time.monotonicMs() - this.#endMs;
   }
 
-  /** A fault begins now. */
+  /** Records that a fault starts now. */
   note(durationMs = 0): void {
     this.#endMs = Math.max(this.#endMs, this.#world.time.monotonicMs() + durationMs);
   }
 
   /**
-   * Waits for a condition, and ends the faults meanwhile if it takes long. Throws Violation, also
-   * if a member is refused. `goal` may say what is still missing.
+   * Waits for a condition, suspending faults if it takes long. Throws Violation on a timeout or if
+   * a member refuses to start. `goal` may describe what is still missing.
    */
   async until(
     goal: string | (() => string),
@@ -67,7 +67,7 @@ export class Outages {
         ({ name, node }) => `${name}: ${node && unready(node)?.message}`,
       );
       const text = typeof goal === "string" ? goal : goal();
-      throw new Violation(-1, `liveness: waited in vain until ${text}; ${why.join("; ")}`);
+      throw new Violation(-1, `liveness: timed out waiting until ${text}; ${why.join("; ")}`);
     }
     this.isCalm = wasCalm;
   }

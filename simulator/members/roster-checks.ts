@@ -3,7 +3,7 @@
  *
  *     one history   a version of a cluster's roster has one content
  *     no reuse      a replica id or a source belongs to one node for ever
- *     removal       a removed node never is a member again
+ *     removal       a removed node never becomes a member again
  *     isolation     nodes of different clusters have no link
  */
 import { type Roster, sourceOf } from "../../src/cluster/roster.ts";
@@ -17,7 +17,7 @@ export class RosterChecks {
   readonly #clusters = new Map<number, string>();
   /** By cluster and version, replica id or source: the roster's text, or the owner's node id. */
   readonly #facts = new Map<string, string | number>();
-  /** By node id: the first version that has removed it. */
+  /** By node id: the first roster version that lists it as removed. */
   readonly #removedAt = new Map<number, number>();
   readonly #checked = new WeakSet<Roster>();
 

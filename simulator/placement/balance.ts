@@ -1,4 +1,7 @@
-/** The state in which the moves of a calm cluster must end. It is read from the nodes themselves. */
+/**
+ * The state that replica moves must reach in a fault-free cluster. It is read from the nodes
+ * themselves.
+ */
 import { must } from "../../src/base/assert.ts";
 import { type Roster, memberOf } from "../../src/cluster/roster.ts";
 import { partitionDirectory } from "../../src/node/disk-replicas.ts";
@@ -10,7 +13,7 @@ export interface Goal {
   readonly isSpread: boolean;
 }
 
-/** What is not yet as it must be, if anything. */
+/** Describes how the cluster differs from the goal, if it does. */
 export function imbalance(scene: Scene, goal: Goal): string | undefined {
   const { members } = scene.outages;
   const { roster } = goal;

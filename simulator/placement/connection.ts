@@ -12,11 +12,11 @@ import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";
 
-/** After so long without a fault, a cluster must serve as if there had been none. */
+/** After this long without a fault, the cluster must serve normally. */
 export const recoveryMs = 5_000;
 
 /** The errors that a fault or a starting or stopping node explains. */
-const passingCodes: ReadonlySet<ErrorCode> = new Set([
+const transientCodes: ReadonlySet<ErrorCode> = new Set([
   "NOTLEADER",
   "NOQUORUM",
   "LOADING",
@@ -26,21 +26,21 @@ const passingCodes: ReadonlySet<ErrorCode> = new Set([
   "UNKNOWNOUTCOME",
 ]);
 
-/** Of these, a move alone explains none. */
+/** The subset that a replica move alone must not cause. */
 const faultCodes: ReadonlySet<ErrorCode> = new Set(["NOTLEADER", "NOQUORUM", "UNKNOWNOUTCOME"]);
 
 export class Connection {
   readonly host: MemberHost;
   readonly node: Node;
   readonly owner: Owner;
-  /** `died`: with its process. */
+  /** `died` means that its process ended. */
   state: "open" | "closed" | "died" = "open";
   readonly #scene: Scene;
   /** A node that is joining or leaving may refuse. */
   readonly #wasReady: boolean;
   readonly #closing = new AbortController();
-  /** Run when it ends. */
-  readonly #enders = new Set<() => void>();
+  /** Callbacks to run when the connection ends. */
+  readonly #endListeners = new Set<() => void>();
   readonly #onHostEnd = (host: MemberHost): void => {
     if (host === this.host) this.#end("died");
   };
@@ -54,7 +54,7 @@ export class Connection {
     scene.world.endListeners.add(this.#onHostEnd);
   }
 
-  /** To any member that runs, ready or not. */
+  /** Connects to any running member, ready or not. */
   static async open(scene: Scene, random: Random, wanted?: MemberHost): Promise<Connection> {
     for (;;) {
       const host = wanted ?? pick(random, scene.outages.members);
@@ -90,7 +90,7 @@ export class Connection {
     return new Promise((resolve) => {
       const end = (): void => resolve(new TrubaError("UNKNOWNOUTCOME", "the connection has ended"));
       if (!this.isOpen) return end();
-      this.#enders.add(end);
+      this.#endListeners.add(end);
       const attempt = async (): Promise<void> => {
         try {
           const result = await task();
@@ -101,7 +101,7 @@ export class Connection {
             this.judge(what, error);
           if (error instanceof TrubaError) resolve(error);
         }
-        this.#enders.delete(end);
+        this.#endListeners.delete(end);
       };
       this.host.clock?.soon(() => void (this.isOpen && attempt()));
     });
@@ -112,14 +112,14 @@ export class Connection {
     const code = error instanceof TrubaError ? error.code : undefined;
     const text = `${what} at ${this.host.name} got ${code}: ${errorText(error)}`;
     this.#scene.world.trace.say("client", -1, text);
-    if (code === undefined || !passingCodes.has(code))
+    if (code === undefined || !transientCodes.has(code))
       this.#scene.world.violate(new Violation(-1, `Placement: ${text}`, { cause: error }));
     else if (faultCodes.has(code)) this.#requireFault(text);
   }
 
-  /** Has `listener` told when the connection ends. */
+  /** Calls `listener` when the connection ends. */
   onEnd(listener: () => void): void {
-    if (this.isOpen) this.#enders.add(listener);
+    if (this.isOpen) this.#endListeners.add(listener);
     else listener();
   }
 
@@ -149,7 +149,7 @@ export class Connection {
   #end(state: "closed" | "died"): void {
     this.state = state;
     this.#scene.world.endListeners.delete(this.#onHostEnd);
-    for (const end of this.#enders) end();
-    this.#enders.clear();
+    for (const end of this.#endListeners) end();
+    this.#endListeners.clear();
   }
 }

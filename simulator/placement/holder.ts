@@ -1,7 +1,7 @@
 /**
- * Connections at all nodes each hold a task or a session whose time never runs out. It stays theirs
- * across moves and the deaths of other nodes, unless their own node may have been declared dead.
- * It returns when the connection ends, also if its node never comes back.
+ * A connection at each node holds a task or session that never times out. It must keep it across
+ * replica moves and other nodes' crashes, unless its own node may have been declared dead. The work
+ * must be released when the connection ends, even if its node never returns.
  */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -21,7 +21,7 @@ export const heldKind = kindOf("held", 22, foreverMs);
 interface Holding {
   readonly connection: Connection;
   readonly partition: number;
-  /** Succeeds for as long as it is held. */
+  /** A request that succeeds while the task or session is held. */
   readonly check: AnyRequest;
   /** The partition's voters when it was last found held. */
   voters: string;
@@ -35,7 +35,7 @@ export class Holder extends Probe {
   readonly goal = "the tasks and sessions of ended connections return";
   readonly #checks: PlacementChecks;
   readonly #holdings = new Set<Holding>();
-  /** Of each host's newest connection. */
+  /** Whether each host's newest connection may have been declared dead. */
   readonly #doubts = new Map<number, { connection: Connection; isSuspected: boolean }>();
   readonly #takes: Promise<void>[] = [];
   /** By host. A declaration of death may be committed long after it was proposed. */
@@ -127,14 +127,14 @@ export class Holder extends Probe {
     other.close();
     holding.isChecking = false;
     if (!(answer instanceof TrubaError)) {
-      if (isOverdue) fail(`goes on ${Math.round(endedMs)} ms after its connection has ended`);
+      if (isOverdue) fail(`still exists ${Math.round(endedMs)} ms after its connection has ended`);
       if (connection.isOpen && voters !== holding.voters) counts.leasesAcrossMoves++;
       holding.voters = voters;
-      // A new connection is above suspicion, and a closed one must give its work back.
+      // Reconnect to clear the suspicion, and at random to check that closing releases the work.
       if (doubt.isSuspected || chance(this.random, 0.1)) connection.close();
     } else if (expected.some((code) => code === answer.code) && this.#holdings.delete(holding)) {
       const isExcused = !connection.isOpen || connection.host.isStopping || doubt.isSuspected;
-      if (!isExcused) fail("has ended, although its node was heard");
+      if (!isExcused) fail("has ended, although its node was reachable");
       if (connection.state === "died") counts.leasesOfDeadGateways++;
       connection.close();
     }

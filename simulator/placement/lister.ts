@@ -1,6 +1,6 @@
 /**
- * Each partition has a record, a queue and a session that last. At any node, a read or a list
- * shows them all or fails: an unreachable partition is never "not found" or a short list.
+ * Each partition has a permanent record, queue and session. At any node, a read or list must show
+ * them all or fail. An unreachable partition must never appear as "not found" or as a shorter list.
  */
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance } from "../../src/base/random.ts";
@@ -14,7 +14,7 @@ export const lastingKind = kindOf("lasting", 20, foreverMs);
 
 export class Lister extends Probe {
   readonly goal = "lists are answered";
-  /** Of the records and the queues. */
+  /** The names of the records and queues. */
   readonly #names = this.scene.tags.map((tag) => `{${tag}}lasting`);
   #sessions: string[] = [];
 

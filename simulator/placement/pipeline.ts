@@ -15,11 +15,11 @@ import { Probe } from "./probe.ts";
 
 interface Push {
   readonly connection: Connection;
-  /** A number: the task that it was told. */
+  /** A number is the task id from the acknowledgement. */
   fate: "unknown" | "refused" | number;
 }
 
-/** So that the writes which have gathered fit one batch in the small segments of the log. */
+/** Keeps the accumulated writes within one batch of the small log segments. */
 const inFlightMaxCount = 16;
 
 export class Pipeline extends Probe {
@@ -40,7 +40,10 @@ export class Pipeline extends Probe {
     await this.insist("queue.create", { queue: this.#queue, ifAbsent: true });
   }
 
-  /** It writes fast only around the changes of its partition, since writes cost the most. */
+  /**
+   * Writes quickly only around placement changes, since writes are the most expensive part of a
+   * run.
+   */
   protected async round(): Promise<void> {
     const { world, shape } = this.scene;
     const connection = await this.connect();
@@ -61,7 +64,7 @@ export class Pipeline extends Probe {
     await Promise.all(this.#answers);
     const found = new Map<number, number>();
     for (;;) {
-      // The state `delayed` is listed by task, so in pages.
+      // Delayed tasks are listed in task order, so they can be paged.
       const after = Math.max(0, ...found.values());
       const page = { state: "delayed", after, count: limits.listMaxCount } as const;
       const { tasks } = await this.insist("queue.peek", { queue: this.#queue, ...page });

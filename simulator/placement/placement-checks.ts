@@ -1,7 +1,7 @@
 /**
  * The rules of moves, checked after each step:
  *
- *     voters    a partition's voters never become fewer, unless fewer are due
+ *     voters    a partition's voters never decrease, unless the target does
  *     release   a voter stays in the roster, and on the disk of its node
  */
 import { must } from "../../src/base/assert.ts";
@@ -21,10 +21,10 @@ interface Seen {
 }
 
 export class PlacementChecks {
-  /** The newest that any node has. */
+  /** The newest roster on any node. */
   roster: Roster | undefined;
   readonly #scene: Scene;
-  /** By partition: the newest that any replica has applied. */
+  /** Per partition, the newest configuration applied by any replica. */
   readonly #configurations: { index: number; configuration: Configuration }[] = [];
   readonly #seen = new WeakMap<Node, Seen[]>();
 
@@ -33,7 +33,7 @@ export class PlacementChecks {
     scene.world.checks.push(() => this.#check());
   }
 
-  /** During a joint change, those of both halves. */
+  /** A partition's voters, including both halves of a joint configuration. */
   votersOf(partition: number): readonly ReplicaId[] {
     const { voters = [], outgoing = [] } = this.#configurations[partition]?.configuration ?? {};
     return [...new Set([...voters, ...outgoing])];

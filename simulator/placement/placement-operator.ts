@@ -1,6 +1,6 @@
 /**
- * Grows and shrinks a spread cluster, and destroys its machines one at a time. It seldom waits for
- * the moves of a step to end, so the next step meets them.
+ * Grows and shrinks a spread cluster, and destroys its machines one at a time. It rarely waits for
+ * a step's moves to finish, so steps overlap.
  */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
@@ -16,7 +16,7 @@ interface OperatorParts {
   readonly scene: Scene;
   readonly random: Random;
   readonly checks: PlacementChecks;
-  /** Of every node's configuration. */
+  /** The session kinds configured on every node. */
   readonly kinds: readonly KindSettings[];
 }
 
@@ -25,7 +25,7 @@ const steps = ["add", "add", "remove", "lose", "lose", "wipe", "restart", "switc
 export class PlacementOperator {
   readonly #parts: OperatorParts;
   readonly #scene: Scene;
-  /** Machines that are gone, and whose members are still in the roster: their node ids. */
+  /** Node ids of destroyed machines that are still in the roster. */
   readonly #lost = new Map<MemberHost, number>();
   #isSpread = true;
 
@@ -39,7 +39,7 @@ export class PlacementOperator {
     const { world, shape, outages } = this.#scene;
     const hosts = world.hosts.slice(0, shape.nodes);
     this.#isSpread = chance(this.#parts.random, 0.85);
-    for (const host of hosts) this.#enlist(host, hosts);
+    for (const host of hosts) this.#startMember(host, hosts);
     await outages.until("all nodes are ready", () => hosts.every(({ isReady }) => isReady));
   }
 
@@ -73,7 +73,7 @@ export class PlacementOperator {
     const host = world.hosts.find((each) => !outages.targets.has(each) && !this.#lost.has(each));
     if (host === undefined) return this.#restart(pick(this.#parts.random, outages.members));
     counts.joins++;
-    this.#enlist(host, [...outages.members, host]);
+    this.#startMember(host, [...outages.members, host]);
     await outages.until(`the new ${host.name} is ready`, () => host.isReady);
   }
 
@@ -92,7 +92,7 @@ export class PlacementOperator {
     counts.wipes++;
     await this.#takeDown(host, chance(this.#parts.random, 0.5));
     host.wipe();
-    this.#enlist(host, [...outages.members, host]);
+    this.#startMember(host, [...outages.members, host]);
     await outages.until(`the wiped ${host.name} is ready`, () => host.isReady);
   }
 
@@ -118,12 +118,14 @@ export class PlacementOperator {
     this.#lost.clear();
   }
 
-  /** The disk is destroyed as soon as the cluster claims that it can do without. */
+  /**
+   * Removes a member, and destroys its disk as soon as the cluster reports that it is not needed.
+   */
   async #remove(host: MemberHost): Promise<void> {
     const { outages, counts } = this.#scene;
     counts.removals++;
     const nodeId = await this.#nodeIdOf(host);
-    // A service manager does not start a removed node again, so its refusal is no fault.
+    // A service manager does not restart a removed node, so its refusal to start is expected.
     outages.targets.delete(host);
     await this.#removeMember(host, nodeId);
     if (chance(this.#parts.random, 0.5)) {
@@ -136,7 +138,7 @@ export class PlacementOperator {
 
   async #removeMember(host: MemberHost, nodeId: number): Promise<void> {
     const { world, outages } = this.#scene;
-    const ask = this.#asking((view) => view.removeMember({ name: host.name, force: false }));
+    const ask = this.#retrying((view) => view.removeMember({ name: host.name, force: false }));
     await outages.until(`${host.name} is removed`, () => {
       if (!this.#lost.has(host) && !host.wasRemoved && host.refusal === undefined) host.start();
       ask();
@@ -152,7 +154,7 @@ export class PlacementOperator {
     world.trace.say("members", -1, `the operator sets placement ${placement}`);
     await outages.until(
       `the placement is ${placement}`,
-      this.#asking((view) => view.setPlacement(placement)),
+      this.#retrying((view) => view.setPlacement(placement)),
     );
   }
 
@@ -160,7 +162,7 @@ export class PlacementOperator {
    * Returns a function that repeats a command at any members, and says whether it has succeeded.
    * It waits for each answer, since a late repetition could undo a later command.
    */
-  #asking(command: (view: ClusterView) => Promise<unknown>): () => boolean {
+  #retrying(command: (view: ClusterView) => Promise<unknown>): () => boolean {
     const { random } = this.#parts;
     let isDone = false;
     let isPending: (() => boolean) | undefined;
@@ -197,7 +199,7 @@ export class PlacementOperator {
     });
   }
 
-  #enlist(host: MemberHost, join: readonly MemberHost[]): void {
+  #startMember(host: MemberHost, join: readonly MemberHost[]): void {
     const { shape, outages } = this.#scene;
     const { partitions, factor, rebuildAfterMs, rebalanceAfterMs } = shape;
     host.options = {

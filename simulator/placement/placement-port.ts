@@ -52,7 +52,7 @@ export class PlacementPort implements ClusterPort {
     this.#scene.world.endListeners.add(({ number }) => listener(number));
   }
 
-  /** Told again and again while a host is stopping, or a leader does not hear it. */
+  /** Called repeatedly while a host is stopping or a leader cannot reach it. */
   onHostSuspected(listener: (host: number) => void): void {
     this.#suspicionListeners.push(listener);
   }

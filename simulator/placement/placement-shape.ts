@@ -14,17 +14,19 @@ export const segmentBytes = 65_536;
 export const foreverMs = 3_600_000;
 
 export interface PlacementShape {
-  /** At the start. */
+  /** The initial node count. */
   readonly nodes: number;
   readonly partitions: number;
   readonly factor: number;
   /** 0: only the operator's steps disturb the cluster. */
   readonly faultEveryMs: number;
-  /** One way. On a slow network more writes are in flight when a route changes. */
+  /**
+   * The maximum one-way latency. On a slow network more writes are in flight when a route changes.
+   */
   readonly latencyMaxMs: number;
   readonly rebuildAfterMs: number;
   readonly rebalanceAfterMs: number;
-  /** Of the general workload. */
+  /** The session kinds of the general workload. */
   readonly kinds: readonly KindSettings[];
   readonly limits: DrawnLimits;
 }
@@ -58,7 +60,7 @@ export function newCounts() {
     rebuilds: 0,
     /** From a local replica to forwarding, or back. */
     routeSwitches: 0,
-    /** Acknowledged writes of the pipelines only, as is the next. */
+    /** This count and the next cover only the pipelines' writes. */
     forwardedWrites: 0,
     unknownOutcomes: 0,
     lists: 0,

@@ -22,19 +22,22 @@ export abstract class Probe {
   }
 
   start(): void {
-    this.#live().catch((cause: unknown) => {
+    this.#run().catch((cause: unknown) => {
       const violation = new Violation(-1, errorText(cause), { cause });
       this.scene.world.violate(cause instanceof Violation ? cause : violation);
     });
   }
 
-  /** The cluster is calm: the probe ends its round, makes its last checks and cleans up. */
+  /**
+   * Called once faults have ended. The probe finishes its round, runs its final checks and cleans
+   * up.
+   */
   end(): void {
     this.state = "ending";
   }
 
   protected abstract prepare(): Promise<void>;
-  /** Throws Violation, as does the next. */
+  /** `round` and `finish` throw Violation. */
   protected abstract round(): Promise<void>;
   protected abstract finish(): Promise<void>;
 
@@ -66,7 +69,7 @@ export abstract class Probe {
     await Promise.all(sessions.map(({ session }) => this.insist("session.remove", { session })));
   }
 
-  async #live(): Promise<void> {
+  async #run(): Promise<void> {
     await this.prepare();
     this.state = "running";
     while (this.isRunning) await this.round();

@@ -11,7 +11,7 @@ interface TermsOfLog {
 
 interface Run {
   readonly first: Index;
-  /** -1: committed before anyone looked. */
+  /** -1 if the entries were committed before observation began. */
   readonly term: Term;
 }
 
@@ -19,18 +19,18 @@ const unseen: Term = -1;
 
 export class CommittedTerms {
   readonly #runs: Run[] = [];
-  /** Up to `last` was committed when the first replica that knew it was in `term`; both rising. */
+  /** Entries up to `last` were first seen committed by a replica in `term`. Both fields ascend. */
   readonly #times: { last: Index; readonly term: Term }[] = [];
   last: Index = 0;
 
-  /** Entries up to `index` were committed before anyone looked. */
+  /** Marks entries up to `index` as committed before observation began. */
   skipTo(index: Index): void {
     if (index <= this.last) return;
     this.#runs.push({ first: this.last + 1, term: unseen });
     this.last = index;
   }
 
-  /** The next entry, of `term`, is committed; a replica in term `seenIn` says so. */
+  /** Records that a replica in term `seenIn` has committed the next entry, which is of `term`. */
   add(term: Term, seenIn: Term): void {
     this.last++;
     if (this.#runs.at(-1)?.term !== term) this.#runs.push({ first: this.last, term });
@@ -48,7 +48,7 @@ export class CommittedTerms {
     return 0;
   }
 
-  /** `undefined`: not committed, or committed before anyone looked. */
+  /** Returns `undefined` if the entry is uncommitted, or was committed before observation began. */
   termAt(index: Index): Term | undefined {
     if (index > this.last || index < 1) return undefined;
     const term = must(this.#runs[this.#runAt(index)]).term;

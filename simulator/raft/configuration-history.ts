@@ -39,13 +39,13 @@ export class ConfigurationHistory {
       if (known === undefined || known.text === text) return;
       throw this.#violated(
         "Configuration Safety (thesis 4.1)",
-        `after entry ${index} copy ${id} has ${text}; another one had ${known.text}`,
+        `after entry ${index} replica ${id} has ${text}; another one had ${known.text}`,
       );
     }
     if (complete && newest !== undefined && !isOneStep(newest.configuration, configuration)) {
       throw this.#violated(
         "One Change At A Time (thesis 4.1, 4.3)",
-        `copy ${id} has ${text} after entry ${index}, which is not one step from ${newest.text} after entry ${newest.index}`,
+        `replica ${id} has ${text} after entry ${index}, which is not one step from ${newest.text} after entry ${newest.index}`,
       );
     }
     this.#noted.push({ index, configuration, text });

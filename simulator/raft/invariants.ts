@@ -31,7 +31,7 @@ export interface Witnessed {
    * A core ignores disk acknowledgements of earlier terms, but their responses are still sent.
    */
   readonly onDisk?: (id: ReplicaId, index: Index, term: Term | undefined) => boolean;
-  /** Every vote is seen: replicas are looked at after each of their steps. */
+  /** Set if replicas are observed after every step, so that no vote is missed. */
   readonly seesVotes?: boolean;
 }
 
@@ -67,13 +67,13 @@ export class RaftInvariants {
       if (before === undefined || this.#restarted.has(view.id)) this.#begin(view, before);
       else if (changed(view, before)) this.#advance(view, before);
     }
-    // All disks must have been looked at before.
+    // These checks need every replica's disk to have been observed first.
     for (const { view, before } of this.#counted.splice(0)) this.#checkQuorum(view, before);
     for (const { view, before } of this.#elected.splice(0)) this.#checkElected(view, before);
     this.#begun ||= replicas.length > 0;
   }
 
-  /** Up to here entries are known to be committed. */
+  /** The highest index known to be committed. */
   get committed(): Index {
     return this.#committed.last;
   }
@@ -104,7 +104,7 @@ export class RaftInvariants {
     const next = seenOf(view);
     next.installing = installing;
     if (installing) {
-      // It may come back with the log before the snapshot or with the one behind it.
+      // After a crash it may recover either the log before the snapshot or the one after it.
       next.durable = 0;
       next.durableTerm = 0;
     }
@@ -130,7 +130,7 @@ export class RaftInvariants {
     if (term < led || (term === led && led > 0 && vote !== id)) {
       throw violated(
         "Persistent State (thesis 3.8)",
-        `copy ${id} led term ${led} and has come back with term ${term} and vote ${vote}`,
+        `replica ${id} led term ${led} and has come back with term ${term} and vote ${vote}`,
       );
     }
     if (baseIndex >= durable) return;
@@ -138,7 +138,7 @@ export class RaftInvariants {
     if (found === durableTerm) return;
     throw violated(
       "Persistent State (thesis 3.8)",
-      `copy ${id} had entry ${durable} of term ${durableTerm} on disk and has come back with ${found === undefined ? `entries up to ${lastIndex}` : `one of term ${found} there`}`,
+      `replica ${id} had entry ${durable} of term ${durableTerm} on disk and has come back with ${found === undefined ? `entries up to ${lastIndex}` : `one of term ${found} there`}`,
     );
   }
 
@@ -149,7 +149,7 @@ export class RaftInvariants {
       if (known !== undefined && known !== id) {
         throw violated(
           "Election Safety (thesis 3.4)",
-          `copies ${known} and ${id} both lead term ${term}`,
+          `replicas ${known} and ${id} both lead term ${term}`,
         );
       }
       this.#leaders.set(term, id);
@@ -157,7 +157,7 @@ export class RaftInvariants {
     } else if (leader !== 0 && known !== undefined && known !== leader) {
       throw violated(
         "Election Safety (thesis 3.4)",
-        `copy ${id} follows copy ${leader} in term ${term}, which copy ${known} leads`,
+        `replica ${id} follows replica ${leader} in term ${term}, which replica ${known} leads`,
       );
     }
   }
@@ -184,7 +184,7 @@ export class RaftInvariants {
       if (before > term) {
         throw violated(
           "Log Matching (thesis 3.5)",
-          `copy ${id} has entry ${first - 1} of term ${before} before one of term ${term}`,
+          `replica ${id} has entry ${first - 1} of term ${before} before one of term ${term}`,
         );
       }
       if (known === undefined) {
@@ -195,7 +195,7 @@ export class RaftInvariants {
     }
     throw violated(
       "Log Matching (thesis 3.5)",
-      `in copy ${id} the entries of term ${term} begin at ${first}; elsewhere they begin at ${known.first} behind one of term ${known.before}`,
+      `in replica ${id} the entries of term ${term} begin at ${first}; elsewhere they begin at ${known.first} after an entry of term ${known.before}`,
     );
   }
 
@@ -206,14 +206,14 @@ export class RaftInvariants {
     if (lastIndex < complete) {
       throw violated(
         "Leader Completeness (thesis 3.6.3)",
-        `copy ${id} leads term ${term} with a log that ends at ${lastIndex}; entries up to ${complete} were committed before`,
+        `replica ${id} leads term ${term} with a log that ends at ${lastIndex}; entries up to ${complete} were committed before`,
       );
     }
     const wrong = this.#committed.differs(view, baseIndex, complete);
     if (wrong === undefined) return;
     throw violated(
       "Leader Completeness (thesis 3.6.3)",
-      `copy ${id} leads term ${term} with entry ${wrong} of term ${view.termAt(wrong)}; one of term ${this.#committed.termAt(wrong)} was committed`,
+      `replica ${id} leads term ${term} with entry ${wrong} of term ${view.termAt(wrong)}; one of term ${this.#committed.termAt(wrong)} was committed`,
     );
   }
 
@@ -232,7 +232,7 @@ export class RaftInvariants {
     const { voters, outgoing } = view.configuration;
     throw violated(
       "Elected By Majority (thesis 3.4, 4.3)",
-      `copy ${id} leads term ${term} by the votes of ${[...voters, ...outgoing].filter(voted).join(", ") || "nobody"} among the voters ${voters.join(", ")}${outgoing.length > 0 ? ` and ${outgoing.join(", ")}` : ""}`,
+      `replica ${id} leads term ${term} by the votes of ${[...voters, ...outgoing].filter(voted).join(", ") || "nobody"} among the voters ${voters.join(", ")}${outgoing.length > 0 ? ` and ${outgoing.join(", ")}` : ""}`,
     );
   }
 
@@ -243,7 +243,7 @@ export class RaftInvariants {
     if (before.role === roles.leader && before.term === term && entryTerm !== term) {
       throw violated(
         "Commit Of Own Term (thesis 3.6.2)",
-        `copy ${id}, leader of term ${term}, has committed entry ${committed} of term ${entryTerm}`,
+        `replica ${id}, leader of term ${term}, has committed entry ${committed} of term ${entryTerm}`,
       );
     }
     const holds = (member: ReplicaId): boolean => this.#holds(member, committed, entryTerm);
@@ -253,7 +253,7 @@ export class RaftInvariants {
     const { voters, outgoing } = view.configuration;
     throw violated(
       "Committed On Quorum (thesis 3.6)",
-      `copy ${id} has committed entry ${committed} of term ${entryTerm}, which is on the disks of ${[...voters, ...outgoing].filter(holds).join(", ") || "nobody"} among the voters ${voters.join(", ")}${outgoing.length > 0 ? ` and ${outgoing.join(", ")}` : ""}`,
+      `replica ${id} has committed entry ${committed} of term ${entryTerm}, which is on the disks of ${[...voters, ...outgoing].filter(holds).join(", ") || "nobody"} among the voters ${voters.join(", ")}${outgoing.length > 0 ? ` and ${outgoing.join(", ")}` : ""}`,
     );
   }
 
@@ -271,14 +271,14 @@ export class RaftInvariants {
     if (base > known.last) {
       throw violated(
         "State Machine Safety (thesis 3.6.3)",
-        `copy ${view.id} holds a state up to ${base}; entries are known to be committed up to ${known.last} only`,
+        `replica ${view.id} holds a state up to ${base}; entries are known to be committed up to ${known.last} only`,
       );
     }
     const wrong = known.differs(view, Math.max(base, from), Math.min(committed, known.last));
     if (wrong !== undefined) {
       throw violated(
         "State Machine Safety (thesis 3.6.3)",
-        `copy ${view.id} has committed entry ${wrong} of term ${view.termAt(wrong)}; one of term ${known.termAt(wrong)} was committed there`,
+        `replica ${view.id} has committed entry ${wrong} of term ${view.termAt(wrong)}; one of term ${known.termAt(wrong)} was committed there`,
       );
     }
     for (let index = known.last + 1; index <= committed; index++) {
@@ -291,7 +291,7 @@ function violated(invariant: string, text: string): InvariantError {
   return new InvariantError(`${invariant}: ${text}`);
 }
 
-/** Compaction, application, commitment and the end of the log stand in this order. */
+/** Checks that base ≤ applied ≤ committed ≤ last index. */
 function checkOrder(view: ReplicaView, installing: boolean): void {
   const { id, baseIndex, applied, committed, lastIndex, durable, term } = view;
   if (
@@ -305,7 +305,7 @@ function checkOrder(view: ReplicaView, installing: boolean): void {
     return;
   throw violated(
     "State Ordering (thesis 3.5, 5.1)",
-    `copy ${id} in term ${term} has base ${baseIndex}, applied ${applied}, committed ${committed}, durable ${durable}, last ${lastIndex} of term ${view.termAt(lastIndex)}`,
+    `replica ${id} in term ${term} has base ${baseIndex}, applied ${applied}, committed ${committed}, durable ${durable}, last ${lastIndex} of term ${view.termAt(lastIndex)}`,
   );
 }
 
@@ -322,13 +322,13 @@ function checkMonotonic(view: ReplicaView, before: Seen): void {
     if (now >= then) continue;
     throw violated(
       "Monotonic State (thesis 3.3, 3.5)",
-      `the ${name} of copy ${id} went from ${then} to ${now}`,
+      `the ${name} of replica ${id} went from ${then} to ${now}`,
     );
   }
   if (view.term === before.term && before.vote !== 0 && view.vote !== before.vote) {
     throw violated(
       "One Vote Per Term (thesis 3.4)",
-      `copy ${id} voted for ${before.vote} and then for ${view.vote} in term ${view.term}`,
+      `replica ${id} voted for ${before.vote} and then for ${view.vote} in term ${view.term}`,
     );
   }
 }
@@ -342,6 +342,6 @@ function checkAppendOnly(view: ReplicaView, before: Seen): void {
     return;
   throw violated(
     "Leader Append-Only (thesis 3.5)",
-    `copy ${view.id}, leader of term ${view.term}, had entry ${before.last} of term ${before.lastTerm}; its log ends at ${view.lastIndex} with term ${view.termAt(view.lastIndex)}`,
+    `replica ${view.id}, leader of term ${view.term}, had entry ${before.last} of term ${before.lastTerm}; its log ends at ${view.lastIndex} with term ${view.termAt(view.lastIndex)}`,
   );
 }

@@ -21,14 +21,14 @@ import { inboxKind } from "./store-swarm.ts";
 const open = ["inbox.a", "inbox.b", "inbox.c"];
 /** Created in the middle of the run. */
 const late = "inbox.late";
-/** Its bound rises, and is lifted when the faults end. */
+/** Its size limit grows, and is removed when the faults end. */
 const bounded = "inbox.bounded";
 const full = "inbox.full";
 const fullSize = 3;
 const queues = [...open, late, bounded, full];
 const sessionPrefix = "session ";
 const sessionTarget = sessionPrefix + inboxKind.name;
-/** The rows of these targets are never accepted, for this reason. */
+/** Targets whose rows are never accepted, with the expected error code. */
 const hopeless: Readonly<Record<string, string>> = {
   "inbox.missing": "NOQUEUE",
   [sessionPrefix + late]: "NOKIND",
@@ -67,22 +67,25 @@ export class InboxWorkload {
     this.#repeat(300, () => this.#administer());
   }
 
-  /** Begins no more transactions, and makes room for all rows that can be accepted. */
+  /** Stops starting transactions, and makes space for all rows that can be accepted. */
   drain(): void {
     this.#phase = "draining";
   }
 
-  /** Every row that is left is refused for a true reason, and the first node has seen all. */
+  /**
+   * Whether every remaining row is rejected for a valid reason, as judged by the first node's
+   * state.
+   */
   get isDrained(): boolean {
     const { rows } = this.#cluster.database.inbox.content;
     const node = this.#cluster.nodeOn(0);
     if (this.#openCount > 0 || node === undefined) return false;
     // The last attempt of a row may be older than the queue.
-    const isTrue = ({ target, error = "" }: TableRow): boolean =>
+    const isValidRejection = ({ target, error = "" }: TableRow): boolean =>
       target === full
         ? /^(QUEUEFULL|NOQUEUE) /.test(error) && tasksOf(node, full).length === fullSize
         : error.startsWith(`${hopeless[target]} `);
-    return rows.every(isTrue);
+    return rows.every(isValidRejection);
   }
 
   /** `node` has applied all that the log held when the inbox was drained. Throws Violation. */
@@ -111,7 +114,7 @@ export class InboxWorkload {
     this.counts.pushes = accepted.length;
   }
 
-  /** Deletes the refused rows, and the sessions, which other checkers would take for orphans. */
+  /** Deletes the rejected rows, and the sessions, which other checkers would report as orphans. */
   clean(): void {
     this.#phase = "cleaning";
     this.#cluster.database.inbox.delete(() => true);
@@ -184,7 +187,7 @@ export class InboxWorkload {
     this.#cluster.database.inbox.delete(({ target }) => target in hopeless);
   }
 
-  /** Repeats what is missing at some node, since a failover may undo it. */
+  /** Reapplies any missing setup at a random node, since a failover may undo it. */
   #administer(): void {
     const { machines, time, swarm } = this.#cluster;
     const { node, number } = pick(this.#random, machines);

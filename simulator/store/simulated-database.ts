@@ -27,14 +27,14 @@ interface LogTables {
 }
 
 export class SimulatedDatabase {
-  /** Rises with every failover. */
+  /** Incremented on every failover. */
   server = 1;
-  /** Its clock is wrong by so much. */
+  /** The error of the database's clock. */
   offsetMs = 0;
-  /** Of all pieces that it was sent. */
+  /** The total size of all pieces written. */
   writtenBytes = 0;
   onViolation: (text: string) => void = () => {};
-  /** Of the connected nodes, for notifications. */
+  /** Notification listeners of the connected nodes. */
   readonly listeners = new Set<() => void>();
   readonly inbox = new SimulatedInbox(() => this.wallMs);
   #replicatedInbox = this.inbox.content;
@@ -131,7 +131,10 @@ export class SimulatedDatabase {
     this.inbox.content = this.#replicatedInbox;
   }
 
-  /** Returns the restore of a dump that is made now. The rows of the nodes stay as they are. */
+  /**
+   * Takes a dump and returns a function that restores it. The restore leaves the node rows
+   * unchanged.
+   */
   dump(): () => void {
     const dumped = this.#logs.map(restored);
     const { content } = this.inbox;

@@ -19,7 +19,7 @@ export interface TableRow extends InboxPush {
   readonly retryOrder?: number;
 }
 
-/** It is replaced and never changed, so a standby or a dump only keeps a reference. */
+/** Immutable, so a standby or dump only needs to keep a reference. */
 export interface InboxContent {
   /** In rising order of `number`. */
   readonly rows: readonly TableRow[];
@@ -35,7 +35,7 @@ export class SimulatedInbox {
   content: InboxContent = { rows: [], lastNumber: 0, committed: [] };
   /** The numbers of the rows that an operator's open transaction has locked. */
   readonly locked = new Set<number>();
-  /** Of the connected nodes, for notifications. */
+  /** Notification listeners of the connected nodes. */
   readonly listeners = new Set<() => void>();
   readonly #wallMs: () => number;
   #quietUntilMs = 0;
@@ -44,12 +44,12 @@ export class SimulatedInbox {
     this.#wallMs = wallMs;
   }
 
-  /** As transactions that roll back do. */
+  /** Consumes row numbers, as rolled-back transactions do. */
   skipNumbers(count: number): void {
     this.content = { ...this.content, lastNumber: this.content.lastNumber + count };
   }
 
-  /** Numbers the rows. Returns the commit, before which nobody sees them. */
+  /** Numbers the rows and returns a commit function. The rows are invisible until it is called. */
   insert(pushes: readonly InboxPush[]): () => void {
     const createdMs = this.#wallMs();
     const first = this.content.lastNumber + 1;
@@ -68,9 +68,9 @@ export class SimulatedInbox {
   }
 
   /** An operator's DELETE. */
-  delete(isMeant: (row: TableRow) => boolean): void {
+  delete(matches: (row: TableRow) => boolean): void {
     const { rows, lastNumber, committed } = this.content;
-    const ids = new Set(rows.filter(isMeant).map(({ id }) => id));
+    const ids = new Set(rows.filter(matches).map(({ id }) => id));
     const stays = ({ id }: TableRow): boolean => !ids.has(id);
     this.content = { rows: rows.filter(stays), lastNumber, committed: committed.filter(stays) };
   }
@@ -85,7 +85,7 @@ export class SimulatedInbox {
     return claims.map((claim) => this.#claim(claim, append));
   }
 
-  /** After a failed claim it leaves out the locked rows. */
+  /** Reads the due rows. After a failed claim, locked rows are skipped. */
   read({ after, count, retries }: InboxRead, positions: readonly number[]): InboxAnswer {
     const isFree = ({ number, claim }: TableRow): boolean => !claim && !this.locked.has(number);
     const waiting = this.content.rows.filter((row) => row.number > after && isWaiting(row));
@@ -153,12 +153,12 @@ export class SimulatedInbox {
 
   #claim({ log, rows, batch }: InboxClaim, append: Append): number {
     const ids = new Map(rows.map(({ number, id }) => [number, id]));
-    const isMeant = ({ number, id, claim }: TableRow): boolean =>
+    const matches = ({ number, id, claim }: TableRow): boolean =>
       ids.get(number) === id && !claim && !this.locked.has(number);
-    if (this.content.rows.filter(isMeant).length < rows.length) return 0;
+    if (this.content.rows.filter(matches).length < rows.length) return 0;
     const position = append(log, [batch]);
     if (position === undefined) return 0;
-    this.#update((row) => (isMeant(row) ? { ...row, claim: { log, position } } : row));
+    this.#update((row) => (matches(row) ? { ...row, claim: { log, position } } : row));
     return position;
   }
 

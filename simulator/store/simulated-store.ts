@@ -18,21 +18,24 @@ import type { SimulatedDatabase } from "./simulated-database.ts";
 
 /** Shared by all connections; the run changes it. */
 export interface StoreWeather {
-  /** Of each way of a call, at most. */
+  /** The maximum one-way latency of a call. */
   latencyMs: number;
-  /** Part of the calls that fail. Their effect comes never, at once, late, or in part. */
+  /**
+   * The fraction of calls that fail. A failed call takes effect never, immediately, late or
+   * partially.
+   */
   failures: number;
-  /** Delay of a notification, at most; 0: there are none. A tenth of them is lost. */
+  /** The maximum delay of a notification; 0 disables them. A tenth of them are lost. */
   newsMs: number;
-  /** An answered exchange has reached the standby. */
+  /** Whether every answered exchange has reached the standby. */
   isSynchronous: boolean;
 }
 
 interface SimulatedStoreParts {
   readonly database: SimulatedDatabase;
-  /** The world's; a call goes on when its process has died. */
+  /** The global clock, since a call continues after its process has died. */
   readonly time: Clock;
-  /** The process's; answers wait while it is paused. */
+  /** The process's clock, so responses wait while it is paused. */
   readonly clock: Clock;
   readonly random: Random;
   readonly weather: StoreWeather;
@@ -54,8 +57,8 @@ export class SimulatedStore implements LogStore {
   isCut = false;
   readonly #parts: SimulatedStoreParts;
   readonly #database: SimulatedDatabase;
-  /** Its own member of each of the database's sets of listeners. */
-  readonly #hearing = new Map<Set<() => void>, () => void>();
+  /** This connection's entry in each of the database's listener sets. */
+  readonly #subscriptions = new Map<Set<() => void>, () => void>();
   #isClosed = false;
 
   constructor(parts: SimulatedStoreParts) {
@@ -83,7 +86,8 @@ export class SimulatedStore implements LogStore {
         const batches = request.batches.filter(() => !fails || chance(random, 0.7));
         return { request, head: database.append(exchange, { ...request, batches }) };
       });
-      // A failed one is a cancelled wait: its entries are visible, and the standby lacks them.
+      // A failed exchange models a cancelled wait: its entries are visible, but the standby lacks
+      // them.
       if (weather.isSynchronous && !fails) database.replicate();
       return { server: database.server, heads: appended, positions: claimed };
     });
@@ -139,7 +143,7 @@ export class SimulatedStore implements LogStore {
 
   close(): void {
     this.#isClosed = true;
-    for (const [listeners, hear] of this.#hearing) listeners.delete(hear);
+    for (const [listeners, hear] of this.#subscriptions) listeners.delete(hear);
   }
 
   #listen(listeners: Set<() => void>, listener: () => void): void {
@@ -148,9 +152,9 @@ export class SimulatedStore implements LogStore {
       if (this.notifies && chance(random, 0.9))
         clock.after(randomBelow(random, weather.newsMs), listener);
     };
-    listeners.delete(this.#hearing.get(listeners) ?? hear);
+    listeners.delete(this.#subscriptions.get(listeners) ?? hear);
     listeners.add(hear);
-    this.#hearing.set(listeners, hear);
+    this.#subscriptions.set(listeners, hear);
   }
 
   async #call<T>(effect: (fails: boolean) => T): Promise<T> {

@@ -17,7 +17,7 @@ import { StoreHost, type StoreWorld } from "./store-host.ts";
 import type { StoreFault, StoreSwarm } from "./store-swarm.ts";
 
 const stepMs = 50;
-/** A fault sets the database's clock up to so far from the true time. */
+/** The maximum error that a fault gives the database's clock. */
 const databaseOffMaxMs = 2_000;
 
 export class StoreCluster implements ClusterPort, StoreWorld {
@@ -74,7 +74,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     if (!this.weather.isSynchronous) this.#repeat(1_000, () => this.database.replicate());
   }
 
-  /** No new faults; those under way end by themselves. */
+  /** Stops injecting faults. Ongoing ones end on their own. */
   heal(): void {
     this.trace.say("fault", -1, "all is healed");
     this.#isHealed = true;
@@ -146,7 +146,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
         new Violation(id, `P5: ${place} has digest ${digest} on host ${host}; it had ${known}`),
       );
     const aheadMs = timestamp - this.time.wallMs();
-    // A process that blocks is a little ahead of the world.
+    // A blocked process is slightly ahead of simulated time.
     if (aheadMs > databaseOffMaxMs + stepMs)
       this.violate(new Violation(id, `log time: ${place} is ${aheadMs} ms ahead of the true time`));
   }

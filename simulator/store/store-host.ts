@@ -22,7 +22,7 @@ export interface StoreWorld {
   readonly weather: StoreWeather;
   readonly database: SimulatedDatabase;
   ranTask(host: StoreHost): void;
-  /** The node has written an error into its own log. */
+  /** The node has logged an error. */
   complained(host: StoreHost, text: string): void;
   died(host: StoreHost): void;
   violate(error: SimulationError): void;
@@ -30,7 +30,7 @@ export interface StoreWorld {
 
 export class StoreHost {
   readonly number: number;
-  /** `node` is there once it has opened. */
+  /** `node` is set once the node has opened. */
   process: { clock: HostClock; store: SimulatedStore; node?: Node; isStopping?: true } | undefined;
   readonly #world: StoreWorld;
   #files: SimulatedFileSystem;
@@ -92,7 +92,7 @@ export class StoreHost {
     }, ended);
   }
 
-  /** A stop that may finish an upload; the next process has an empty disk. */
+  /** Stops the node gracefully, which may finish an upload. The next process has an empty disk. */
   redeploy(): void {
     const { process } = this;
     const node = process?.node;

@@ -23,7 +23,7 @@ export type StoreReport = StoreCluster["counts"] &
     "seed" | "hash" | "events" | "virtualMs" | "reads" | "writes" | "undecided" | "violation"
   >;
 
-/** Virtual time that each step of the end may take. */
+/** The virtual time limit for each step of the final phase. */
 const stepMaxMs = 120_000;
 
 export async function runStoreSeed(
@@ -119,7 +119,7 @@ function isConverged({ machines, database }: StoreCluster): boolean {
 
 async function until(cluster: StoreCluster, goal: string, holds: () => boolean): Promise<void> {
   for (let waitedMs = 0; !holds(); waitedMs += 100) {
-    if (waitedMs > stepMaxMs) throw new Violation(-1, `liveness: waited in vain until ${goal}`);
+    if (waitedMs > stepMaxMs) throw new Violation(-1, `liveness: timed out waiting until ${goal}`);
     await cluster.pass(100);
   }
 }

@@ -36,12 +36,12 @@ export interface StoreSwarm {
   readonly partitions: number;
   readonly weather: Readonly<StoreWeather>;
   readonly limits: DrawnLimits;
-  /** With the mean time between two of a kind. */
+  /** Each fault kind with its mean interval. */
   readonly faults: readonly (readonly [StoreFault, number])[];
-  /** The clocks of the hosts are wrong by up to so much. */
+  /** The maximum error of the hosts' clocks. */
   readonly wallOffsetMaxMs: number;
   readonly deadAfterMs: number;
-  /** How long faults happen. */
+  /** Duration of the fault injection phase. */
   readonly safetyMs: number;
   readonly kinds: readonly KindSettings[];
 }

@@ -28,16 +28,16 @@ interface RoleSeen {
   role: RaftRole;
   term: Term;
   position: number;
-  /** -1: none was seen. */
+  /** -1 until a configuration has been seen. */
   configurationIndex: number;
 }
 
 export class Checks {
-  /** Times that a replica has become leader. */
+  /** Number of times a replica became leader. */
   elections = 0;
   /** Configurations that took effect, counted once per partition. */
   configurations = 0;
-  /** Of all partitions. */
+  /** Log times of all partitions. */
   readonly times = new LogTimes();
   readonly #reigns = new Reigns();
   readonly #trace: Trace;
@@ -66,22 +66,22 @@ export class Checks {
     this.#configurationAt = Array.from({ length: partitions }, () => 0);
   }
 
-  /** Up to here entries of a partition are known to be committed. */
+  /** The highest index known to be committed in a partition. */
   committed(partition: number): number {
     return must(this.#invariants[partition]).committed;
   }
 
-  /** The furthest that any replica of a partition has been seen. */
+  /** The highest position and operation number applied by any replica of a partition. */
   applied(partition: number): { readonly position: number; readonly number: number } {
     return this.#applied.get(partition) ?? { position: 0, number: 0 };
   }
 
-  /** `undefined`: no replica was seen at that position. */
+  /** Returns `undefined` if no replica was observed at that position. */
   digestAt(partition: number, position: number): number | undefined {
     return this.#states[partition]?.get(position)?.digest;
   }
 
-  /** The node of a host may have changed. Throws Violation. */
+  /** Checks a host's node after it may have changed. Throws Violation. */
   look(host: Host, node: Node): void {
     const seen = this.#seenOn(host.number);
     this.#reigns.pass(host);
@@ -204,13 +204,13 @@ function compareDisk(node: Node, partition: number, raft: RaftGroup["raft"]): vo
   const { terms, lastIndex } = node.wal.group(partition);
   throw new Violation(
     partition,
-    `Persistent State (thesis 3.8): copy ${raft.id} takes entry ${durable} of term ${raft.termAt(durable)} for durable; its log on disk ends at ${lastIndex}, with term ${terms.termAt(durable)} there`,
+    `Persistent State (thesis 3.8): replica ${raft.id} considers entry ${durable} of term ${raft.termAt(durable)} durable; its log on disk ends at ${lastIndex}, with term ${terms.termAt(durable)} there`,
   );
 }
 
 /**
- * A leader has its term and its own vote on disk: else it could win that term again after a crash,
- * and put other entries into it.
+ * A leader must have its term and its own vote on disk. Otherwise it could win the same term again
+ * after a crash and append different entries.
  */
 function checkLeader(node: Node, partition: number, { id, term }: RaftGroup["raft"]): void {
   const onDisk = node.wal.group(partition).hardState;
@@ -221,7 +221,7 @@ function checkLeader(node: Node, partition: number, { id, term }: RaftGroup["raf
     return;
   throw new Violation(
     partition,
-    `Persistent State (thesis 3.8): copy ${id} leads term ${term}; on its disk it has voted for copy ${onDisk?.votedFor} in term ${onDisk?.term}`,
+    `Persistent State (thesis 3.8): replica ${id} leads term ${term}; on its disk it has voted for replica ${onDisk?.votedFor} in term ${onDisk?.term}`,
   );
 }
 

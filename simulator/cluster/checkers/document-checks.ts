@@ -18,7 +18,7 @@ import { textOf } from "../workloads/document-workload.ts";
 export interface DocumentStory {
   readonly name: string;
   readonly ends: readonly DocumentAtEnd[];
-  /** Of this document. */
+  /** The writes to this document. */
   readonly writes: readonly DocumentWrite[];
   /** Patches of the plain peer, by Id from 1. */
   readonly plain: readonly string[];
@@ -26,7 +26,7 @@ export interface DocumentStory {
   readonly evicted: ReadonlySet<string>;
   /** No unknown member appeared after a verdict was reported final. */
   readonly finalsHold: boolean;
-  /** Whether the data on that disk of the host is gone. */
+  /** Whether the data on the given disk of the host was lost. */
   readonly isLost: (host: number, disk: string) => boolean;
 }
 
@@ -58,7 +58,10 @@ function compare(name: string, one: DocumentAtEnd, other: DocumentAtEnd): void {
   }
 }
 
-/** I2: each source from 1 without a gap, its stamps rising; and the places follow the order. */
+/**
+ * I2: each source's Ids count from 1 without gaps, its stamps increase, and positions follow the
+ * total order.
+ */
 function checkOrder(name: string, history: readonly PlacedTransaction[]): void {
   const counts = new Map<string, number>();
   let before: PlacedTransaction | undefined;
@@ -67,12 +70,12 @@ function checkOrder(name: string, history: readonly PlacedTransaction[]): void {
     const expected = (counts.get(source) ?? 0) + 1;
     counts.set(source, expected);
     if (id !== expected)
-      throw new SimulationError(`I2: ${source}:${id} comes in ${name} where ${expected} should`);
+      throw new SimulationError(`I2: ${source}:${id} appears in ${name} where Id ${expected} was expected`);
     if (position !== at + 1 || !final)
-      throw new SimulationError(`${source}:${id} stands at ${position} in ${name}, not final`);
+      throw new SimulationError(`${source}:${id} is at position ${position} in ${name}, not final`);
     if (before !== undefined && !isBefore(before, transaction))
       throw new SimulationError(
-        `I3: ${placeText(before)} stands before ${placeText(transaction)} in ${name}`,
+        `I3: ${placeText(before)} precedes ${placeText(transaction)} in ${name}`,
       );
     before = transaction;
   }
@@ -102,7 +105,7 @@ function checkFold(
     const failure = tree.apply(decodePatch(transaction.operations), undefined, options);
     if ((failure === undefined) !== (transaction.verdict.kind === "ok"))
       throw new SimulationError(
-        `P6: ${placeText(transaction)} in ${name} on h${host}; done anew: ${failure?.text ?? "ok"}`,
+        `P6: ${placeText(transaction)} in ${name} on h${host}; replay gives: ${failure?.text ?? "ok"}`,
       );
   }
   const expected = canonicalText(tree.value);
@@ -123,12 +126,12 @@ function checkWrites(story: DocumentStory, history: readonly PlacedTransaction[]
         `P3: ${textOf(write)} is there ${places.length} times: ${places.map(placeText).join(" and ")}`,
       );
     if (write.fate === "failed" && places.length > 0)
-      throw new SimulationError(`${textOf(write)}, and is there: ${placeText(must(places[0]))}`);
+      throw new SimulationError(`${textOf(write)}, but it is present: ${placeText(must(places[0]))}`);
     if (write.fate !== "acknowledged" || write.source === undefined) continue;
     const key = `${write.source}:${write.id}`;
     const owner = owners.get(key);
     if (owner !== undefined)
-      throw new SimulationError(`I7: one Id for two: ${textOf(owner)} and ${textOf(write)}`);
+      throw new SimulationError(`I7: two writes share one Id: ${textOf(owner)} and ${textOf(write)}`);
     owners.set(key, write);
     checkAcknowledged(story, write, byName.get(key), places);
   }
@@ -144,7 +147,7 @@ function checkWrites(story: DocumentStory, history: readonly PlacedTransaction[]
   }
 }
 
-/** P1: each acknowledged write is there, as it was reported. */
+/** P1: each acknowledged write is present, exactly as it was reported. */
 function checkAcknowledged(
   { evicted, finalsHold, isLost, name }: DocumentStory,
   write: DocumentWrite,
@@ -152,13 +155,13 @@ function checkAcknowledged(
   places: readonly PlacedTransaction[],
 ): void {
   const { source, host, disk, operations, finalVerdict } = write;
-  const isOut = source !== undefined && evicted.has(source);
+  const isEvicted = source !== undefined && evicted.has(source);
   const isHere = place !== undefined && (operations === "put" || places.includes(place));
   if (!isHere) {
     if (isLost(host, disk) && place === undefined) return;
-    if (isOut && (places.length > 0 || operations === "put")) return;
+    if (isEvicted && (places.length > 0 || operations === "put")) return;
     throw new SimulationError(
-      `P1: acknowledged and not there: ${textOf(write)}; under its Id ${place === undefined ? `there is nothing in ${name}` : `stands ${placeText(place)}`}`,
+      `P1: acknowledged and not there: ${textOf(write)}; under its Id ${place === undefined ? `there is nothing in ${name}` : `there is ${placeText(place)}`}`,
     );
   }
   if (operations !== "put" && canonicalText(place.operations) !== canonicalText(operations))
@@ -170,7 +173,7 @@ function checkAcknowledged(
     );
 }
 
-/** Writers' words, and where they stand. */
+/** Maps each write's unique marker word to the transactions that contain it. */
 function wordsOf(history: readonly PlacedTransaction[]): Map<string, PlacedTransaction[]> {
   const found = new Map<string, PlacedTransaction[]>();
   for (const place of history) {

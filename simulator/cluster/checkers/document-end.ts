@@ -1,6 +1,6 @@
 /**
- * When all is healed: the documents of all nodes become equal and all of them final, within bounded
- * time. Members whose disks are gone are evicted, as an operator would.
+ * Checks that after healing, the documents on all nodes become equal and fully final within bounded
+ * time. Members that lost their disks are evicted, as an operator would do.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { must } from "../../../src/base/assert.ts";
@@ -15,7 +15,7 @@ import type { Trace } from "../trace.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { DocumentNodes } from "../document-nodes.ts";
 
-/** Of one document at one node, when all is over. */
+/** The state of one document on one node at the end of the run. */
 export interface DocumentAtEnd {
   readonly host: number;
   readonly text: string;
@@ -24,11 +24,11 @@ export interface DocumentAtEnd {
 }
 
 /**
- * A link that hears nothing is given up after 10 s and dialed again within 30 s; then a member that
- * was evicted comes back, and all that twice.
+ * A silent link is closed after 10 s and redialed within 30 s, after which an evicted member
+ * rejoins. The limit allows for this to happen twice.
  */
 const convergeMaxMs = 120_000;
-const lookEveryMs = 250;
+const pollEveryMs = 250;
 const askAgainMs = 5_000;
 
 export class DocumentEnd {
@@ -41,7 +41,7 @@ export class DocumentEnd {
   readonly #asked = new Map<string, number>();
   #failed: SimulationError | undefined;
   /** Why a document could not be read. */
-  #trouble = "";
+  #readError = "";
 
   constructor(parts: {
     clock: Clock;
@@ -67,35 +67,35 @@ export class DocumentEnd {
     for (const name of this.#names) {
       let why = "";
       for (;;) {
-        const ends = await this.#driven(this.#look(name));
-        why = ends === undefined ? this.#trouble : whyNotEqual(name, ends, plainWrote);
+        const ends = await this.#driven(this.#readAll(name));
+        why = ends === undefined ? this.#readError : whyNotEqual(name, ends, plainWrote);
         if (ends !== undefined && why === "") {
           const whole = await this.#driven(this.#withHistory(name, ends));
           if (whole !== undefined) {
             found.set(name, whole);
             break;
           }
-          why = "its history is not read";
+          why = "its history could not be read";
         }
         if (this.#clock.monotonicMs() - startedMs > convergeMaxMs)
           throw new SimulationError(
             `liveness: ${convergeMaxMs / 1_000} s after all was healed document ${name} is not equal and final everywhere: ${why}`,
           );
         if (ends !== undefined) this.#evictLost(name, ends);
-        await this.#pass(lookEveryMs);
+        await this.#pass(pollEveryMs);
       }
     }
     return found;
   }
 
   /**
-   * A document on all nodes, without its history; none: nobody has it; `undefined`: one of them
-   * does not answer.
+   * Reads a document, without its history, from all nodes. Returns an empty list if no node has it,
+   * and `undefined` if a node does not respond.
    */
-  async #look(name: string): Promise<DocumentAtEnd[] | undefined> {
+  async #readAll(name: string): Promise<DocumentAtEnd[] | undefined> {
     const ends: DocumentAtEnd[] = [];
     let absent = 0;
-    this.#trouble = "a node does not answer";
+    this.#readError = "a node does not answer";
     for (const host of this.#nodes.hosts) {
       const documents = host.node?.documents;
       if (documents === undefined) return undefined;
@@ -105,7 +105,7 @@ export class DocumentEnd {
         ends.push({ host: host.number, text, status, history: [] });
       } catch (error) {
         if (!(error instanceof TrubaError)) throw error;
-        this.#trouble = `it cannot be read at h${host.number}: ${error.code} ${error.message}`;
+        this.#readError = `it cannot be read at h${host.number}: ${error.code} ${error.message}`;
         if (error.code !== "NODOCUMENT") return undefined;
         absent++;
       }
@@ -183,7 +183,7 @@ export class DocumentEnd {
   }
 }
 
-/** Empty: they are equal, and all of them final. */
+/** Returns an empty string if the documents are equal and fully final. */
 function whyNotEqual(name: string, ends: readonly DocumentAtEnd[], plainWrote: number): string {
   const [first] = ends;
   if (first === undefined) return "";
@@ -195,7 +195,7 @@ function whyNotEqual(name: string, ends: readonly DocumentAtEnd[], plainWrote: n
       return `h${host} has ${here}, h${first.host} has ${there}`;
     if (transactions !== final)
       return `h${host} (${status.source}) has ${here}, ${final} of ${transactions} are final, frontier ${JSON.stringify(status.frontier)}, members ${JSON.stringify(status.members)}`;
-    // Of a member behind two others nothing is heard after a restart, until something changes.
+    // After a restart, an indirectly connected member is "not heard" until something changes.
     if (status.agreement !== "converged" && status.agreement !== "not heard")
       return `h${host} (${status.source}) says ${status.agreement}; it has ${here}, members ${JSON.stringify(status.members)}`;
     if (name === "default" && (vclock["plain"] ?? 0) < plainWrote)

@@ -1,11 +1,11 @@
 /**
- * Looks at the documents of all nodes while a run lasts. Two nodes that hold the same transactions
- * must hold the same document (P6). A final place and verdict stay, on every node and after every
- * restart (I6).
+ * Polls the documents of all nodes during a run. Two nodes with the same transactions must have the
+ * same document (P6). A final position and verdict never change, on any node or after any restart
+ * (I6).
  *
- * An unknown author can write before everything (docs/reference/documents.md). So finality counts
- * only from a node that knows all others. It stops counting when a new author appears: a node with
- * a new disk, or with a new name after its eviction.
+ * An unknown author can insert a write before all others (docs/reference/documents.md), so finality
+ * is checked only on nodes that know every other node. The check restarts when a new author
+ * appears: a node with a new disk, or with a new name after its eviction.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
@@ -16,7 +16,7 @@ import type { DocumentNodes } from "../document-nodes.ts";
 const pageCount = 200;
 
 export class DocumentWatch {
-  /** Looks that were answered. */
+  /** Number of successful polls. */
   looks = 0;
   readonly #clock: Clock;
   readonly #nodes: DocumentNodes;
@@ -25,22 +25,22 @@ export class DocumentWatch {
   readonly #violate: (error: SimulationError) => void;
   /** Document and vector clock → the first state seen there. */
   readonly #states = new Map<string, { readonly text: string; readonly host: number }>();
-  /** By document and place. */
+  /** Final transactions, by document and position. */
   readonly #finals = new Map<
     string,
     Map<number, { readonly text: string; readonly host: number }>
   >();
-  /** By host and document: the next place to be looked at. */
+  /** The next position to check, by host and document. */
   readonly #next = new Map<string, number>();
   /**
-   * By host and document: under which name the node writes; absent: it is not known, for its disk
-   * is new.
+   * The source name that each node writes under, by host and document. Absent if the node has a new
+   * disk and its name is not yet known.
    */
   readonly #authors = new Map<string, string>();
-  /** By host and document: it knew all others when it was last looked at. */
-  readonly #knowing = new Set<string>();
+  /** The host and document pairs that knew all other nodes at their last poll. */
+  readonly #knowsAllNodes = new Set<string>();
   /** New authors, by document. */
-  readonly #births = new Map<string, number>();
+  readonly #newAuthors = new Map<string, number>();
   #stopped = false;
 
   constructor(parts: {
@@ -70,12 +70,12 @@ export class DocumentWatch {
     this.#stopped = true;
   }
 
-  /** The process on a host ends: its next life is looked at from the beginning. */
+  /** Called when a host's process ends, so that the next process is checked from the beginning. */
   hostDown(host: number): void {
     for (const name of this.#names) {
       this.#noteAuthor(host, name);
       this.#next.delete(`${host} ${name}`);
-      this.#knowing.delete(`${host} ${name}`);
+      this.#knowsAllNodes.delete(`${host} ${name}`);
     }
   }
 
@@ -86,18 +86,21 @@ export class DocumentWatch {
     }
   }
 
-  /** A live node will be evicted: all nodes, itself too, refuse its writes above the cut. */
+  /**
+   * Called before a live node is evicted. All nodes, including that one, reject its writes above
+   * the cut.
+   */
   evicting(name: string): void {
     this.#newAuthor(name);
   }
 
   /** Whether the node's final verdicts will hold, barring new members. */
   knowsAll(host: number, name: string): boolean {
-    return this.#knowing.has(`${host} ${name}`);
+    return this.#knowsAllNodes.has(`${host} ${name}`);
   }
 
   births(name: string): number {
-    return this.#births.get(name) ?? 0;
+    return this.#newAuthors.get(name) ?? 0;
   }
 
   /** Throws SimulationError. */
@@ -115,12 +118,12 @@ export class DocumentWatch {
       const { transactions } = await documents.history(name, { from, count: pageCount });
       const clock = this.#clockOfAll(name, members);
       if (this.#nodes.on(host) !== documents) return;
-      if (clock !== undefined) this.#knowing.add(key);
-      else this.#knowing.delete(key);
+      if (clock !== undefined) this.#knowsAllNodes.add(key);
+      else this.#knowsAllNodes.delete(key);
       if (clock === undefined || births !== this.births(name)) return;
       for (const transaction of transactions) {
         const { final, stamp } = transaction;
-        if (!final || stamp === null || isBehind(stamp, clock)) break;
+        if (!final || stamp === null || isLater(stamp, clock)) break;
         this.#compareFinal(host, name, transaction);
         this.#next.set(key, transaction.position + 1);
       }
@@ -130,8 +133,8 @@ export class DocumentWatch {
   }
 
   /**
-   * The least clock that a node has heard of all authors there are; `undefined`: of some it has
-   * heard none.
+   * The lowest clock that a node has received from any existing author, or `undefined` if it has
+   * received none from some author.
    */
   #clockOfAll(name: string, members: readonly MemberStatus[]): Stamp | undefined {
     let least: Stamp | undefined;
@@ -140,7 +143,7 @@ export class DocumentWatch {
       const author = this.#authors.get(`${number} ${name}`);
       const clock = members.find(({ kind, source }) => source === author && isMember(kind))?.clock;
       if (clock === undefined || clock === null) return undefined;
-      if (least === undefined || isBehind(least, clock)) least = clock;
+      if (least === undefined || isLater(least, clock)) least = clock;
     }
     return least;
   }
@@ -154,7 +157,7 @@ export class DocumentWatch {
   }
 
   #newAuthor(name: string): void {
-    this.#births.set(name, this.births(name) + 1);
+    this.#newAuthors.set(name, this.births(name) + 1);
     this.#finals.delete(name);
     for (const { number } of this.#nodes.hosts) this.#next.delete(`${number} ${name}`);
   }
@@ -189,11 +192,11 @@ function isMember(kind: MemberStatus["kind"]): boolean {
   return kind === "self" || kind === "truba";
 }
 
-function isBehind(a: Stamp, b: Stamp): boolean {
+function isLater(a: Stamp, b: Stamp): boolean {
   return a.ms > b.ms || (a.ms === b.ms && a.counter > b.counter);
 }
 
-/** All of a place that must never change. */
+/** Formats the parts of a placed transaction that must never change. */
 export function placeText(transaction: PlacedTransaction): string {
   const { source, id, position, stamp, operations, verdict } = transaction;
   const clock = stamp === null ? "none" : `${stamp.ms}+${stamp.counter}`;

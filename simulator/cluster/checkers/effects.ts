@@ -14,7 +14,7 @@ import type { RecordAction, RecordCall, StatusAnswer } from "./history.ts";
 /** One SET of one call. */
 export interface Write {
   readonly call: RecordCall;
-  /** Its place in the call. */
+  /** The index of the SET within the call. */
   readonly index: number;
   readonly key: string;
   readonly expires: boolean;
@@ -22,7 +22,7 @@ export interface Write {
 
 /** A call that took effect. */
 export interface Effect {
-  /** The version of an action is this plus its place in the call. */
+  /** An action's version is this base plus its index in the call. */
   readonly base: number;
   /** By this moment a client had seen the effect. */
   readonly by: number;
@@ -30,7 +30,7 @@ export interface Effect {
 
 export class Effects {
   readonly #writes = new Map<number, Write>();
-  /** Calls whose own answer says that they were not done. */
+  /** Stamps of the writes that were reported as not applied. */
   readonly #undone = new Set<number>();
   readonly #effects = new Map<RecordCall, Effect>();
   /** By partition and version: the stamp of the write. */
@@ -41,10 +41,10 @@ export class Effects {
     for (const call of calls) this.#register(call);
     for (const call of calls) this.#learnAnswers(call);
     for (const call of calls) this.#learnReads(call);
-    for (const call of calls) this.#nameAll(call);
+    for (const call of calls) this.#claimAllVersions(call);
   }
 
-  /** Calls that took effect, as far as that is known. */
+  /** The call's effect, if it is known to have had one. */
   of(call: RecordCall): Effect | undefined {
     return this.#effects.get(call);
   }
@@ -98,7 +98,7 @@ export class Effects {
         const { stamp, version } = told;
         const action = must(call.actions[index]);
         const write = stamp === undefined ? undefined : this.#writes.get(stamp);
-        const ghost = this.#ghost(write, action, call, moment);
+        const ghost = this.#whyPhantom(write, action, call, moment);
         if (ghost !== undefined || stamp === undefined || write === undefined) {
           throw new SimulationError(
             `P1: phantom value: ${textOfCall(call)} read at ${moment} from ${shortKey(action.key)} what ${ghost ?? "nobody wrote"}`,
@@ -109,8 +109,8 @@ export class Effects {
     }
   }
 
-  /** Why this value cannot have been read. */
-  #ghost(
+  /** Explains why this value cannot have been read; `undefined` if it can. */
+  #whyPhantom(
     write: Write | undefined,
     action: RecordAction,
     reader: RecordCall,
@@ -158,8 +158,8 @@ export class Effects {
     this.#versions.set(name, stamp);
   }
 
-  /** With one write of a call all are known. */
-  #nameAll(call: RecordCall): void {
+  /** Derives the versions of all writes of a call from one known write. */
+  #claimAllVersions(call: RecordCall): void {
     const effect = this.#effects.get(call);
     if (effect === undefined) return;
     for (const [index, action] of call.actions.entries()) {

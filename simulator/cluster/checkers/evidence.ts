@@ -26,20 +26,20 @@ export class Evidence {
     }
   }
 
-  /** `undefined`: nobody knows. */
+  /** Returns `undefined` if the outcome is unknown. */
   isDone(call: StateCall): boolean | undefined {
     return this.#verdicts.get(call)?.done;
   }
 
   /**
-   * A client saw the effect. On a contradiction, throws SimulationError with the broken `promise`
-   * and the sighting, `why`.
+   * Records that a client saw the call's effect. On a contradiction, throws a SimulationError that
+   * names the broken `promise` and the observation, `why`.
    */
   happened(call: StateCall, promise: string, why: () => string): void {
     this.#claim(call, true, promise, why);
   }
 
-  /** A client saw that the effect is not there. */
+  /** Records that a client saw that the call had no effect. */
   didNot(call: StateCall, promise: string, why: () => string): void {
     this.#claim(call, false, promise, why);
   }

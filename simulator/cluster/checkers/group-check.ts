@@ -1,7 +1,7 @@
 /**
- * A partition's promises across keys. Versions are operation numbers, so they order all its writes.
- * That order respects real time, a group reads one moment's state, and local reads of a replica
- * never go back.
+ * Checks a partition's guarantees across keys. Versions are operation numbers, so they order all
+ * writes of the partition. That order respects real time, a group reads one snapshot, and a
+ * replica's local reads are monotonic.
  */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
@@ -21,13 +21,13 @@ export function checkPartition(calls: readonly RecordCall[], effects: Effects): 
 
 interface Event {
   readonly moment: number;
-  /** Someone was told this version, or a write that has it was asked for. */
+  /** `told`: a client received this version. `asked`: a client requested the write that got it. */
   readonly kind: "told" | "asked";
   readonly version: number;
   readonly call: RecordCall;
 }
 
-/** A write that was asked for after some version was told has a higher one. */
+/** A write requested after a client received some version must get a higher version. */
 function checkOrder(
   calls: readonly RecordCall[],
   effects: Effects,
@@ -53,7 +53,7 @@ function checkOrder(
       if (newest === undefined || event.version > newest.version) newest = event;
     } else if (newest !== undefined && event.version < newest.version) {
       throw new SimulationError(
-        `P2: reordered: ${textOfCall(event.call)} has version ${event.version}; version ${newest.version} was told before it was asked for: ${textOfCall(newest.call)}`,
+        `P2: reordered: ${textOfCall(event.call)} has version ${event.version}; version ${newest.version} was returned before it was requested: ${textOfCall(newest.call)}`,
       );
     }
   }
@@ -102,13 +102,13 @@ function isOwn(version: number, call: RecordCall, base: number | undefined): boo
   return base !== undefined && version >= base && version < base + call.actions.length;
 }
 
-/** The version that was there before the action; 0 = none or not told. */
+/** The version before the action; 0 if there was no record or the response does not say. */
 function seenVersion(told: ActionAnswer): number {
   if (told.kind === "value") return told.version;
   return told.status === "deleted" ? told.version : 0;
 }
 
-/** Local reads of one life of one replica see ever later states. */
+/** Local reads from one replica are monotonic within one process. */
 function checkLocalReads(calls: readonly RecordCall[]): void {
   const reads = calls
     .filter(({ way }) => way === "local")

@@ -17,7 +17,7 @@ interface Delivery {
   lastPostMs: number;
   /** The delay that the handler's last answer asked for. */
   askedMs: number;
-  /** Known once its store is done. */
+  /** The earliest time of the next delivery. Set once the store is acknowledged. */
   notBeforeMs?: number;
 }
 
@@ -55,13 +55,16 @@ export class HandlerChecks {
     this.#sessions.set(session, epochs.set(epoch, delivery));
   }
 
-  /** A node's store was acknowledged. `backoffMs`: the least delay, if it follows a failure. */
+  /**
+   * Records that a node's store was acknowledged. `backoffMs` is the minimum delay if the store
+   * follows a failure.
+   */
   stored({ session, epoch }: SessionHandle, backoffMs: number | undefined): void {
     const delivery = must(this.#sessions.get(session)?.get(epoch));
     delivery.notBeforeMs = delivery.lastPostMs + (backoffMs ?? delivery.askedMs);
   }
 
-  /** Throws Violation if a session came back before its time. */
+  /** Throws Violation if a session was redelivered before it was due. */
   checkNoneEarly(): void {
     for (const [session, epochs] of this.#sessions) {
       let notBeforeMs = 0;

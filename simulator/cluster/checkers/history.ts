@@ -10,11 +10,11 @@ import type { RecordStatus } from "../../../src/machines/outcome.ts";
 export interface SetAction {
   readonly kind: "set";
   readonly key: string;
-  /** No other action of the run has it. */
+  /** Unique within the run. */
   readonly stamp: number;
   readonly condition: "none" | "nx" | "xx" | "version";
   readonly version: number;
-  /** The record may vanish by itself. */
+  /** Whether the record can expire. */
   readonly expires: boolean;
 }
 
@@ -48,8 +48,8 @@ export interface ValueAnswer {
 export type ActionAnswer = StatusAnswer | ValueAnswer;
 
 /**
- * `done`: one answer for each action. `aborted`: nothing of the group was done, because of the
- * action at `index`.
+ * `done` has one answer per action. `aborted` means that the action at `index` failed and none of
+ * the group was applied.
  */
 export type CallAnswer =
   | { readonly kind: "done"; readonly answers: readonly ActionAnswer[] }
@@ -57,18 +57,18 @@ export type CallAnswer =
 
 export interface TimedAnswer {
   readonly answer: CallAnswer;
-  /** When the client had it; of a local read: when it was made. */
+  /** When the client received the answer, or when a local read was executed. */
   readonly moment: number;
   /**
-   * One replica in one life of its host: {@link RecordCall.way} `local` answers of one place never
-   * go back.
+   * Identifies one replica in one process. Reads whose {@link RecordCall.way} is `local` are
+   * monotonic within one place.
    */
   readonly place: string;
 }
 
 /**
- * `refused`: surely not done. `unknown`: nobody can say. `open`: nobody has said yet, which is the
- * same for a checker.
+ * `refused`: certainly not applied. `unknown`: the outcome cannot be determined. `open`: no
+ * response yet, which checkers treat as `unknown`.
  */
 export type Fate = "open" | "answered" | "refused" | "unknown";
 
@@ -82,7 +82,7 @@ export interface RecordCall {
    */
   readonly way: "log" | "barrier" | "local";
   readonly requestId: string | undefined;
-  /** In their order; more than one only in a group. */
+  /** In execution order. Only a group has more than one. */
   readonly actions: readonly RecordAction[];
   readonly group: boolean;
   readonly invoked: number;
@@ -126,7 +126,7 @@ export function textOfCall(call: RecordCall): string {
   return `client ${client} ${way} [${asked}]${id} at ${invoked}..${first?.moment ?? ""}: ${told}`;
 }
 
-/** The end of a key tells it apart in a run. */
+/** Abbreviates a key to a part that is unique within a run. */
 export function shortKey(key: string): string {
   return key.slice(24, 32);
 }

@@ -54,7 +54,10 @@ function operationsOf(call: RecordCall, key: string, effect: Effect | undefined)
   return operations;
 }
 
-/** An unanswered call has happened if a client saw its write; else it may yet, or never. */
+/**
+ * An unanswered call took effect if a client saw its write. Otherwise it may take effect later or
+ * never.
+ */
 function withoutAnswer(call: RecordCall, key: string, effect: Effect | undefined): KeyOperation[] {
   const steps: RecordStep[] = [];
   for (const [index, action] of call.actions.entries()) {
@@ -87,13 +90,13 @@ function abortedAt(
 function known(call: RecordCall, action: RecordSteps, returned: number): KeyOperation {
   const rank = rankOf(action.steps);
   const { invoked } = call;
-  const looks = action.steps.every(({ answer }) => isLook(answer));
+  const looks = action.steps.every(({ answer }) => isReadOnly(answer));
   return rank === undefined
     ? { call, action, invoked, returned, looks }
     : { call, action, invoked, returned, looks, rank };
 }
 
-function isLook(answer: ActionAnswer | TookEffect): boolean {
+function isReadOnly(answer: ActionAnswer | TookEffect): boolean {
   if (answer.kind !== "record") return answer.kind === "value";
   const { status } = answer;
   return status !== "created" && status !== "updated" && status !== "deleted";
@@ -120,7 +123,7 @@ function phaseOf(action: RecordAction, answer: ActionAnswer | TookEffect): numbe
   return answer.status === "deleted" ? phases.removed : phases.seen;
 }
 
-/** Equal for actions that do the same to a record that nobody reads. */
+/** Returns the same text for actions that have the same effect on a record that is never read. */
 function kindOf(action: RecordAction): string {
   if (action.kind === "set") {
     const { condition, version, expires } = action;

@@ -1,42 +1,43 @@
 /**
  * Whether a history is linearizable (Herlihy, Wing 1990). Each operation must fit between its call
  * and its answer, in an order where a sequential model gives the same answers. The search is that
- * of Wing and Gong (1993) with the memory of Lowe (2017). It goes depth first, and visits each pair
- * of done operations and state once. Three things keep it near linear on histories that are right:
+ * of Wing and Gong (1993) with the memoization of Lowe (2017). It goes depth first, and visits each pair
+ * of done operations and state once. Three things keep it near linear on correct histories:
  *
- *     a read is done as soon as it is possible: later it could only be in the way
+ *     a read is linearized as early as possible, since delaying it never helps
  *     ranks: where answers tell the order of some operations, only the lowest is tried
  *     operations of unknown outcome are tried last, and interchangeable ones count as one
  */
 import { must } from "../../../src/base/assert.ts";
 
-/** An object's behaviour with one client at a time. */
+/** The sequential specification of an object. */
 export interface SequentialModel<State, Action> {
   readonly initial: State;
   /**
-   * The states in which the action may leave the object; none: it cannot happen in this state with
-   * the answer that it got.
+   * The possible states after the action. Empty if the action cannot produce its recorded answer in
+   * this state.
    */
   step(state: State, action: Action): readonly State[];
-  /** Equal for equal states. */
+  /** Returns the same text for equal states. */
   textOf(state: State): string;
 }
 
 export interface TimedAction<Action> {
   readonly action: Action;
-  /** Counts of a run's events: one order for all clients. */
+  /** Measured in events of the run, which gives one order across all clients. */
   readonly invoked: number;
   /** Infinity: its outcome is unknown; it takes effect some time after `invoked`, or never. */
   readonly returned: number;
   /**
-   * With the answer that it got it changes nothing in any state; a step may only leave fewer states
-   * possible.
+   * Whether the operation, given its answer, is read-only in every state. It can only narrow the
+   * set of possible states.
    */
   readonly looks?: boolean;
   /** Ranked operations happened in rising order, as their answers say. */
   readonly rank?: number;
   /**
-   * For those without outcome: equal for actions that do the same in every state, now and later.
+   * For operations with an unknown outcome: equal for actions that are interchangeable in every
+   * state.
    */
   readonly kind?: string;
 }
@@ -44,8 +45,8 @@ export interface TimedAction<Action> {
 export type Verdict =
   | { readonly kind: "linearizable" }
   /**
-   * As far as it went: how many could be done, the state then, and those of which one had to be the
-   * next.
+   * Describes the furthest point of the search: the number of operations linearized, the state
+   * there, and the candidates for the next operation.
    */
   | {
       readonly kind: "violated";
@@ -53,7 +54,7 @@ export type Verdict =
       readonly state: string;
       readonly next: readonly number[];
     }
-  /** The search was given up: not known. */
+  /** The search reached its step limit. */
   | { readonly kind: "undecided" };
 
 export const stepsMaxDefault = 200_000;
@@ -68,14 +69,14 @@ export function checkLinearizable<State, Action>(
 
 /** An operation whose answer is known. */
 interface Known<Action> extends TimedAction<Action> {
-  /** Place in the history. */
+  /** Index in the history. */
   readonly place: number;
 }
 
-/** Alike operations without an answer. */
+/** A set of interchangeable unanswered operations. */
 interface Optional<Action> {
   readonly action: Action;
-  /** When they were called, rising. */
+  /** Invocation times, ascending. */
   readonly invoked: readonly number[];
 }
 
@@ -95,17 +96,17 @@ interface Frame<State> {
 
 class Search<State, Action> {
   readonly #model: SequentialModel<State, Action>;
-  /** In the order of their calls. */
+  /** In invocation order. */
   readonly #known: readonly Known<Action>[];
   readonly #optional: readonly Optional<Action>[];
-  /** Indices of those with a rank, in its order. */
+  /** Indices of the ranked operations, in rank order. */
   readonly #ranked: readonly number[];
-  /** Where each known one stands in `#ranked`; Infinity: nowhere. */
+  /** Each known operation's index in `#ranked`, or Infinity if it has no rank. */
   readonly #rankedAt: readonly number[];
   readonly #done: Uint8Array;
   readonly #taken: number[];
   #doneCount = 0;
-  /** All known ones before it are done. */
+  /** All known operations below this index are linearized. */
   #low = 0;
   #rankedLow = 0;
   /** Done operations and state → the fewest optional operations that led there. */
@@ -120,7 +121,7 @@ class Search<State, Action> {
     this.#known = placed
       .filter(({ returned }) => returned !== Infinity)
       .sort((a, b) => a.invoked - b.invoked);
-    this.#optional = alike(history);
+    this.#optional = groupInterchangeable(history);
     this.#ranked = this.#known
       .map((_, index) => index)
       .filter((index) => this.#rank(index) !== undefined)
@@ -174,8 +175,8 @@ class Search<State, Action> {
   }
 
   /**
-   * Fills in the known ones that may be next by their times; returns the moment before which the
-   * next one must be called.
+   * Collects the known operations whose times allow them to go next. Returns the moment before
+   * which the next operation must have been invoked.
    */
   #candidates(candidates: number[]): number {
     let before = Infinity;
@@ -250,8 +251,8 @@ class Search<State, Action> {
   }
 
   /**
-   * Remembers where the search is; says whether it has not been there, or only with more of the
-   * optional ones used up.
+   * Memoizes the current search state. Returns true if it is new, or if every earlier visit used
+   * more of some optional operation.
    */
   #isNew(text: string): boolean {
     let key = `${this.#low}`;
@@ -276,7 +277,7 @@ class Search<State, Action> {
   }
 }
 
-function alike<Action>(history: readonly TimedAction<Action>[]): Optional<Action>[] {
+function groupInterchangeable<Action>(history: readonly TimedAction<Action>[]): Optional<Action>[] {
   const kinds = new Map<string, { action: Action; invoked: number[] }>();
   for (const [index, { action, invoked, returned, kind }] of history.entries()) {
     if (returned !== Infinity) continue;

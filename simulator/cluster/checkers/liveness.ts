@@ -1,7 +1,7 @@
 /**
- * The second phase of a run: when everything is healed the cluster must serve again within a
- * bounded time, after any faults. One leader per partition, every pending operation answered, new
- * writes taken, all replicas equal.
+ * The second phase of a run. Once all faults are healed, the cluster must recover within bounded
+ * time: each partition has a leader, pending operations are answered, new writes are accepted, and
+ * all replicas are equal.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Node } from "../../../src/node/node.ts";
@@ -14,8 +14,8 @@ import { submitProbe } from "../workloads/probe.ts";
 
 /** Virtual time that each step may take. */
 const stepMaxMs = 60_000;
-const lookEveryMs = 100;
-/** So long log time is watched. */
+const pollEveryMs = 100;
+/** How long log time is observed. */
 const logTimeMs = 1_000;
 
 export class Liveness {
@@ -26,8 +26,8 @@ export class Liveness {
   }
 
   /**
-   * Throws Violation when the cluster does not come back. `stopWorkload` resolves when every
-   * operation of the clients has ended.
+   * Throws Violation if the cluster does not recover. `stopWorkload` resolves when all client
+   * operations have ended.
    */
   async require(stopWorkload: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
@@ -42,9 +42,9 @@ export class Liveness {
     });
     await this.#until("has answered every operation", () => stopped.done);
     await this.#write();
-    await this.#timeGoesOn();
-    await this.#until("has equal copies", (partition) => this.#isConverged(partition));
-    await this.#until("has nothing in hand", (partition) =>
+    await this.#requireTimeAdvances();
+    await this.#until("has equal replicas", (partition) => this.#isConverged(partition));
+    await this.#until("has no pending work", (partition) =>
       cluster.machines.every(
         ({ node }) =>
           node?.groups[partition] === undefined || node.partitions[partition]?.idle !== false,
@@ -54,14 +54,16 @@ export class Liveness {
 
   async #write(): Promise<void> {
     const taken = new Set<number>();
-    await this.#until("takes a write", (partition) => {
+    await this.#until("accepts a write", (partition) => {
       if (!taken.has(partition)) this.#probe(partition, taken);
       return taken.has(partition);
     });
   }
 
-  /** Log time passes, at 15/16 of real speed at least, also where the wall clock is behind it. */
-  async #timeGoesOn(): Promise<void> {
+  /**
+   * Log time must advance at no less than 15/16 of real speed, even if the wall clock is behind it.
+   */
+  async #requireTimeAdvances(): Promise<void> {
     const { directory } = this.#cluster;
     const stamps = (): { term: number | undefined; timestamp: number }[] =>
       directory.partitions.map((partition) => ({
@@ -75,12 +77,12 @@ export class Liveness {
     await this.#write();
     for (const [partition, { term, timestamp }] of stamps().entries()) {
       const earlier = must(before[partition]);
-      const wentMs = timestamp - earlier.timestamp;
-      // Another leader goes on from the last stamp that there was.
-      if (term !== earlier.term || wentMs >= (logTimeMs * 15) / 16 - 1) continue;
+      const advancedMs = timestamp - earlier.timestamp;
+      // A new leader continues from the last timestamp.
+      if (term !== earlier.term || advancedMs >= (logTimeMs * 15) / 16 - 1) continue;
       throw new Violation(
         partition,
-        `log time: in ${logTimeMs} ms that of partition ${partition} went on by ${wentMs} ms`,
+        `log time: in ${logTimeMs} ms partition ${partition} advanced by only ${advancedMs} ms`,
       );
     }
   }
@@ -88,19 +90,19 @@ export class Liveness {
   async #until(what: string, holds: (partition: number) => unknown): Promise<void> {
     const cluster = this.#cluster;
     const waiting = new Set(cluster.directory.partitions);
-    for (let waitedMs = 0; waitedMs < stepMaxMs; waitedMs += lookEveryMs) {
+    for (let waitedMs = 0; waitedMs < stepMaxMs; waitedMs += pollEveryMs) {
       for (const partition of waiting) if (holds(partition)) waiting.delete(partition);
       if (waiting.size === 0) return;
-      await cluster.pass(lookEveryMs);
+      await cluster.pass(pollEveryMs);
     }
     const [partition] = waiting;
     throw new Violation(
       must(partition),
-      `liveness: ${stepMaxMs / 1_000} s after all was healed it is not so that partition ${partition} ${what}\n${this.#describe(must(partition))}`,
+      `liveness: ${stepMaxMs / 1_000} s after all was healed this is still false: partition ${partition} ${what}\n${this.#describe(must(partition))}`,
     );
   }
 
-  /** Asks the leader for a write; notes the partition when it is done. */
+  /** Submits a write to the leader, and adds the partition to `taken` when it succeeds. */
   #probe(partition: number, taken: Set<number>): void {
     for (const { node } of this.#cluster.machines) {
       const owner = node?.partitions[partition];

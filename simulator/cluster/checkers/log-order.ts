@@ -22,16 +22,18 @@ export interface Between {
   readonly below: number;
 }
 
-/** Of one partition. */
+/** The order of operations in one partition. */
 export class LogOrder {
-  /** By when they were known: moments, and the highest number up to there. */
+  /** Moments at which numbers became known, and the highest number known by each. */
   readonly #known: readonly number[];
   readonly #highest: readonly number[];
-  /** By when they were asked for: moments, and the lowest number from there on. */
+  /** Moments at which operations were requested, and the lowest number from each onward. */
   readonly #asked: readonly number[];
   readonly #lowest: readonly number[];
 
-  /** Throws SimulationError when numbers contradict the order of asking and answering. */
+  /**
+   * Throws SimulationError if the numbers contradict the real-time order of requests and responses.
+   */
   constructor(sightings: readonly Sighting[]) {
     const byKnown = sightings.toSorted((a, b) => a.by - b.by);
     this.#known = byKnown.map(({ by }) => by);
@@ -49,7 +51,7 @@ export class LogOrder {
       const other = must(sightings.find((each) => each.by < call.invoked && each.number >= number));
       if (other.call === call) continue;
       throw new SimulationError(
-        `P2: ${textOfCall(call)} has number ${number}; asked for and answered before was ${textOfCall(other.call)} with number ${other.number}`,
+        `P2: ${textOfCall(call)} has number ${number}; it was requested after the response to ${textOfCall(other.call)} with number ${other.number}`,
       );
     }
   }
@@ -62,17 +64,19 @@ export class LogOrder {
   /** An operation done by this moment has a number below this one. */
   below(moment: number): number {
     const at = firstAtLeast(this.#asked, moment);
-    // The same moment belongs to one event.
+    // An equal moment is the same event, so it is skipped.
     return this.#lowest[this.#asked[at] === moment ? at + 1 : at] ?? Infinity;
   }
 }
 
-/** Of all partitions, from all that clients were told. */
+/** The operation order of every partition, built from all responses. */
 export class LogOrders {
   readonly #orders = new Map<number, LogOrder>();
   readonly #own = new Map<StateCall, { partition: number; lowest: number; highest: number }>();
 
-  /** `partitionOf`: of a session. Throws SimulationError as {@link LogOrder}. */
+  /**
+   * `partitionOf` maps a session to its partition. Throws SimulationError like {@link LogOrder}.
+   */
   constructor(calls: readonly StateCall[], partitionOf: (session: string) => number) {
     const sightings = new Map<number, Sighting[]>();
     for (const call of calls) {
@@ -92,10 +96,7 @@ export class LogOrders {
     for (const [partition, seen] of sightings) this.#orders.set(partition, new LogOrder(seen));
   }
 
-  /**
-   * The numbers of the operation, or of the operations of the group, are above the first and below
-   * the second.
-   */
+  /** Exclusive bounds on the number of the call's operation, or of all operations of its group. */
   numbers(call: StateCall, partition = call.partition): Between {
     const own = this.#own.get(call);
     if (own?.partition === partition) return { above: own.lowest - 1, below: own.highest + 1 };
@@ -119,8 +120,8 @@ export class LogOrders {
 }
 
 /**
- * Numbers of operations that an outcome tells, each of this very operation, with the session that
- * says on which partition.
+ * The operation's own numbers as revealed by its outcome, each with the session, if any, that
+ * identifies the partition.
  */
 function numbersIn(outcome: Outcome): readonly (readonly [number, string | undefined])[] {
   if (outcome.kind === "pushed") return outcome.duplicate ? [] : [[outcome.task, undefined]];

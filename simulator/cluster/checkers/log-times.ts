@@ -5,7 +5,7 @@
 import { must } from "../../../src/base/assert.ts";
 
 interface Points {
-  /** Rising; to each number its time. */
+  /** Ascending; `times` holds the log time of each. */
   readonly numbers: number[];
   readonly times: number[];
 }
@@ -14,8 +14,8 @@ export class LogTimes {
   readonly #partitions: Points[] = [];
 
   /**
-   * The operation of this number was applied at this log time. Numbers that are not above those
-   * noted before are known already and ignored.
+   * Records the log time at which an operation was applied. Ignores numbers that do not exceed the
+   * last one recorded.
    */
   note(partition: number, number: number, timestamp: number): void {
     const { numbers, times } = this.#of(partition);
@@ -24,13 +24,13 @@ export class LogTimes {
     times.push(timestamp);
   }
 
-  /** It was applied at this time or before; Infinity if nothing is known. */
+  /** The latest time at which the operation can have been applied; Infinity if unknown. */
   latest(partition: number, number: number): number {
     const { numbers, times } = this.#of(partition);
     return times[firstAtLeast(numbers, number)] ?? Infinity;
   }
 
-  /** It was applied at this time or later; 0 if nothing is known. */
+  /** The earliest time at which the operation can have been applied; 0 if unknown. */
   earliest(partition: number, number: number): number {
     const { numbers, times } = this.#of(partition);
     const at = firstAtLeast(numbers, number);
@@ -43,7 +43,7 @@ export class LogTimes {
   }
 }
 
-/** The first place at which a rising list has `wanted` or more. */
+/** The index of the first element of an ascending list that is at least `wanted`. */
 export function firstAtLeast(list: readonly number[], wanted: number): number {
   let from = 0;
   let to = list.length;

@@ -69,8 +69,8 @@ export function checkFinal(
 }
 
 /**
- * Keys of which the record may have been removed behind all writes that are known: by a delete, or
- * because an unknown write let it expire.
+ * Keys whose record may have been removed after the last known write, by a delete or by an expiry
+ * that an unanswered write set.
  */
 function removableKeys(calls: readonly RecordCall[], effects: Effects): Set<string> {
   const keys = new Set<string>();

@@ -1,8 +1,8 @@
 /**
- * A replica's votes and acknowledged entries must be on its disk as the message leaves (thesis
- * 3.8). It must also vote only once in a term, across restarts. The disk cannot show that, since a
- * second vote overwrites the first. A candidate that restarts before its own vote is durable may
- * vote for another: it has not counted its own. A leader sends one change of members at a time.
+ * A replica's votes and acknowledged entries must be on disk when the message is sent (thesis 3.8).
+ * It must also vote only once per term, across restarts. The disk cannot show that, since a second
+ * vote overwrites the first. A candidate that restarts before its own vote is durable may vote for
+ * another, because it never counted its own. A leader sends one membership change at a time.
  */
 import type { Node } from "../../../src/node/node.ts";
 import { entryKinds, messageTypes } from "../../../src/raft/vocabulary.ts";
@@ -17,7 +17,7 @@ export class Promises {
   /** The index of the newest configuration entry that a leader made, by partition and term. */
   readonly #changes = new Map<string, number>();
 
-  /** Throws Violation. */
+  /** Checks an outgoing message. Throws Violation. */
   leaves(node: Node, partition: number, message: Message): void {
     const { type, from, to, reject } = message;
     if (reject || from === to) return;
@@ -27,10 +27,10 @@ export class Promises {
     } else if (type === messageTypes.appendResponse) checkAcknowledgement(node, partition, message);
     else if (type === messageTypes.append) this.#appended(node, partition, message);
     else if (type === messageTypes.heartbeat && message.context > 0)
-      this.#asked(partition, message);
+      this.#checkReadRound(partition, message);
   }
 
-  /** A replica that starts knows the vote that it gave in its term. Throws Violation. */
+  /** A restarted replica must remember its vote in the current term. Throws Violation. */
   opened(node: Node): void {
     for (const [partition, group] of node.groups.entries()) {
       if (group?.started !== true) continue;
@@ -44,8 +44,8 @@ export class Promises {
     }
   }
 
-  /** If a round's number came again, a late answer would confirm a later read. */
-  #asked(partition: number, { term, context }: Message): void {
+  /** If a round number were reused, a late response could confirm a later read. */
+  #checkReadRound(partition: number, { term, context }: Message): void {
     const key = `${partition} ${term}`;
     const newest = this.#rounds.get(key) ?? 0;
     this.#rounds.set(key, context);
@@ -56,7 +56,9 @@ export class Promises {
       );
   }
 
-  /** The keeper repeats its changes, so the configurations alone would seldom show an overlap. */
+  /**
+   * The reconciler retries its changes, so the configurations alone would rarely reveal an overlap.
+   */
   #appended(node: Node, partition: number, { from, term, entries }: Message): void {
     for (const entry of entries) {
       if (entry.kind !== entryKinds.configuration || entry.term !== term) continue;
@@ -80,7 +82,7 @@ export class Promises {
     if (known !== candidate)
       throw new Violation(
         partition,
-        `One Vote In A Term (thesis 3.4): copy ${from} votes for copy ${candidate} in term ${term}, in which it has voted for copy ${known}`,
+        `One Vote In A Term (thesis 3.4): replica ${from} votes for replica ${candidate} in term ${term}, in which it has voted for replica ${known}`,
       );
   }
 }
@@ -94,16 +96,16 @@ function checkVote(node: Node, partition: number, { from, to, term }: Message): 
     return;
   throw new Violation(
     partition,
-    `Persistent State (thesis 3.8): copy ${from} votes for copy ${to} in term ${term}; on its disk it has voted for copy ${onDisk?.votedFor} in term ${onDisk?.term}`,
+    `Persistent State (thesis 3.8): replica ${from} votes for replica ${to} in term ${term}; on its disk it has voted for replica ${onDisk?.votedFor} in term ${onDisk?.term}`,
   );
 }
 
 function checkAcknowledgement(node: Node, partition: number, { from, term, index }: Message): void {
   const { lastIndex } = node.wal.group(partition);
-  // Of an earlier term it may have been replaced since.
+  // An entry acknowledged in an earlier term may have been overwritten since.
   if (index <= lastIndex || node.groups[partition]?.raft.term !== term) return;
   throw new Violation(
     partition,
-    `Persistent State (thesis 3.8): copy ${from} acknowledges entry ${index} in term ${term}; its log on disk ends at ${lastIndex}`,
+    `Persistent State (thesis 3.8): replica ${from} acknowledges entry ${index} in term ${term}; its log on disk ends at ${lastIndex}`,
   );
 }

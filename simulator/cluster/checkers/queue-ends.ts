@@ -1,6 +1,6 @@
 /**
- * The fates of tasks. No acknowledged push without an end (P4), nothing dead before its last
- * delivery, no queue above its greatest size, dedup ids that count, groups whole.
+ * Checks how tasks end. No acknowledged push is lost (P4), no task dies before its last delivery,
+ * no queue exceeds its maximum size, dedup ids are honoured, and groups are atomic.
  */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
@@ -8,7 +8,7 @@ import { nameOf } from "./queue-leases.ts";
 import type { Push, QueueFacts, Task } from "./queue-facts.ts";
 import { outcomeOf, stepsOf, textOfCall, told } from "../workloads/state-call.ts";
 
-/** Throws SimulationError. `endMs`: log time of the end, by partition. */
+/** Throws SimulationError. `endMs` is each partition's log time at the end of the run. */
 export function checkEnds(facts: QueueFacts, endMs: readonly number[]): void {
   for (const task of facts.tasks) {
     checkFinal(facts, task);
@@ -28,8 +28,8 @@ export function checkEnds(facts: QueueFacts, endMs: readonly number[]): void {
 }
 
 /**
- * Acknowledged, still there, dead, among the dead letters, or expired as asked. Of a group that
- * nobody was told of, the push may have been a duplicate.
+ * A pushed task must be acknowledged, still queued, dead, dead-lettered or expired. A push in an
+ * unanswered group may also have been a duplicate.
  */
 function checkNoOrphan(
   facts: QueueFacts,
@@ -38,18 +38,18 @@ function checkNoOrphan(
   endMs: number,
 ): void {
   const { expiryMs, dedup } = push.request;
-  const lives = both.filter((task) => task !== undefined);
-  for (const { final, settlings } of lives) {
+  const copies = both.filter((task) => task !== undefined);
+  for (const { final, settlings } of copies) {
     if (final !== undefined) return;
     if (settlings.some(({ verb, verdict }) => verb === "queue.ack" && verdict !== "lost")) return;
   }
-  if (lives.length === 0 && dedup !== undefined) return;
+  if (copies.length === 0 && dedup !== undefined) return;
   const { deadLetter } = must(facts.world.queues.get(push.request.queue));
   if (facts.purged.has(push.request.queue) || facts.purged.has(deadLetter ?? "")) return;
-  // It counts from the push, of which the time may not be known.
-  const pushedAtMs = facts.world.times.earliest(push.call.partition, lives[0]?.number ?? 0);
+  // Expiry counts from the push, whose exact time may be unknown.
+  const pushedAtMs = facts.world.times.earliest(push.call.partition, copies[0]?.number ?? 0);
   if (expiryMs !== undefined && pushedAtMs + expiryMs <= endMs) return;
-  const seen = lives.flatMap(({ deliveries }) => deliveries.map(({ call }) => textOfCall(call)));
+  const seen = copies.flatMap(({ deliveries }) => deliveries.map(({ call }) => textOfCall(call)));
   throw new SimulationError(
     `P4: orphan: #${push.stamp} of ${push.request.queue} is not there at the end, not among the dead, and nobody acknowledged it: ${textOfCall(push.call)}; ${seen.join("; ")}`,
   );
@@ -60,7 +60,7 @@ function checkFinal(facts: QueueFacts, task: Task): void {
   const { final, queue, settlings, deliveries } = task;
   const acknowledged = settlings.filter(({ verb }) => verb === "queue.ack");
   if (final === undefined) {
-    // Nobody else can have ended it: so this did.
+    // If nothing else can have removed the task, this acknowledgement took effect.
     const [only] = acknowledged.filter(({ verdict }) => verdict !== "lost");
     const sole =
       acknowledged.length === 1 && only?.call.group === true && !mayEndWithoutAck(facts, task);
@@ -109,7 +109,7 @@ function mayEndWithoutAck(facts: QueueFacts, { push, queue }: Task): boolean {
   );
 }
 
-/** A dead letter was handed out as often as its queue allows, and is in that queue no more. */
+/** A dead letter must have used up its deliveries and left its original queue. */
 function checkDeath(facts: QueueFacts, letter: Task): void {
   const home = facts.taskOf(letter.push.stamp, letter.push.request.queue);
   const plan = must(facts.world.queues.get(letter.push.request.queue));
@@ -117,13 +117,13 @@ function checkDeath(facts: QueueFacts, letter: Task): void {
   const known = home?.deliveries ?? [];
   if (home?.final !== undefined)
     throw new SimulationError(
-      `P4: two of one: ${nameOf(letter)} is ${nameOf(home)}, which is there too`,
+      `P4: duplicate task: ${nameOf(letter)} is ${nameOf(home)}, which is there too`,
     );
-  const reborn = letter.deliveries[0]?.lease ?? Infinity;
-  const late = known.find(({ lease }) => lease > reborn);
+  const firstLetterLease = letter.deliveries[0]?.lease ?? Infinity;
+  const late = known.find(({ lease }) => lease > firstLetterLease);
   if (late !== undefined)
     throw new SimulationError(
-      `P4: two of one: ${nameOf(letter)} was handed out after its death: ${textOfCall(late.call)}`,
+      `P4: duplicate task: ${nameOf(letter)} was handed out after its death: ${textOfCall(late.call)}`,
     );
   if (plan.maxDeliveries > 0 && (known.at(-1)?.deliveries ?? 0) + ghosts >= plan.maxDeliveries)
     return;
@@ -132,10 +132,10 @@ function checkDeath(facts: QueueFacts, letter: Task): void {
   );
 }
 
-/** Tasks that were certainly there when one was added. */
+/** Checks the size limit by counting the tasks that were certainly present at each push. */
 function checkSize(facts: QueueFacts, name: string): void {
   const { maxSize } = must(facts.world.queues.get(name));
-  // The dead do not count, and may be revived above it.
+  // Dead tasks do not count, and reviving them may exceed the limit.
   if (maxSize == null || facts.revived.has(name)) return;
   const tasks = [...facts.tasks]
     .filter(({ queue }) => queue.name === name)
@@ -150,7 +150,7 @@ function checkSize(facts: QueueFacts, name: string): void {
     for (let before = 0; before < at; before++) if (must(lastSeen[before]) > number) size++;
     if (size > maxSize)
       throw new SimulationError(
-        `P8: ${name} takes ${maxSize} tasks, and had ${size} at number ${number}: ${textOfCall(push.call)}`,
+        `P8: ${name} allows ${maxSize} tasks, and had ${size} at number ${number}: ${textOfCall(push.call)}`,
       );
   }
   for (const { call, index, step } of stepsOf(facts.calls)) {
@@ -161,7 +161,7 @@ function checkSize(facts: QueueFacts, name: string): void {
   }
 }
 
-/** A push that was refused for the size: the queue may have been full. */
+/** A push may be rejected with QUEUEFULL only if the queue can have been full. */
 function checkRefusedAsFull(
   facts: QueueFacts,
   name: string,
@@ -188,7 +188,7 @@ function checkRefusedAsFull(
   }
   if (size >= maxSize) return;
   throw new SimulationError(
-    `P4: ${name} takes ${maxSize} tasks and had ${size} at most, and a push was refused: ${textOfCall(call)}`,
+    `P4: ${name} allows ${maxSize} tasks and had ${size} at most, and a push was refused: ${textOfCall(call)}`,
   );
 }
 
@@ -207,7 +207,7 @@ function checkQueuesStay(facts: QueueFacts): void {
     const missing = answer?.outcome.kind === "error" && answer.outcome.code === "NOQUEUE";
     if (!missing || step === undefined || !("queue" in step.request)) continue;
     if (call.invoked > (madeBy.get(step.request.queue) ?? Infinity))
-      throw new SimulationError(`P1: a queue that was made is not there: ${textOfCall(call)}`);
+      throw new SimulationError(`P1: a created queue is missing: ${textOfCall(call)}`);
   }
 }
 
@@ -223,7 +223,7 @@ function checkDedup(facts: QueueFacts): void {
     const near = others.find((other) => Math.abs(other.pushedAtMs - pushedAtMs) < dedupMs);
     if (near !== undefined)
       throw new SimulationError(
-        `P3: dedup id ${dedup} of ${queue} was taken twice within ${dedupMs} ms: ${textOfCall(near.push.call)} and ${textOfCall(push.call)}`,
+        `P3: dedup id ${dedup} of ${queue} was accepted twice within ${dedupMs} ms: ${textOfCall(near.push.call)} and ${textOfCall(push.call)}`,
       );
     seen.set(`${queue} ${dedup}`, [...others, { push, number: task.number, pushedAtMs }]);
   }
@@ -234,7 +234,7 @@ function checkDedup(facts: QueueFacts): void {
     const task = facts.task(queue, outcome.task);
     if (dedup !== undefined && (task === undefined || task.push.request.dedup === dedup)) continue;
     throw new SimulationError(
-      `P3: a push was taken for a duplicate of task ${outcome.task}, which had another id: ${textOfCall(call)}`,
+      `P3: a push was treated as a duplicate of task ${outcome.task}, which had another id: ${textOfCall(call)}`,
     );
   }
 }

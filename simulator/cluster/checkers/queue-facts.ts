@@ -18,7 +18,7 @@ export interface Push {
   readonly stamp: number;
   readonly call: StateCall;
   readonly request: RequestOf<"queue.push">;
-  /** The client was told that the dedup id is known: so it added nothing. */
+  /** The response reported a known dedup id, so the push added nothing. */
   readonly duplicate: boolean;
 }
 
@@ -38,12 +38,12 @@ export interface Settling {
   readonly verdict: "done" | "lost" | "unknown";
   readonly delayMs: number;
   readonly uncounted: boolean;
-  /** Of an extension: how long, and until when as far as that was told. */
+  /** For an extension: the requested duration, and the new end time if it was reported. */
   readonly leaseMs: number;
   readonly endsAtMs: number;
 }
 
-/** As a queue has it when everything is over. */
+/** A task as stored in its queue at the end of the run. */
 export interface FinalTask {
   readonly queue: string;
   readonly task: number;
@@ -58,7 +58,7 @@ export interface Task {
   readonly push: Push;
   /** In its own queue, and not among the dead letters. */
   readonly atHome: boolean;
-  /** By lease. */
+  /** Sorted by lease. */
   readonly deliveries: Delivery[];
   readonly settlings: Settling[];
   pushedAtMs: number | undefined;
@@ -71,9 +71,11 @@ export interface QueueWorld {
   readonly times: LogTimes;
   readonly orders: LogOrders;
   readonly evidence: Evidence;
-  /** When the call's connection ended, for any cause; Infinity = it has not. */
+  /** When the call's connection ended, for any reason; Infinity if it is still open. */
   ownerEnded(call: StateCall): number;
-  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  /**
+   * Whether the connection's node stopped gracefully, in which case a delivery may not be counted.
+   */
   ownerStopped(call: StateCall): boolean;
 }
 
@@ -86,10 +88,10 @@ export class QueueFacts {
   readonly #tasks = new Map<string, Task>();
   /** Stamp and queue → its task. */
   readonly #byStamp = new Map<string, Task>();
-  /** Queues that were purged, or may have been, and those whose dead were revived. */
+  /** Queues that may have been purged, and queues whose dead tasks may have been revived. */
   readonly purged = new Set<string>();
   readonly revived = new Set<string>();
-  readonly #ghosts = new Map<string, readonly StateCall[]>();
+  readonly #unknownPops = new Map<string, readonly StateCall[]>();
 
   /** Throws SimulationError on an impossible history. */
   constructor(calls: readonly StateCall[], final: readonly FinalTask[], world: QueueWorld) {
@@ -125,29 +127,29 @@ export class QueueFacts {
     return this.#tasks.values();
   }
 
-  /** Among the tasks that any answer named. */
+  /** Finds a task among those that appeared in any response. */
   task(queue: string, number: number): Task | undefined {
     return this.#tasks.get(`${queue} ${number}`);
   }
 
-  /** The task that a push has made in its own queue, or the dead letter that it became. */
+  /** The task that a push created in its own queue, or the dead letter that it became. */
   taskOf(stamp: number, queue: string): Task | undefined {
     return this.#byStamp.get(`${stamp} ${queue}`);
   }
 
-  /** Numbers between which the operation of a call stands. */
+  /** Exclusive bounds on the number of a call's operation. */
   numbers(call: StateCall): Between {
     return this.world.orders.numbers(call);
   }
 
   /** A queue's pops with unknown results, requested before a moment, in request order. */
   ghosts(queue: string, before: number): readonly StateCall[] {
-    let known = this.#ghosts.get(queue);
+    let known = this.#unknownPops.get(queue);
     if (known === undefined) {
       known = (this.pops.get(queue) ?? [])
         .filter((call) => told(call).kind === "unknown")
         .sort((a, b) => a.invoked - b.invoked);
-      this.#ghosts.set(queue, known);
+      this.#unknownPops.set(queue, known);
     }
     const end = known.findIndex(({ invoked }) => invoked >= before);
     return end < 0 ? known : known.slice(0, end);
@@ -250,7 +252,7 @@ export class QueueFacts {
     }
   }
 
-  /** Finds or makes the task; the push is known to have happened by that. */
+  /** Finds or creates the task, and records that its push took effect. */
   #task(found: {
     readonly stamp: number | undefined;
     readonly queue: string;

@@ -16,7 +16,7 @@ export function checkLeases(facts: QueueFacts): void {
       checkCount(facts, task, delivery, at === 0 ? undefined : must(task.deliveries[at - 1]));
       checkSettled(facts, task, delivery);
       const next = task.deliveries[at + 1];
-      if (next !== undefined) checkHandedOn(facts, task, delivery, next);
+      if (next !== undefined) checkRedelivery(facts, task, delivery, next);
     }
   }
 }
@@ -27,13 +27,13 @@ export function nameOf({ number, queue, push }: Task): string {
 
 function checkDelay(facts: QueueFacts, task: Task, { atMs, pushedAtMs, call }: Delivery): void {
   const { delayMs = 0, expiryMs } = task.push.request;
-  // Among the dead letters neither counts.
+  // Neither delay nor expiry applies to a dead letter.
   if (!task.atHome) return;
   if (atMs < pushedAtMs + delayMs)
     throw new SimulationError(
       `P4: early: ${nameOf(task)} was pushed at ${pushedAtMs} with a delay of ${delayMs} ms and handed out at ${atMs}: ${textOfCall(call)}`,
     );
-  // A task that was dead no longer expires.
+  // A revived task does not expire.
   if (facts.revived.has(task.queue.name)) return;
   if (expiryMs === undefined || atMs < pushedAtMs + expiryMs) return;
   throw new SimulationError(
@@ -69,7 +69,7 @@ function checkCount(
   )
     return;
   throw new SimulationError(
-    `P4: ${nameOf(task)} was handed out as delivery ${deliveries}; by what was handed out before it is ${least} to ${most}, of ${maxDeliveries} at most: ${textOfCall(delivery.call)}`,
+    `P4: ${nameOf(task)} was handed out as delivery ${deliveries}; earlier deliveries imply ${least} to ${most}, of ${maxDeliveries} at most: ${textOfCall(delivery.call)}`,
   );
 }
 
@@ -97,7 +97,7 @@ function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
   }
 }
 
-/** Whether anything but time may have ended the lease by a moment. */
+/** Whether anything other than a timeout may have ended the lease by moment `by`. */
 function mayEndOtherwise(
   facts: QueueFacts,
   delivery: Delivery,
@@ -129,14 +129,14 @@ function earliestEnd(
   const ends = extensions.map((one) => ({
     from: one.call.invoked,
     to: doneBy(one),
-    // An outcome that is unknown began anew at the delivery at the earliest.
+    // An extension with an unknown outcome started no earlier than the delivery.
     endsAtMs:
       one.verdict === "done"
         ? one.endsAtMs
         : Math.max(delivery.atMs, earliest(facts, one)) + one.leaseMs,
   }));
   ends.push({ from: -1, to: delivery.by, endsAtMs: delivery.leaseEndsAtMs });
-  // Only the last counts, so skip any that was certainly replaced.
+  // Only the last extension counts, so skip any that was certainly superseded.
   const replaced = (one: { to: number }): boolean =>
     ends.some((other) => other !== one && other.from > one.to && other.to < by);
   return Math.min(...ends.filter((one) => !replaced(one)).map(({ endsAtMs }) => endsAtMs));
@@ -151,8 +151,8 @@ function doneBy({ call }: Settling): number {
   return what.kind === "done" ? what.by : Infinity;
 }
 
-/** Two deliveries of one task, one after the other. */
-function checkHandedOn(facts: QueueFacts, task: Task, first: Delivery, second: Delivery): void {
+/** Checks two consecutive deliveries of a task. */
+function checkRedelivery(facts: QueueFacts, task: Task, first: Delivery, second: Delivery): void {
   const own = task.settlings.filter((one) => one.lease === first.lease);
   for (const one of own) {
     if (one.verb !== "queue.ack") continue;
@@ -166,7 +166,7 @@ function checkHandedOn(facts: QueueFacts, task: Task, first: Delivery, second: D
   }
   const nack = own.find(({ verb, verdict }) => verb === "queue.nack" && verdict === "done");
   if (nack !== undefined) {
-    // It was its last delivery: it died, was revived, and is counted anew.
+    // The task died after its last delivery and was revived, which reset its count.
     if (facts.revived.has(task.queue.name) && second.deliveries <= first.deliveries) return;
     const from = Math.max(first.atMs, earliest(facts, nack));
     if (second.atMs >= from + nack.delayMs) return;
@@ -179,7 +179,7 @@ function checkHandedOn(facts: QueueFacts, task: Task, first: Delivery, second: D
     const until = earliestEnd(first, own, second.by, facts);
     if (second.atMs >= until) return;
     throw new SimulationError(
-      `P4: two holders: ${nameOf(task)} is lent out until ${until} by ${textOfCall(first.call)}; at ${second.atMs} it was handed out by ${textOfCall(second.call)}`,
+      `P4: two holders: ${nameOf(task)} is leased until ${until} by ${textOfCall(first.call)}; at ${second.atMs} it was handed out by ${textOfCall(second.call)}`,
     );
   }
   throw new SimulationError(

@@ -39,8 +39,9 @@ export function checkOrder(facts: QueueFacts): void {
 function windowsOf(facts: QueueFacts, task: Task): Window[] {
   const { number, push, deliveries, final, queue, settlings } = task;
   const windows: Window[] = [];
-  // An aborted waiting pop or an orderly stop returns tasks unseen. A revived task is counted anew.
-  const haunted = (by: number): boolean =>
+  // An aborted blocking pop or a graceful stop returns tasks unobserved. Reviving a task resets its
+  // count.
+  const mayHaveUnseenHolder = (by: number): boolean =>
     facts.ghosts(queue.name, by).some((call) => {
       const [step] = call.steps;
       const waits = step?.verb === "queue.pop" && (step.request.waitMs ?? 0) > 0;
@@ -50,19 +51,19 @@ function windowsOf(facts: QueueFacts, task: Task): Window[] {
     if (from < to) windows.push({ task, from, to });
   };
   const [first] = deliveries;
-  // A dead letter has its number from its push: since when it is here nobody was told.
+  // A dead letter keeps the number of its push, so its arrival time in this queue is unknown.
   const waits = task.atHome && (push.request.delayMs ?? 0) === 0;
   const untouched = final?.state === "waiting" && final.deliveries === 0;
-  if (waits && first !== undefined && first.deliveries === 1 && !haunted(first.by))
+  if (waits && first !== undefined && first.deliveries === 1 && !mayHaveUnseenHolder(first.by))
     add(number, first.lease);
-  if (waits && first === undefined && untouched && !haunted(Infinity)) add(number, Infinity);
+  if (waits && first === undefined && untouched && !mayHaveUnseenHolder(Infinity)) add(number, Infinity);
   for (const [at, delivery] of deliveries.entries()) {
     const next = deliveries[at + 1];
     const nack = settlings.find(
       ({ verb, lease, verdict, delayMs }) =>
         verb === "queue.nack" && lease === delivery.lease && verdict === "done" && delayMs === 0,
     );
-    if (nack === undefined || next === undefined || haunted(next.by)) continue;
+    if (nack === undefined || next === undefined || mayHaveUnseenHolder(next.by)) continue;
     if (next.deliveries === delivery.deliveries + (nack.uncounted ? 0 : 1))
       add(facts.numbers(nack.call).below, next.lease);
   }
@@ -82,26 +83,26 @@ function checkPop(
   const taken = outcome.tasks.map(({ task }) => must(facts.task(queue, task)));
   checkSorted(call, taken);
   const number = outcome.tasks[0]?.lease;
-  const all = isEverything(step.request, outcome.tasks, paused);
+  const all = mustHaveEmptied(step.request, outcome.tasks, paused);
   const last = taken.at(-1);
   const { above, below } = facts.numbers(call);
   for (const { task, from, to } of windows) {
     const there =
       number === undefined ? from <= above && to >= below : from < number && number < to;
     if (!there || taken.includes(task)) continue;
-    if (last !== undefined && standsBefore(task, last))
+    if (last !== undefined && precedes(task, last))
       throw new SimulationError(
-        `FIFO: ${nameOf(task)} has priority ${priorityOf(task)} and was there to be handed out; ${nameOf(last)} with priority ${priorityOf(last)} stands behind it and was handed out: ${textOfCall(call)}`,
+        `FIFO: ${nameOf(task)} has priority ${priorityOf(task)} and was available; ${nameOf(last)} with priority ${priorityOf(last)} comes after it but was handed out: ${textOfCall(call)}`,
       );
     if (all)
       throw new SimulationError(
-        `P4: ${nameOf(task)} was there to be handed out, and a pop left it: ${textOfCall(call)}`,
+        `P4: ${nameOf(task)} was available, and a pop left it: ${textOfCall(call)}`,
       );
   }
 }
 
-/** Whether the pop must have emptied the queue. A waiting pop has no certain moment. */
-function isEverything(
+/** Whether the pop must have emptied the queue. A blocking pop has no definite execution time. */
+function mustHaveEmptied(
   request: RequestOf<"queue.pop">,
   tasks: readonly unknown[],
   paused: boolean,
@@ -112,7 +113,7 @@ function isEverything(
 function checkSorted(call: StateCall, taken: readonly Task[]): void {
   for (let at = 1; at < taken.length; at++) {
     const [first, second] = [must(taken[at - 1]), must(taken[at])];
-    if (standsBefore(first, second)) continue;
+    if (precedes(first, second)) continue;
     throw new SimulationError(
       `FIFO: ${nameOf(first)} with priority ${priorityOf(first)} was handed out before ${nameOf(second)} with priority ${priorityOf(second)}: ${textOfCall(call)}`,
     );
@@ -120,7 +121,7 @@ function checkSorted(call: StateCall, taken: readonly Task[]): void {
 }
 
 /** By priority, then by number. */
-function standsBefore(one: Task, other: Task): boolean {
+function precedes(one: Task, other: Task): boolean {
   const a = priorityOf(one);
   const b = priorityOf(other);
   if (a === b) return one.number < other.number;

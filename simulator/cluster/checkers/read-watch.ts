@@ -1,6 +1,6 @@
 /**
- * Asks every replica, every now and then, for a linearizable read, and checks that it sees all that
- * was committed before (P2). That includes deposed leaders that do not know it yet.
+ * Periodically requests a linearizable read from every replica, and checks that it sees everything
+ * committed before the request (P2). This includes leaders that do not yet know they were deposed.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
@@ -32,7 +32,7 @@ export class ReadWatch {
       for (const host of cluster.hosts)
         cluster.arrive(host, () => {
           for (const partition of cluster.nodeOn(host)?.partitions ?? [])
-            if (partition.serves) this.#look(host, partition);
+            if (partition.serves) this.#checkRead(host, partition);
         });
       this.start();
     });
@@ -42,13 +42,13 @@ export class ReadWatch {
     this.#ended = true;
   }
 
-  #look(host: number, partition: Partition): void {
+  #checkRead(host: number, partition: Partition): void {
     const { oracle, lives, cluster } = this.#parts;
     const life = lives.of(host);
     const committed = oracle.committed(partition.id);
     partition.barrier().then(
       () => {
-        // The state may be another object's by now.
+        // The partition object may have been replaced in the meantime.
         const now = cluster.nodeOn(host)?.partitions[partition.id];
         if (lives.of(host) === life && now !== undefined) requireAll(oracle, host, now, committed);
       },

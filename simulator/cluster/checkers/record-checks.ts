@@ -1,4 +1,7 @@
-/** All checks of a history of records, the cheap ones first: they give the clearer words. */
+/**
+ * Runs all checks on a history of records. The cheap ones run first because their messages are
+ * clearer.
+ */
 import { must } from "../../../src/base/assert.ts";
 import { SimulationError } from "../../node-state.ts";
 import { Effects } from "./effects.ts";
@@ -22,8 +25,8 @@ export class RecordChecks {
   #undecided = 0;
 
   /**
-   * `calls`: all of them, in any order; `final`: those among them that read each key after
-   * everything else.
+   * `calls` holds all calls, in any order. `final` is the subset that reads each key at the end of
+   * the run.
    */
   constructor(
     calls: readonly RecordCall[],

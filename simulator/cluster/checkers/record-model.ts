@@ -1,7 +1,7 @@
 /**
- * One record as the linearizability checker sees it: there with a version, or not. A record that
- * expires may be gone at any moment, for its time is the log's; but once a read has not found it,
- * it stays gone. Versions rise for ever, also over deletes.
+ * The sequential model of one record, which is either absent or present with a version. An expiring
+ * record may disappear at any moment, since expiry follows log time, but stays absent once a read
+ * has missed it. Versions always increase, even across deletes.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
@@ -11,7 +11,7 @@ import type { SequentialModel } from "./linearizability.ts";
 export interface RecordState {
   /** 0 = no record. */
   readonly stamp: number;
-  /** 0 = not known: its writer was never told, and nobody has seen it. */
+  /** 0 if unknown: the writer got no response and no client has read the record. */
   readonly version: number;
   readonly mayExpire: boolean;
   /** All later versions are above it. */
@@ -19,7 +19,8 @@ export interface RecordState {
 }
 
 /**
- * The answer is not known, but it was not refused and took effect. `version` 0 = not known either.
+ * Marks an action that took effect but whose response is unknown. `version` is 0 if it is unknown
+ * too.
  */
 export interface TookEffect {
   readonly kind: "effect";
@@ -32,8 +33,8 @@ export interface RecordStep {
 }
 
 /**
- * One call's effect on one key, in one moment. With `abortedBy` nothing at all: the last step
- * failed with that code.
+ * One call's atomic effect on one key. If `abortedBy` is set, the last step failed with that code
+ * and the call had no effect.
  */
 export interface RecordSteps {
   readonly steps: readonly RecordStep[];
@@ -122,7 +123,7 @@ function getOnce(found: RecordState, answer: ActionAnswer | TookEffect): readonl
   return found.stamp === answer.stamp ? withVersion(found, answer.version) : [];
 }
 
-/** The condition of the action holds. */
+/** The possible states if the action's condition holds. */
 function accept(found: RecordState, action: SetAction | DeleteAction): readonly RecordState[] {
   const is = found.stamp !== 0;
   const condition = conditionOf(action);
@@ -143,7 +144,7 @@ function accept(found: RecordState, action: SetAction | DeleteAction): readonly 
   }
 }
 
-/** The condition of the action does not hold, and the answer says why. */
+/** The possible states if the action's condition failed with the given status. */
 function refuseOnce(
   found: RecordState,
   action: SetAction | DeleteAction,
@@ -176,7 +177,7 @@ function failOnce(
   return views(state).flatMap((found) => refuseOnce(found, action, refusals[code], undefined));
 }
 
-/** The record's version is this one, if that can be. */
+/** Narrows the state to the given version. Empty if that version is impossible. */
 function withVersion(found: RecordState, version: number): readonly RecordState[] {
   if (found.version === version) return [found];
   if (found.version !== 0 || version <= found.floor) return [];

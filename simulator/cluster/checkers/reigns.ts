@@ -1,7 +1,7 @@
 /**
- * How fast log time goes on a host that leads: it jumps to a wall clock or another leader that is
- * ahead, and else never goes faster than real time (src/partition/log-clock.ts). That it does not
- * stand still is looked at when all is healed (liveness.ts).
+ * Checks the speed of log time on a leader. It may jump forward to the wall clock or to another
+ * leader's time, but otherwise never runs faster than real time (src/partition/log-clock.ts).
+ * liveness.ts checks that it keeps advancing.
  */
 import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
@@ -9,16 +9,16 @@ import type { Host } from "../host.ts";
 import type { HostClock } from "../host-clock.ts";
 import { Violation } from "../violation.ts";
 
-/** Rounding, and the time that passes within a task. */
+/** Allows for rounding and for the time that passes within a task. */
 const slackMs = 1_000;
 
 /** All partitions that a host leads share its log time. */
-class Line {
+class Timeline {
   readonly clock: HostClock;
   /** The upper bound of log time. */
   mostMs: number;
   #seenMs: number;
-  /** Terms in which it leads, by partition. */
+  /** The terms in which the host leads, by partition. */
   readonly #terms = new Map<number, { readonly replica: Partition; readonly term: number }>();
 
   constructor(clock: HostClock) {
@@ -34,8 +34,8 @@ class Line {
   }
 
   /**
-   * Whether the replica leads in a term in which it was not seen yet. Then log time goes on from
-   * earlier leaders' stamps.
+   * Whether the replica leads in a term not observed before. If so, log time continues from the
+   * timestamps of earlier leaders.
    */
   begins(partition: number, replica: Partition): boolean {
     const term = termOf(replica);
@@ -54,36 +54,36 @@ function termOf({ log, ledTerm }: Partition): number {
 }
 
 export class Reigns {
-  readonly #lines = new Map<number, Line>();
-  /** The upper bound of what leaders have told the others. */
+  readonly #lines = new Map<number, Timeline>();
+  /** The upper bound of the log times that leaders have sent to other nodes. */
   #toldMs = 0;
 
-  /** A process was seen, whether it has a replica or not: its log time goes on. */
+  /** Advances the bound on a process's log time, whether or not it has a replica. */
   pass(host: Host): void {
     if (host.clock !== undefined) this.#lineOf(host, host.clock).pass(this.#toldMs);
   }
 
-  /** A replica was seen. Throws Violation. */
+  /** Checks a replica's log time. Throws Violation. */
   look(host: Host, node: Node, partition: number): void {
     const replica = node.partitions[partition];
     const { clock } = host;
     if (replica === undefined || clock === undefined) return;
     const line = this.#lineOf(host, clock);
-    // Of all partitions, for they share it.
+    // Covers all partitions, because they share the host's log time.
     const began = node.partitions.filter((each, number) => line.begins(number, each));
     if (replica.ledTerm > 0) this.#toldMs = Math.max(this.#toldMs, line.mostMs);
     if (termOf(replica) === 0 || began.includes(replica)) return;
     if (replica.timestamp <= line.mostMs + slackMs) return;
     throw new Violation(
       partition,
-      `log time: partition ${partition} on host ${host.number} is at ${replica.timestamp}, ${replica.timestamp - line.mostMs} ms ahead of all that its clocks have shown`,
+      `log time: partition ${partition} on host ${host.number} is at ${replica.timestamp}, ${replica.timestamp - line.mostMs} ms ahead of the latest time its clocks have shown`,
     );
   }
 
-  #lineOf({ number }: Host, clock: HostClock): Line {
+  #lineOf({ number }: Host, clock: HostClock): Timeline {
     let line = this.#lines.get(number);
     if (line?.clock !== clock) {
-      line = new Line(clock);
+      line = new Timeline(clock);
       this.#lines.set(number, line);
     }
     return line;

@@ -20,13 +20,13 @@ export function checkOwners(facts: SessionFacts): void {
         checkStored(facts, session, write);
     }
     for (const [at, holding] of session.holdings.entries()) {
-      if (at > 0) checkGivenOn(facts, session, must(session.holdings[at - 1]), holding);
+      if (at > 0) checkHandover(facts, session, must(session.holdings[at - 1]), holding);
       checkEnded(session, holding);
     }
   }
 }
 
-/** A write that was done is older than all that came after its epoch. */
+/** A successful write must precede every later epoch of its session. */
 function checkFenced(facts: SessionFacts, session: Session, write: Write): void {
   const { above } = facts.numbers(write.call, session);
   for (const { epoch, call } of session.holdings) {
@@ -55,7 +55,7 @@ function checkEnded(session: Session, { epoch }: Holding): void {
   );
   if (ends.length > 1)
     throw new SimulationError(
-      `P4: session ${session.id} was given up twice with epoch ${epoch}: ${ends.map(({ call }) => textOfCall(call)).join(" and ")}`,
+      `P4: session ${session.id} was released twice with epoch ${epoch}: ${ends.map(({ call }) => textOfCall(call)).join(" and ")}`,
     );
 }
 
@@ -76,7 +76,7 @@ function checkRefused(facts: SessionFacts, session: Session, write: Write): void
   );
 }
 
-/** Whether anything but silence may have taken a session from its owner by a moment. */
+/** Whether anything other than the silence timeout may have ended the ownership by moment `by`. */
 function mayHaveEnded(
   facts: SessionFacts,
   session: Session,
@@ -101,7 +101,7 @@ function silentAt(facts: SessionFacts, session: Session, holding: Holding, until
   for (const { epoch, outcome, verb, call } of session.writes) {
     if (epoch !== holding.epoch || outcome === undefined) continue;
     if (verb === "session.store" || verb === "session.delete") continue;
-    // Of those at the same time as the refused one nobody knows which was first.
+    // Skip writes concurrent with the rejected one, since their order is unknown.
     const what = told(call);
     if (until !== undefined && (what.kind !== "done" || what.by >= until.call.invoked)) continue;
     at = Math.max(at, outcome.dueAtMs);
@@ -109,8 +109,8 @@ function silentAt(facts: SessionFacts, session: Session, holding: Holding, until
   return at;
 }
 
-/** From one owner that is known to the next. */
-function checkGivenOn(
+/** Checks the handover between two consecutive known owners. */
+function checkHandover(
   facts: SessionFacts,
   session: Session,
   before: Holding,
@@ -128,7 +128,7 @@ function checkGivenOn(
     (kind.maxRepeats > 0 && after.repeats > kind.maxRepeats)
   )
     throw new SimulationError(
-      `P4: session ${id} was given out as repeat ${after.repeats}; by what was given out before it is ${least} to ${most}, of ${kind.maxRepeats} at most: ${text()}`,
+      `P4: session ${id} was delivered as repeat ${after.repeats}; earlier deliveries imply ${least} to ${most}, of ${kind.maxRepeats} at most: ${text()}`,
     );
   const latest = facts.world.times.latest(partition, after.epoch);
   const end = session.writes.find(
@@ -157,7 +157,7 @@ function checkGivenOn(
       );
     if (latest >= dueAtMs) return;
     throw new SimulationError(
-      `P4: early: session ${id} was put off until ${dueAtMs} and given out by ${latest}: ${textOfCall(end.call)}; ${textOfCall(after.call)}`,
+      `P4: early: session ${id} was stored until ${dueAtMs} and given out by ${latest}: ${textOfCall(end.call)}; ${textOfCall(after.call)}`,
     );
   }
   if (mayHaveEnded(facts, session, before, after.by)) return;
@@ -168,7 +168,7 @@ function checkGivenOn(
   );
 }
 
-/** Until when it was put off, and whether it had to die. */
+/** Checks a store's due time, and whether the session had to die. */
 function checkStored(
   facts: SessionFacts,
   session: Session,
@@ -180,7 +180,7 @@ function checkStored(
   const mustDie = repeats !== undefined && kind.maxRepeats > 0 && repeats >= kind.maxRepeats;
   if (repeats !== undefined && (status === "dead") !== mustDie)
     throw new SimulationError(
-      `P4: session ${id} with ${repeats} repeats of ${kind.maxRepeats} is ${status} after it was put off: ${textOfCall(call)}`,
+      `P4: session ${id} with ${repeats} repeats of ${kind.maxRepeats} is ${status} after it was stored: ${textOfCall(call)}`,
     );
   if (status === "dead") return;
   const { times } = facts.world;
@@ -190,7 +190,7 @@ function checkStored(
     dueAtMs % 1_000 === 0 || afterMs === 0 || (afterMs === undefined && kind.delayMs === 0);
   if (dueAtMs >= least && dueAtMs <= most && whole) return;
   throw new SimulationError(
-    `P4: session ${id} was put off until ${dueAtMs}; it must be a whole second from ${least} to ${most}: ${textOfCall(call)}`,
+    `P4: session ${id} was stored until ${dueAtMs}; it must be a whole second from ${least} to ${most}: ${textOfCall(call)}`,
   );
 }
 
@@ -198,7 +198,7 @@ function checkStored(
 function checkDead({ id, kind }: Session, { call }: Write): void {
   if (kind.maxRepeats > 0) return;
   throw new SimulationError(
-    `P4: session ${id} never dies by its kind ${kind.name}, and a write was refused: ${textOfCall(call)}`,
+    `P4: session ${id} has kind ${kind.name} with no repeat limit, but a write got REPEATLIMIT: ${textOfCall(call)}`,
   );
 }
 

@@ -19,13 +19,13 @@ import type { StateCall } from "../workloads/state-call.ts";
 /** One ownership, with its own epoch: opened or taken. */
 export interface Holding {
   readonly epoch: number;
-  /** Takes so far; 0 when it was opened. */
+  /** Number of takes so far; 0 for the owner that opened the session. */
   readonly repeats: number;
-  /** Stamps of its records then. */
+  /** Stamps of the session's records when the ownership began. */
   readonly records: readonly number[];
   readonly call: StateCall;
   readonly by: number;
-  /** It does not come back when a connection ends. */
+  /** Whether the ownership outlives its connection. */
   readonly detached: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface Write {
   readonly verb: WriteVerb;
   readonly epoch: number;
   readonly call: StateCall;
-  /** Of an append or a replace; else 0. */
+  /** The stamp written by an append or replace; otherwise 0. */
   readonly stamp: number;
   readonly afterMs: number | undefined;
   readonly verdict: "done" | "refused" | "unknown";
@@ -49,7 +49,7 @@ export interface Write {
   readonly outcome: SessionOutcome | undefined;
 }
 
-/** As it is when everything is over. */
+/** A session as stored at the end of the run. */
 export interface FinalSession {
   readonly session: string;
   readonly kind: string;
@@ -65,10 +65,10 @@ export interface Session {
   readonly kind: KindSettings;
   /** Its opening call; `undefined` while unknown. */
   opened: StateCall | undefined;
-  /** By epoch. */
+  /** Sorted by epoch. */
   readonly holdings: Holding[];
   readonly writes: Write[];
-  /** Revivals, done or perhaps. */
+  /** Revive calls that succeeded or may have. */
   readonly revivals: StateCall[];
   final: FinalSession | undefined;
 }
@@ -81,7 +81,9 @@ export interface SessionWorld {
   readonly evidence: Evidence;
   partitionOf(session: string): number;
   ownerEnded(call: StateCall): number;
-  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  /**
+   * Whether the connection's node stopped gracefully, in which case a delivery may not be counted.
+   */
   ownerStopped(call: StateCall): boolean;
 }
 
@@ -93,8 +95,8 @@ export class SessionFacts {
   /** Openings by the stamp of their first record. */
   readonly openings = new Map<number, StateCall>();
   readonly #writers = new Map<number, StateCall>();
-  /** By kind: when takes of which nobody knows were asked for, rising. */
-  readonly #ghosts = new Map<string, readonly number[]>();
+  /** Per kind, the request moments of takes with unknown results, ascending. */
+  readonly #unknownTakes = new Map<string, readonly number[]>();
 
   /** Throws SimulationError on an impossible history. */
   constructor(calls: readonly StateCall[], final: readonly FinalSession[], world: SessionWorld) {
@@ -123,12 +125,9 @@ export class SessionFacts {
     return this.world.orders.numbers(call, partition);
   }
 
-  /**
-   * Takes that may have taken sessions of a kind of which nobody was told, asked for before a
-   * moment.
-   */
+  /** Counts the takes of a kind that were requested before a moment and have unknown results. */
   ghosts(kind: string, before: number): number {
-    let known = this.#ghosts.get(kind);
+    let known = this.#unknownTakes.get(kind);
     if (known === undefined) {
       const unknown = this.takes.filter((call) => {
         const [step] = call.steps;
@@ -136,7 +135,7 @@ export class SessionFacts {
         return asks && told(call).kind === "unknown";
       });
       known = unknown.map(({ invoked }) => invoked).sort((a, b) => a - b);
-      this.#ghosts.set(kind, known);
+      this.#unknownTakes.set(kind, known);
     }
     return firstAtLeast(known, before);
   }
@@ -148,7 +147,7 @@ export class SessionFacts {
     const session = this.#session(outcome.session, step.request.kind, () => textOfCall(call));
     if (session.opened !== undefined && session.opened !== call)
       throw new SimulationError(
-        `P3: one session for two: ${textOfCall(session.opened)} and ${textOfCall(call)}`,
+        `P3: two calls opened the same session: ${textOfCall(session.opened)} and ${textOfCall(call)}`,
       );
     session.opened = call;
     if (outcome.epoch !== session.number)
@@ -214,7 +213,7 @@ export class SessionFacts {
     const outcome = outcomeOf(call, index);
     const session = must(
       this.sessions.get(request.session),
-      "clients know only what they were given",
+      "clients write only to sessions they received",
     );
     session.writes.push({
       verb,
@@ -271,7 +270,7 @@ export class SessionFacts {
       this.world.evidence.happened(
         writer,
         "P1: phantom",
-        () => `#${stamp} stands in session ${session.id}: ${seen()}`,
+        () => `#${stamp} appears in session ${session.id}: ${seen()}`,
       );
       const opening = this.openings.get(stamp);
       if (opening !== undefined) {

@@ -82,7 +82,7 @@ function startsBefore(one: Stored, other: Stored): boolean {
 
 function fail(one: Stored, other: Stored, call: StateCall): never {
   const words = ({ session, dueAtMs, from }: Stored): string =>
-    `session ${session.id}, put off by operation ${from} until ${dueAtMs}`;
+    `session ${session.id}, stored by operation ${from} until ${dueAtMs}`;
   throw new SimulationError(
     `start order: ${words(one)}, had to come before ${words(other)}: ${textOfCall(call)}`,
   );
@@ -91,12 +91,12 @@ function fail(one: Stored, other: Stored, call: StateCall): never {
 /** Throws SimulationError. */
 export function checkSessionEnds(facts: SessionFacts): void {
   for (const session of facts.sessions.values()) checkEnd(facts, session);
-  // One whose opening was acknowledged is known; of others a record shows that they were opened.
+  // A session is known from its acknowledged opening, or else from its first record.
   for (const [stamp, call] of facts.openings) {
     const isKnown = [...facts.sessions.values()].some(({ opened }) => opened === call);
     if (!isKnown && facts.world.evidence.isDone(call) === true)
       throw new SimulationError(
-        `P4: orphan: the session that begins with #${stamp} is nowhere: ${textOfCall(call)}`,
+        `P4: orphan: the session that begins with #${stamp} is missing: ${textOfCall(call)}`,
       );
   }
 }

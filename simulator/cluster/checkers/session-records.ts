@@ -18,7 +18,7 @@ export function checkRecords(facts: SessionFacts): void {
     const { holdings, final, opened } = session;
     const [first] = holdings;
     if (first !== undefined && opened !== undefined && first.call !== opened) {
-      // Nobody but its opening has written yet.
+      // Only the opening call has written so far.
       const begun = opened.steps.map(stampIn).filter((stamp) => stamp !== 0);
       compare(evidence, {
         session,
@@ -55,7 +55,7 @@ function writesOf({ writes }: Session, epoch: number): Write[] {
 
 interface Segment {
   readonly session: Session;
-  /** Stamps at its begin and at its end. */
+  /** Record stamps at the start and end of the segment. */
   readonly start: readonly number[];
   readonly writes: readonly Write[];
   readonly end: readonly number[];
@@ -69,12 +69,12 @@ function compare(evidence: Evidence, segment: Segment): void {
       `P4: records of session ${session.id}: ${why}; they were [${start.join(" ")}] and are [${end.join(" ")}]: ${seen()}`,
     );
   };
-  if (new Set(end).size < end.length) fail("one stands there twice");
+  if (new Set(end).size < end.length) fail("a record appears twice");
   const byStamp = new Map(writes.map((write) => [write.stamp, write]));
   const replaced = byStamp.get(end[0] ?? 0);
   const replacement = replaced?.verb === "session.replace" ? replaced : undefined;
   if (replacement === undefined && start.some((stamp, at) => stamp !== end[at]))
-    fail("what was there is not");
+    fail("an earlier record is missing or changed");
   const added = end.slice(replacement === undefined ? start.length : 1).map((stamp) => {
     const write = byStamp.get(stamp);
     return write?.verb === "session.append" ? write : fail(`nobody can have appended #${stamp}`);
@@ -103,7 +103,7 @@ function compare(evidence: Evidence, segment: Segment): void {
   }
 }
 
-/** Whether the one was surely over before the other began. */
+/** Whether `one` certainly finished before `other` began. */
 function isBefore(one: StateCall, other: StateCall): boolean {
   const what = told(one);
   return what.kind === "done" && what.by < other.invoked;

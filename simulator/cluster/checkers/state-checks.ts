@@ -23,7 +23,10 @@ import type { StateCall } from "../workloads/state-call.ts";
 export interface FinalState {
   readonly tasks: readonly FinalTask[];
   readonly sessions: readonly FinalSession[];
-  /** Key → version and value of a record that groups write; none: it is not there. */
+  /**
+   * Version and value of each marker record that groups write, by key. Missing records have no
+   * entry.
+   */
   readonly markers: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
   /** Log time, by partition. */
   readonly endMs: readonly number[];
@@ -36,9 +39,11 @@ export interface StateHistory {
   readonly times: LogTimes;
   readonly final: FinalState;
   partitionOf(session: string): number;
-  /** When the connection that a call was made on ended; Infinity = it has not. */
+  /** When the call's connection ended; Infinity if it is still open. */
   ownerEnded(call: StateCall): number;
-  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  /**
+   * Whether the connection's node stopped gracefully, in which case a delivery may not be counted.
+   */
   ownerStopped(call: StateCall): boolean;
 }
 
@@ -71,7 +76,7 @@ export function checkStates(history: StateHistory): void {
   checkEnds(queues, final.endMs);
 }
 
-/** Exactly once (P3): all answers to one request are one answer. */
+/** Exactly once (P3): all responses to one request are identical. */
 function checkAnswers(call: StateCall): void {
   const [first, ...others] = call.answers;
   if (first === undefined) return;

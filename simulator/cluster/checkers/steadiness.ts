@@ -1,7 +1,7 @@
 /**
- * The third phase of a run, when all is healed and equal. A follower that was cut off must not
- * depose a leader when it comes back (PreVote, thesis 9.6). A leader that is cut off must find out
- * by itself (CheckQuorum, thesis 6.2) while the others go on without it.
+ * The third phase of a run, after the cluster has healed and converged. An isolated follower must
+ * not depose the leader when it reconnects (PreVote, thesis 9.6). An isolated leader must step down
+ * (CheckQuorum, thesis 6.2) while the others continue without it.
  */
 import { must } from "../../../src/base/assert.ts";
 import { roles } from "../../../src/raft/vocabulary.ts";
@@ -12,12 +12,12 @@ import type { Host } from "../host.ts";
 /** Several election timeouts. */
 const cutMs = 4_000;
 const settleMs = 2_000;
-/** Two looks of CheckQuorum, and time to elect after them. */
+/** Two CheckQuorum intervals, followed by time for an election. */
 const stepDownMaxMs = 1_500;
 const electMaxMs = 20_000;
-const lookEveryMs = 100;
+const pollEveryMs = 100;
 
-interface Reign {
+interface Leadership {
   readonly partition: number;
   readonly leader: number;
   readonly term: number;
@@ -38,7 +38,7 @@ export class Steadiness {
 
   async #followerComesBack(): Promise<void> {
     const cluster = this.#cluster;
-    const reigns = this.#reigns();
+    const reigns = this.#leaderships();
     const host = cluster.machines.find(
       ({ number }) => !reigns.some(({ leader }) => leader === number) && this.#votes(number),
     );
@@ -49,7 +49,7 @@ export class Steadiness {
     cluster.network.unblockAll();
     await cluster.pass(settleMs);
     for (const { partition, leader, term } of unmoved) {
-      const now = this.#reigns().find((reign) => reign.partition === partition);
+      const now = this.#leaderships().find((reign) => reign.partition === partition);
       if (now?.leader === leader && now.term === term) continue;
       throw new Violation(
         partition,
@@ -60,7 +60,7 @@ export class Steadiness {
 
   async #leaderIsCutOff(): Promise<void> {
     const cluster = this.#cluster;
-    const [reign] = this.#reigns().filter(
+    const [reign] = this.#leaderships().filter(
       ({ partition, leader }) => !this.#majorityAlone(partition, leader),
     );
     if (reign === undefined) return;
@@ -79,11 +79,11 @@ export class Steadiness {
     await cluster.pass(settleMs);
   }
 
-  async #successorOf({ partition, leader }: Reign): Promise<void> {
-    for (let waitedMs = 0; waitedMs < electMaxMs; waitedMs += lookEveryMs) {
-      const successor = this.#reigns().find((each) => each.partition === partition);
+  async #successorOf({ partition, leader }: Leadership): Promise<void> {
+    for (let waitedMs = 0; waitedMs < electMaxMs; waitedMs += pollEveryMs) {
+      const successor = this.#leaderships().find((each) => each.partition === partition);
       if (successor !== undefined && successor.leader !== leader) return;
-      await this.#cluster.pass(lookEveryMs);
+      await this.#cluster.pass(pollEveryMs);
     }
     throw new Violation(partition, `nobody leads partition ${partition} without h${leader}`);
   }
@@ -98,7 +98,7 @@ export class Steadiness {
     }
   }
 
-  #reigns(): Reign[] {
+  #leaderships(): Leadership[] {
     const { directory } = this.#cluster;
     return directory.partitions.flatMap((partition) => {
       const group = this.#cluster.leader(partition);

@@ -11,7 +11,9 @@ import { type StateCall, outcomeOf, stepsOf, textOfCall } from "../workloads/sta
 
 export interface TaskPlan {
   readonly settings: RequestOf<"queue.create">;
-  /** A pop that waits may give tasks back unseen, and then they lose their turn's place. */
+  /**
+   * A blocking pop may return tasks unobserved, and they then lose their place in the turn order.
+   */
   readonly waits: boolean;
   /** A revived task comes after later tasks of its group. */
   readonly revives: boolean;
@@ -36,7 +38,7 @@ export function checkTasks(
     const outcome = outcomeOf(call, index);
     for (const task of outcome?.kind === "tasks" ? outcome.tasks : []) {
       const delivery = deliveryOf(task, events.get(task.task));
-      // An uncounted return leaves no event, so it may have come at once.
+      // An uncounted return leaves no event, so assume that it happened immediately.
       deliveries.push(ownerStopped(call) ? { ...delivery, toMs: delivery.fromMs } : delivery);
     }
     if (outcome?.kind === "pushed" && step.verb === "queue.pushmany")
@@ -54,7 +56,7 @@ export function checkTasks(
   checkGroups(plan, deliveries);
   const { waiting, delayed, leased, rate } = queues.read("queue.stats", { queue });
   if (waiting > 0 && delayed + leased === 0 && rate === undefined && queues.readyCount(queue) === 0)
-    throw new SimulationError(`liveness: ${waiting} tasks of ${queue} wait behind nothing`);
+    throw new SimulationError(`liveness: ${waiting} tasks of ${queue} are waiting although nothing blocks them`);
 }
 
 function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {

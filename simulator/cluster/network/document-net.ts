@@ -1,6 +1,6 @@
 /**
- * The links of all nodes of a simulated cluster: the shipped `Links` on each, over the network of
- * the run, plain peers among them, and the faults of connections.
+ * The document links of a simulated cluster: the production `Links` on each node over the run's
+ * network, plus plain peers and connection faults.
  */
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -63,13 +63,13 @@ export class DocumentNet {
     if (this.#parts.shape.cutEveryMs > 0) this.#planCut();
   }
 
-  /** No more cuts; plain peers write no more. */
+  /** Stops cutting connections and stops the plain peer's writes. */
   calm(): void {
     this.#stopped = true;
     this.plain?.stop();
   }
 
-  /** A node has opened: it dials its peers, and is dialed. */
+  /** Starts dialing and listening for a node that has opened. */
   opened(host: Host): void {
     const { random } = this.#parts;
     const clock = must(host.clock);

@@ -10,7 +10,7 @@ import type { Host } from "../host.ts";
 
 export class LateDuplicates {
   readonly #directory: Directory;
-  /** Both by receiving host and partition. */
+  /** Both maps are keyed by receiving host and partition. */
   readonly #answers = new Map<string, Message>();
   readonly #heartbeats = new Map<string, Message>();
 
@@ -18,7 +18,7 @@ export class LateDuplicates {
     this.#directory = directory;
   }
 
-  /** A message leaves `host`. */
+  /** Observes a message sent by `host`. */
   sent(host: Host, partition: number, message: Message): void {
     const { type, to, context } = message;
     const receiver = `${this.#directory.copy(partition, to)?.host} ${partition}`;
@@ -30,7 +30,7 @@ export class LateDuplicates {
     } else if (type === messageTypes.heartbeat) this.#heartbeats.set(receiver, message);
   }
 
-  /** The node of a host may have changed. */
+  /** Called after a host's node may have changed. */
   look(host: Host): void {
     for (const partition of this.#directory.partitions) {
       const key = `${host.number} ${partition}`;

@@ -9,24 +9,24 @@ import type { Trace } from "../trace.ts";
 
 /** Both kernels' buffers for one direction. */
 const windowBytes = 65_536;
-/** A side that is asked to close and does not answer is given so long. */
+/** How long to wait for the peer to confirm a close. */
 const closeMs = 2_000;
 
-/** The network beneath it. */
+/** The underlying network. */
 export interface LinkCarrier {
   readonly clock: Clock;
   readonly trace: Trace;
   isBlocked(from: number, to: number): boolean;
-  /** When something that is sent `lagMs` from now arrives, if nothing blocks the way. */
+  /** The arrival time of data sent `lagMs` from now, if the path is not blocked. */
   arrivalMs(lagMs: number): number;
   /** Runs `arrive` when data sent now reaches the other host, however long the path is blocked. */
   carry(from: number, to: number, arrive: () => void): void;
-  /** Whether the machine would say that it knows nothing of a connection. */
+  /** Whether the machine is powered on, and so would reset an unknown connection. */
   answers(host: number): boolean;
   forget(end: LinkEnd): void;
 }
 
-/** A blocked path is tried again after so long. */
+/** The retry interval on a blocked path. */
 export const retryMs = 40;
 
 interface Text {
@@ -45,18 +45,18 @@ export class LinkEnd implements MessageLink {
   readonly #clock: Clock & { readonly lagMs?: number };
   readonly #network: LinkCarrier;
   #events: MessageLinkEvents | undefined;
-  /** `deaf`: its process has asked to close, or is gone; nothing is told but the end. */
+  /** `deaf`: the process has requested a close or has died, and receives only the close event. */
   #state: "open" | "deaf" | "over" = "open";
   /** Not yet handed to the kernel. */
   #waiting: Text[] = [];
   #waitingBytes = 0;
   #inFlightBytes = 0;
-  /** Under way, in order. */
-  readonly #flying: { readonly atMs: number; arrive(): void }[] = [];
+  /** In flight, in order. */
+  readonly #inFlight: { readonly atMs: number; arrive(): void }[] = [];
   #paused = false;
-  /** Arrived, and not yet told. */
+  /** Received but not yet delivered to the owner. */
   #arrived: Text[] = [];
-  /** An end that came before the owner listened. */
+  /** The close reason, kept in case the owner binds later. */
   #endedBy: string | undefined;
 
   constructor(parts: {
@@ -89,8 +89,8 @@ export class LinkEnd implements MessageLink {
   bind(events: MessageLinkEvents): void {
     assert(this.#events === undefined, "a link is bound once");
     this.#events = events;
-    if (this.#endedBy !== undefined) this.#tellEnd(this.#endedBy);
-    else this.#tellArrived();
+    if (this.#endedBy !== undefined) this.#emitClosed(this.#endedBy);
+    else this.#emitReceived();
   }
 
   send(text: string): void {
@@ -108,7 +108,7 @@ export class LinkEnd implements MessageLink {
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
-    this.#clock.soon(() => this.#tellArrived());
+    this.#clock.soon(() => this.#emitReceived());
   }
 
   close(code: number, reason: string): void {
@@ -124,7 +124,7 @@ export class LinkEnd implements MessageLink {
     this.#clock.after(closeMs, () => this.told(end));
   }
 
-  /** It is over, for this side. */
+  /** Closes this side and notifies its owner. */
   told(reason: string): void {
     if (this.#state === "over") return;
     this.#state = "over";
@@ -132,10 +132,10 @@ export class LinkEnd implements MessageLink {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#endedBy = reason;
-    if (this.#events !== undefined) this.#clock.soon(() => this.#tellEnd(reason));
+    if (this.#events !== undefined) this.#clock.soon(() => this.#emitClosed(reason));
   }
 
-  /** The process is gone: nobody is told. */
+  /** Closes this side without any event, because its process has died. */
   vanish(): void {
     this.#state = "over";
     this.#network.forget(this);
@@ -160,24 +160,24 @@ export class LinkEnd implements MessageLink {
       });
   }
 
-  /** In the order in which it is sent. */
+  /** Delivers in send order. */
   #carry(arrive: () => void): void {
     const { lagMs = 0 } = this.#clock;
-    const atMs = Math.max(this.#network.arrivalMs(lagMs), this.#flying.at(-1)?.atMs ?? 0);
-    this.#flying.push({ atMs, arrive });
-    if (this.#flying.length === 1) this.#fly(atMs);
+    const atMs = Math.max(this.#network.arrivalMs(lagMs), this.#inFlight.at(-1)?.atMs ?? 0);
+    this.#inFlight.push({ atMs, arrive });
+    if (this.#inFlight.length === 1) this.#scheduleArrival(atMs);
   }
 
-  #fly(atMs: number): void {
+  #scheduleArrival(atMs: number): void {
     const { clock } = this.#network;
     clock.after(atMs - clock.monotonicMs(), () => {
       if (this.#network.isBlocked(this.host, this.peer)) {
-        this.#fly(clock.monotonicMs() + retryMs);
+        this.#scheduleArrival(clock.monotonicMs() + retryMs);
         return;
       }
-      this.#flying.shift()?.arrive();
-      const next = this.#flying[0];
-      if (next !== undefined) this.#fly(next.atMs);
+      this.#inFlight.shift()?.arrive();
+      const next = this.#inFlight[0];
+      if (next !== undefined) this.#scheduleArrival(next.atMs);
     });
   }
 
@@ -192,16 +192,16 @@ export class LinkEnd implements MessageLink {
       );
     if (other === undefined || other.#state === "over") {
       this.#inFlightBytes -= text.bytes;
-      // The machine over there knows nothing of this connection, if there is one.
+      // The remote machine, if it is running, resets the unknown connection.
       if (this.#network.answers(this.peer))
         this.#network.carry(this.peer, this.host, () => this.told("the peer is gone"));
       return;
     }
     other.#arrived.push(text);
-    if (other.#events !== undefined) other.#clock.soon(() => other.#tellArrived());
+    if (other.#events !== undefined) other.#clock.soon(() => other.#emitReceived());
   }
 
-  #tellArrived(): void {
+  #emitReceived(): void {
     while (!this.#paused && this.#events !== undefined && this.#state !== "over") {
       const text = this.#arrived.shift();
       if (text === undefined) return;
@@ -211,13 +211,13 @@ export class LinkEnd implements MessageLink {
     }
   }
 
-  /** The other side has read so much. */
+  /** Called when the other side has read `bytes`. */
   taken(bytes: number): void {
     this.#inFlightBytes -= bytes;
     if (this.#state === "open") this.#push();
   }
 
-  #tellEnd(reason: string): void {
+  #emitClosed(reason: string): void {
     const events = this.#events;
     if (events === undefined) return;
     this.#events = undefined;

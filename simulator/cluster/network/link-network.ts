@@ -1,8 +1,7 @@
 /**
- * The links between the documents of simulated nodes, over the cluster's paths. Whole texts arrive
- * in order, or the connection ends. A blocked path holds data, as TCP does. A connection may be
- * cut, for both sides or for one. The other side then goes on, hears nothing, and is told when it
- * sends or when TCP has asked in vain.
+ * Document links between simulated nodes, over the cluster's paths. Messages arrive complete and in
+ * order, or the connection ends. A blocked path holds data, as TCP does. A connection may be cut on
+ * one side only; the other side finds out when it sends or when TCP keepalive fails.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Random } from "../../../src/base/random.ts";
@@ -21,8 +20,8 @@ import type { Trace } from "../trace.ts";
 export interface LinkHost {
   readonly clock: Clock;
   /**
-   * A connection has come. Answers the version of the protocol of Truba nodes, `null` for a plain
-   * peer, `undefined`: refused.
+   * Accepts an incoming connection. Returns the protocol version for a Truba node, `null` for a
+   * plain peer, or `undefined` to refuse.
    */
   accept(link: MessageLink, query: ReadonlyMap<string, string>): number | null | undefined;
 }
@@ -30,16 +29,15 @@ export interface LinkHost {
 /** The cluster's paths, as this network needs them. */
 export interface LinkPaths {
   isBlocked(from: number, to: number): boolean;
-  /** One way, drawn anew each time, ms. */
+  /** Draws a one-way delay in ms. */
   drawDelayMs(): number;
 }
 
-/** Without an answer for so long a dial fails. */
 const dialTimeoutMs = 5_000;
 
 /**
- * TCP asks a silent side after 15 s whether it is there, as `server/websocket/web-socket-link.ts`
- * has it do, and gives it 10 s.
+ * TCP keepalive probes a silent peer after 15 s and waits 10 s, as configured in
+ * `server/websocket/web-socket-link.ts`.
  */
 const keepAliveMs = 25_000;
 
@@ -49,7 +47,7 @@ export class LinkNetwork implements LinkCarrier {
   readonly #random: Random;
   readonly #paths: LinkPaths;
   readonly #hosts = new Map<number, LinkHost>();
-  /** Machines without power: they do not even refuse. */
+  /** Powered-off machines, which do not even refuse connections. */
   readonly #silent = new Set<number>();
   readonly #ends = new Set<LinkEnd>();
   /** Counts of connections made and cut. */
@@ -69,10 +67,7 @@ export class LinkNetwork implements LinkCarrier {
     this.#silent.delete(host);
   }
 
-  /**
-   * The process has ended. With its machine alive, the other sides of its connections are told;
-   * else they find out.
-   */
+  /** Called when a process ends. Its peers get a reset, or after a power loss time out. */
   gone(host: number, powerLoss: boolean): void {
     this.#hosts.delete(host);
     if (powerLoss) this.#silent.add(host);
@@ -90,7 +85,7 @@ export class LinkNetwork implements LinkCarrier {
     };
   }
 
-  /** Some connection ends without cause. `half`: one side is told, the other finds out. */
+  /** Cuts a random connection. With `half`, only one side is notified and the other times out. */
   cut(half: boolean): boolean {
     const open = [...this.#ends].filter((end) => end.open);
     if (open.length === 0) return false;
@@ -131,7 +126,7 @@ export class LinkNetwork implements LinkCarrier {
     else this.clock.after(retryMs, () => this.#arrive(from, to, arrive));
   }
 
-  /** The other side of a connection is told that it is over, or `silently` finds out. */
+  /** Resets the other side of a connection, or with `silently` lets it time out. */
   #reset(end: LinkEnd, silently: boolean): void {
     const { other } = end;
     if (other === undefined) return;
@@ -202,14 +197,14 @@ export class LinkNetwork implements LinkCarrier {
   }
 }
 
-/** Hosts have their number as port, plain peers too. */
+/** The port encodes the host number, for plain peers too. */
 function hostOf(peer: PeerAddress): number {
   return peer.port - firstPort;
 }
 
 const firstPort = 8_000;
 
-/** Under which a host, or a plain peer, is dialed. */
+/** The address for dialing a host or a plain peer. */
 export function addressOf(host: number, document = "default"): PeerAddress {
   const port = firstPort + host;
   return { host: "simulated", port, tls: false, document, text: `simulated:${port}` };

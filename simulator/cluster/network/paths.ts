@@ -1,18 +1,18 @@
 /**
- * The paths between the hosts of a simulated cluster: the weather on all of them, and which are
- * blocked or clogged. TCP (stream-network.ts), the links of documents and the faults of Raft's
- * messages (unreliable-sender.ts) all follow this state.
+ * The paths between the hosts of a simulated cluster: their shared network conditions ("weather"),
+ * and which are blocked or clogged. TCP (stream-network.ts), document links and Raft message faults
+ * (unreliable-sender.ts) all use this state.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import type { Random } from "../../../src/base/random.ts";
 
-/** How the network is between all hosts. */
+/** The network conditions between all hosts. */
 export interface Weather {
-  /** One way; beyond it an exponential delay of the mean. */
+  /** The minimum one-way delay. An exponential delay with mean `delayMeanMs` is added. */
   readonly delayMinMs: number;
   readonly delayMeanMs: number;
-  /** 0 to below 1. */
+  /** Probabilities, from 0 to below 1. */
   readonly loss: number;
   readonly duplication: number;
   /** Messages may overtake each other. */
@@ -64,19 +64,18 @@ export class Paths {
     this.#path(from, to).clogEndMs = this.#clock.monotonicMs() + ms;
   }
 
-  /** Ends every blockade. */
   unblockAll(): void {
     for (const path of this.#paths) path.blocked = false;
   }
 
-  /** Ends every blockade and every clog, and makes the weather fair. */
+  /** Unblocks and unclogs all paths, and restores good network conditions. */
   heal(): void {
     this.unblockAll();
     for (const path of this.#paths) path.clogEndMs = 0;
     this.weather = fairWeather;
   }
 
-  /** One way, as the weather is. */
+  /** Draws a one-way delay for the current conditions. */
   drawDelayMs(random: Random): number {
     const { delayMinMs, delayMeanMs } = this.weather;
     const uniform = (random.u32() + 1) / 0x1_0000_0001;

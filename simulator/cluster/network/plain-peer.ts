@@ -1,7 +1,7 @@
 /**
- * A plain peer: a program that knows the three fields and nothing else. It keeps transactions in
- * arrival order, and takes each Id once. A new connection gets its whole log, then the new
- * transactions. It says nothing of order, answers nothing, and never reads a patch.
+ * A plain peer: a program that knows only the three fields of a transaction. It keeps transactions
+ * in arrival order and accepts each Id once. A new connection gets its whole log, then new
+ * transactions. It sends no ordering information or responses, and never parses a patch.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
@@ -20,7 +20,7 @@ interface Entry {
 }
 
 export interface PlainPeerParts {
-  /** Behind those of the nodes. */
+  /** Numbered after the nodes' hosts. */
   readonly host: number;
   readonly nodes: number;
   readonly clock: Clock;
@@ -92,7 +92,7 @@ export class PlainPeer implements LinkHost {
       must(
         [
           [{ op: "add", path: `/k${key}`, value }],
-          // Fails elsewhere; not in `default`.
+          // Succeeds only in the `default` document.
           [{ op: "replace", path: `/p${key}`, value }],
           [{ op: "add", path: "/list/0", value }],
           [

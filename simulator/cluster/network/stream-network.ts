@@ -21,7 +21,7 @@ export class StreamNetwork extends SimulatedNetwork {
   }
 
   override drawLatencyMs(): number {
-    // On whole half milliseconds, so that many arrivals share an instant.
+    // Rounded up to half milliseconds, so that many arrivals share an instant.
     const nowMs = this.clock.monotonicMs();
     return Math.ceil(2 * (nowMs + this.#paths.drawDelayMs(this.random))) / 2 - nowMs;
   }

@@ -1,6 +1,6 @@
 /**
- * Drops, duplicates, delays and reorders Raft's messages before the shipped sender gets them. The
- * contract of `PeerSender` allows all of that, but TCP alone shows little of it.
+ * Drops, duplicates, delays and reorders Raft messages before the production sender gets them. The
+ * `PeerSender` contract allows all of this, but TCP alone rarely produces it.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -9,14 +9,14 @@ import type { PeerSender } from "../../../src/raft/peer-sender.ts";
 import { type Message, messageTypes } from "../../../src/raft/vocabulary.ts";
 import type { Paths } from "./paths.ts";
 
-/** The share of messages that are held back, if the weather reorders. */
+/** The fraction of messages delayed when reordering is enabled. */
 const heldShare = 0.3;
 /** The share of duplicates that come long after the original. */
 const lateShare = 0.1;
 const lateMaxMs = 2_000;
 
 export interface UnreliableParts {
-  /** Of the sending process: held messages are lost with it. */
+  /** The sending process's clock, so delayed messages are lost when it dies. */
   readonly clock: Clock;
   readonly random: Random;
   readonly paths: Paths;

@@ -1,13 +1,13 @@
 /**
- * The handler of a run with `--attempts`, and the record of what each job has met. Poison jobs fail
- * at every attempt and all others never do. But the handler is throttled, and has outages.
+ * The handler for `--attempts` runs, which also tracks each job. Poison jobs fail on every attempt
+ * and other jobs never fail, but the handler is throttled and has outages.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Endpoint, Reply } from "../../../src/delivery/endpoint.ts";
 import { pick } from "../swarm.ts";
 
-/** `slow` jobs outlast the time that a stopping node gives them. */
+/** `slow` jobs outlast the grace period of a stopping node. */
 export type Nature = "good" | "slow" | "throws" | "hangs" | "unavailable";
 
 export const graceMs = 500;
@@ -30,7 +30,7 @@ type Outcome = Pick<Reply, "status" | "retryAfter"> | "refused" | "hangs";
 
 export class AttemptsHandler {
   readonly jobs: Job[] = [];
-  /** The end of the present or the last outage. */
+  /** The end of the current or most recent outage. */
   downUntilMs = 0;
   readonly #time: Clock;
   readonly #random: Random;
@@ -58,7 +58,7 @@ export class AttemptsHandler {
     return job;
   }
 
-  /** As a worker of the library runs a job. It has no service that could be down. */
+  /** Runs a job as a library worker would. Outages do not affect workers. */
   async work(clock: Clock, text: string): Promise<void> {
     const job = this.jobOf(text);
     await new Promise<void>((resolve) => clock.after(this.#workMs(job), resolve));
@@ -66,7 +66,7 @@ export class AttemptsHandler {
     job.isDone = true;
   }
 
-  /** The way to it from a process with this clock. */
+  /** The handler's endpoint for a process with this clock. */
   endpoint(clock: Clock): Endpoint {
     const post: Endpoint["post"] = ({ body }, signal) =>
       new Promise((resolve, reject) => {

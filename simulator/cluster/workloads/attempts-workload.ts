@@ -5,7 +5,7 @@
  *
  *   A1  work that never failed is never dead
  *   A2  poison work ends dead, with a reason
- *   A3  good work goes on meanwhile
+ *   A3  good work keeps making progress
  */
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -31,11 +31,11 @@ import { fairWeather } from "../network/paths.ts";
 import { type Swarm, pick } from "../swarm.ts";
 import { Violation } from "../violation.ts";
 
-/** Each names a queue and a kind. */
+/** Each name is used for both a queue and a session kind. */
 const names = ["posted", "worked"] as const;
 const delayMs = 100;
 const jobEveryMs = 200;
-/** For a good job, from its entry or the end of the last outage. */
+/** The time limit for a good job, from its submission or the end of the last outage. */
 const goodMaxMs = 45_000;
 const poisonMaxMs = 240_000;
 
@@ -55,7 +55,7 @@ export class AttemptsWorkload {
   readonly #deliveries = new WeakMap<Node, Deliveries>();
   /** Acknowledged jobs that are neither done nor dead. */
   readonly #open = new Set<Job>();
-  #isTroubled = true;
+  #isInjectingFaults = true;
   #acknowledged = 0;
 
   constructor(cluster: Cluster, random: Random) {
@@ -76,13 +76,13 @@ export class AttemptsWorkload {
     for (const loop of [this.#produce(), this.#restartNodes(), this.#causeOutages()])
       loop.catch((error: Violation) => cluster.violate(error));
     const calmAtMs = cluster.time.monotonicMs() + cluster.swarm.safetyMs;
-    // Good jobs keep coming: only their success tells a bad job's 503 from an outage.
+    // Keep submitting good jobs: only their success distinguishes a bad job's 503 from an outage.
     for (let oldest: Job | undefined; (oldest?.enteredMs ?? 0) <= calmAtMs;) {
       await cluster.pass(1_000);
-      this.#isTroubled = cluster.time.monotonicMs() < calmAtMs;
+      this.#isInjectingFaults = cluster.time.monotonicMs() < calmAtMs;
       this.#check(calmAtMs);
       oldest = [...this.#open][0];
-      if (oldest === undefined && !this.#isTroubled) return;
+      if (oldest === undefined && !this.#isInjectingFaults) return;
     }
   }
 
@@ -92,7 +92,7 @@ export class AttemptsWorkload {
       for (const { text, reason } of node === undefined ? [] : deadOn(node)) {
         const job = this.#handler.jobOf(text);
         if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
-        // A job that is suspect for its own 503 may meet an outage before the breaker opens.
+        // A job already suspected for its own 503 may hit an outage before the breaker opens.
         const metOutage =
           job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
         if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
@@ -117,14 +117,14 @@ export class AttemptsWorkload {
       for (const host of machines) this.#maybeWork(host);
       const target = { name: pick(random, names), isTask: chance(random, 0.5) };
       const poison = pick<Nature>(random, ["throws", "hangs", "unavailable"]);
-      const draw = this.#isTroubled ? randomBelow(random, 100) : Infinity;
+      const draw = this.#isInjectingFaults ? randomBelow(random, 100) : Infinity;
       // Six bad jobs in a row open a breaker, and twenty good ones meet the rate limit.
       const [nature, count]: [Nature, number] =
         draw < 12 ? (draw < 2 ? [poison, 6] : [draw < 6 ? poison : "slow", 1]) : ["good", 1];
       const { node, clock } = pick(random, machines);
       if (node === undefined) continue;
       for (let i = draw === 99 ? 20 : count; i > 0; i--)
-        // A job that is refused, or never answered, may be there or not.
+        // A rejected or unanswered job may or may not exist.
         clock?.soon(() => void this.#enter(node, target, nature).catch(() => {}));
     }
   }
@@ -184,7 +184,7 @@ export class AttemptsWorkload {
     const { time, machines, trace } = this.#cluster;
     for (;;) {
       await delay(time, 4_000 + randomBelow(this.#random, 6_000));
-      if (!this.#isTroubled) return;
+      if (!this.#isInjectingFaults) return;
       const host = pick(this.#random, machines);
       const deliveries = machines.map(({ node }) => node && this.#deliveries.get(node));
       const { node } = host;
@@ -201,7 +201,7 @@ export class AttemptsWorkload {
     const { time, trace } = this.#cluster;
     for (let pauseMs = 3_000; ; pauseMs = 25_000) {
       await delay(time, pauseMs + randomBelow(this.#random, 10_000));
-      if (!this.#isTroubled) return;
+      if (!this.#isInjectingFaults) return;
       this.#handler.beginOutage();
       trace.say("fault", -1, `the handler is down until ${this.#handler.downUntilMs}`);
     }

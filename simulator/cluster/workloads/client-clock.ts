@@ -1,6 +1,6 @@
 /**
- * The clock of the clients of a run: its wall time is log time, as clients learn it from their
- * node, for request ids are judged by that.
+ * The clients' clock. Its wall time is log time, which clients learn from their node, because
+ * request ids are validated against log time.
  */
 import type { Clock, Timer } from "../../../src/base/time/clock.ts";
 import type { Host } from "../host.ts";

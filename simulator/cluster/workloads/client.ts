@@ -1,7 +1,7 @@
 /**
- * One client's request on its way through a cluster. After a refusal or silence it goes to another
- * host, until it is answered or given up. A write is resent only if it was surely not done, or has
- * a request id.
+ * Sends a client's request through the cluster. After a rejection or timeout it tries another host,
+ * until it gets an answer or gives up. A write is resent only if it was certainly not applied or
+ * has a request id.
  */
 import { must, unreachable } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
@@ -26,24 +26,24 @@ import type {
   Request,
 } from "./request.ts";
 
-/** So long after its answer a request may come once more. */
+/** The longest delay before an answered request is sent again. */
 export const repeatMaxMs = 3_000;
 
 const noReplica = errorOutcome("NOTLEADER", "the node has no replica of the partition");
 
 /** How clients reach hosts and how patient they are. */
 export interface ClientShape {
-  /** Each way takes up to so long. */
+  /** The maximum one-way latency. */
   readonly latencyMaxMs: number;
-  /** Part of the requests, and of the answers, that get lost. */
+  /** The fraction of requests and of responses that are lost. */
   readonly loss: number;
-  /** Silence after which another host is tried. */
+  /** How long to wait before trying another host. */
   readonly timeoutMs: number;
-  /** After so long a client gives up. */
+  /** How long to keep retrying before giving up. */
   readonly patienceMs: number;
-  /** How often a client goes first to the host that answered last. */
+  /** The probability that a client first tries the host that answered last. */
   readonly loyalty: number;
-  /** Part of the answered requests that are sent once more. */
+  /** The fraction of answered requests that are sent again. */
   readonly repeats: number;
 }
 
@@ -59,12 +59,12 @@ export interface Surroundings {
 
 interface Attempt {
   readonly host: number;
-  /** Which life of the host got it. */
+  /** The host incarnation that received the attempt. */
   life: number;
-  /** Sent although it was answered already. */
+  /** Whether this repeats a request that was already answered. */
   readonly again: boolean;
   result: AttemptResult | undefined;
-  /** Ends its waiting at the host. */
+  /** Cancels a request that is blocked at the host. */
   giveUp: (() => void) | undefined;
 }
 
@@ -72,11 +72,11 @@ export class Client {
   readonly #surroundings: Surroundings;
   readonly #random: Random;
   /** By partition: the host that answered last. */
-  readonly #favourites = new Map<number, number>();
-  /** By host: the connection to one life of it. */
+  readonly #lastHosts = new Map<number, number>();
+  /** Per host, the connection to one of its incarnations. */
   readonly #connections = new Map<number, Connection>();
   readonly #leftAt: number[] = [];
-  /** Attempts that a host may still wait for. */
+  /** Attempts that may still be blocked at a host. */
   readonly #open = new Set<Attempt>();
 
   constructor(surroundings: Surroundings, random: Random) {
@@ -96,7 +96,7 @@ export class Client {
       request,
       patienceMs,
       firstHost: this.#firstHost(request.partition),
-      answeredBy: (host) => this.#favourites.set(request.partition, host),
+      answeredBy: (host) => this.#lastHosts.set(request.partition, host),
       connection: (host, node) => this.#connection(host, node),
       open: this.#open,
       done,
@@ -104,7 +104,7 @@ export class Client {
     exchange.send(false);
   }
 
-  /** Its connections end; the next request opens others. */
+  /** Closes the client's connections. The next request opens new ones. */
   leave(): void {
     const { cluster, lives, tick } = this.#surroundings;
     this.#leftAt.push(tick());
@@ -117,9 +117,7 @@ export class Client {
     this.#connections.clear();
   }
 
-  /**
-   * When its connections ended for the first time at a moment or later; Infinity if they have not.
-   */
+  /** The first disconnect at or after `moment`; Infinity if there was none. */
   leftAfter(moment: number): number {
     return this.#leftAt.find((at) => at >= moment) ?? Infinity;
   }
@@ -135,7 +133,7 @@ export class Client {
 
   #firstHost(partition: number): number {
     const { cluster, shape } = this.#surroundings;
-    const favourite = this.#favourites.get(partition);
+    const favourite = this.#lastHosts.get(partition);
     if (favourite !== undefined && chance(this.#random, shape.loyalty)) return favourite;
     return must(cluster.hosts[randomBelow(this.#random, cluster.hosts.length)]);
   }
@@ -164,7 +162,7 @@ class Exchange {
     this.#startedMs = parts.surroundings.clock.monotonicMs();
   }
 
-  /** `again`: it was answered already, and comes once more. */
+  /** `again` marks a repeat of a request that was already answered. */
   send(again: boolean): void {
     const { surroundings, request } = this.#parts;
     const { clock, cluster, shape, tick } = surroundings;
@@ -187,7 +185,7 @@ class Exchange {
     const { hosts } = surroundings.cluster;
     const last = this.#attempts.at(-1);
     if (last === undefined) return firstHost;
-    // Mostly one after the other, so that the leader is found.
+    // Mostly round-robin, so that the leader is found.
     if (chance(random, 0.2)) return must(hosts[randomBelow(random, hosts.length)]);
     return must(hosts[(hosts.indexOf(last.host) + 1) % hosts.length]);
   }
@@ -257,10 +255,10 @@ class Exchange {
     const committed = oracle?.committed(request.partition) ?? 0;
     partition.barrier().then(
       () => {
-        // The memory of a dead process may be anything.
+        // The state of a dead process must not be read.
         const node = surroundings.cluster.nodeOn(attempt.host);
         if (surroundings.lives.of(attempt.host) !== attempt.life || node === undefined) return;
-        // The state may be another object's by now.
+        // The partition object may have been replaced in the meantime.
         const now = must(node.partitions[request.partition]);
         if (now.isAbsent) {
           this.#respond(attempt, noReplica);
@@ -317,7 +315,7 @@ class Exchange {
     this.#tryAgain();
   }
 
-  /** It may have been done. */
+  /** Retries after an unknown outcome, if the request is safe to repeat. */
   #tryAgain(): void {
     if (this.#parts.request.repeatable) this.#tryLater();
     else this.#end();

@@ -7,9 +7,9 @@ export interface DocumentShape {
   /** The first is `default`, which plain peers share. */
   readonly names: readonly string[];
   readonly writers: number;
-  /** Between an answer and the next write, at most. */
+  /** The maximum pause between a response and the next write. */
   readonly thinkMaxMs: number;
-  /** Writers stop after so many writes, which bounds the checkers' work. */
+  /** Writers stop after this many writes, which bounds the checkers' work. */
   readonly writesMaxCount: number;
   /** Each node dials all others, the nodes before it, or the next node. */
   readonly topology: "both ways" | "one way" | "ring";
@@ -17,17 +17,17 @@ export interface DocumentShape {
   /** Mean time between two cuts of a connection, ms; 0 = none. */
   readonly cutEveryMs: number;
   /**
-   * Mean time between two evictions of a node that may well live, ms; 0 = none. Then only
-   * infallible patches are written.
+   * Mean time in ms between evictions of a possibly live node; 0 disables them. With evictions,
+   * only patches that cannot fail are written.
    */
   readonly evictEveryMs: number;
   /** The share of writes that wait for their final verdict. */
   readonly finalShare: number;
-  /** Between two looks of the watch. */
+  /** The polling interval of `DocumentWatch`. */
   readonly watchEveryMs: number;
 }
 
-/** A peer that knows nothing but the exercise. */
+/** A peer that implements only the plain protocol of the exercise. */
 export interface PlainShape {
   /** It dials nodes, is dialed, or both. */
   readonly dials: boolean;
@@ -38,8 +38,8 @@ export interface PlainShape {
 }
 
 /**
- * `undefined`: a run without documents, unless they are `wanted`. Draws from a generator of its
- * own, so that the seed's other draws stay the same.
+ * Returns `undefined` for a run without documents, unless they are `wanted`. Uses a separate
+ * generator, so that the seed's other draws stay the same.
  */
 export function drawDocuments(
   random: Random,
@@ -53,7 +53,7 @@ export function drawDocuments(
     writers: pick(random, [1, 2, 4, 4]),
     thinkMaxMs: pick(random, [20, 100, 500]),
     writesMaxCount: pick(random, [50, 150, 300]),
-    // So many links twice cost more than they show.
+    // In a large cluster, dialing both ways costs more than it reveals.
     topology: pick(random, [hosts > 4 ? "one way" : "both ways", "one way", "ring"] as const),
     plain: chance(random, 0.3) ? drawPlain(random) : undefined,
     cutEveryMs: chance(random, 0.6) ? pick(random, [300, 1_500, 5_000]) : 0,

@@ -1,6 +1,6 @@
 /**
- * Writers of documents: each writes a patch at some node, waits for the answer, thinks, and writes
- * again. Nodes that live are evicted now and then, if the run has it so.
+ * Document writers. Each sends a patch to a random node, waits for the response, pauses and
+ * repeats. Some runs also evict live nodes occasionally.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
@@ -21,16 +21,16 @@ export interface DocumentWorkloadParts {
   readonly trace: Trace;
   readonly nodes: DocumentNodes;
   readonly shape: DocumentShape;
-  /** A node is about to be evicted under this name. */
+  /** Called before a node is evicted from this document. */
   readonly evicting: (document: string) => void;
   /** Whether the node's final verdicts will hold, barring new members. */
   readonly knowsAll: (host: number, document: string) => boolean;
 }
 
-/** After so long a writer does not wait any more. */
+/** How long a writer waits for a response. */
 const patienceMs = 8_000;
 
-/** Nothing was done, and nothing will be. */
+/** Error codes that guarantee the write had no effect. */
 const refusals: ReadonlySet<string> = new Set(["PATCHFAILED", "HASHCONFLICT", "BADPATCH"]);
 
 export class DocumentWorkload {
@@ -38,7 +38,7 @@ export class DocumentWorkload {
   /** Documents, and the names that were evicted while their nodes lived. */
   readonly evicted: { readonly document: string; readonly source: string }[] = [];
   readonly #parts: DocumentWorkloadParts;
-  /** Documents of which an eviction has begun and not ended, as far as anybody was told. */
+  /** Documents with an eviction that has started and is not known to have finished. */
   readonly #evicting = new Set<string>();
   #stopped = false;
 
@@ -126,7 +126,7 @@ export class DocumentWorkload {
     });
   }
 
-  /** One node has another evicted. */
+  /** Asks one node to evict another. */
   async #evict(): Promise<void> {
     const { random, trace, nodes, shape, evicting } = this.#parts;
     const { up } = nodes;

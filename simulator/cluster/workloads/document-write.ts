@@ -6,13 +6,13 @@ import type { Verdict } from "../../../src/documents/vocabulary.ts";
 import type { JsonObject } from "../../../src/base/json.ts";
 
 export interface DocumentWrite {
-  /** The word that stands in it and in nothing else. */
+  /** A marker that appears only in this write. */
   readonly word: string;
   readonly document: string;
   readonly host: number;
-  /** Of the disk that the host had; see `DocumentNodes.disk`. */
+  /** The host's disk at the time of the write; see `DocumentNodes.disk`. */
   readonly disk: string;
-  /** `put`: the operations are made by the node. */
+  /** With `put`, the node generates the operations. */
   readonly operations: readonly JsonObject[] | "put";
   /**
    * `unknown`: it may have been done or not. `failed`: an operation could not be done, so there is

@@ -91,7 +91,7 @@ export class HandlerWorkload {
       await delay(time, jobEveryMs);
       for (const host of machines) this.#maybeDeliver(host);
       const { node, clock } = pick(this.#random, machines);
-      // A job that is refused, or never answered, may be done or not.
+      // A rejected or unanswered job may or may not exist.
       if (this.#producing && node !== undefined)
         clock?.soon(() => void this.#enter(node, job).catch(() => {}));
     }
@@ -147,7 +147,7 @@ export class HandlerWorkload {
   }
 }
 
-/** Tells the checks which stores were done: only those promise a delay. */
+/** Reports successful stores to the checks, since only those guarantee a delay. */
 class WatchedChannel extends LocalChannel {
   checks: HandlerChecks | undefined;
 

@@ -17,36 +17,33 @@ export interface MachineWorkload {
   last(): readonly Request[];
   /** After these reads: takes the remaining work, through any host. */
   drain?(perform: (request: Request, done: () => void) => void, done: () => void): void;
-  /** Throws SimulationError when the history cannot be. */
+  /** Throws SimulationError if the history is impossible. */
   check(end: EndState): CheckReport;
 }
 
 /** The state at the end of a run. */
 export interface EndState {
-  /** The full replicas of a partition that have applied most. */
+  /** The most up-to-date full replicas of a partition. */
   replicas(partition: number): readonly Partition[];
-  /** Log time by number, as it was seen; absent where nobody saw. */
+  /** Observed log time by operation number, if the simulator records it. */
   readonly times: LogTimes | undefined;
-  /** Moment at which a life of a host ended; Infinity: it has not. */
+  /** The moment at which a host incarnation ended; Infinity if it is still running. */
   lifeEnded(life: number): number;
-  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
-  ownerStopped(call: StateCall): boolean;
   /**
-   * When the connections of a client ended for the first time at a moment or later; Infinity:
-   * never.
+   * Whether the connection's node stopped gracefully, in which case a delivery may not be counted.
    */
+  ownerStopped(call: StateCall): boolean;
+  /** The client's first disconnect at or after `moment`; Infinity if there was none. */
   leftAfter(client: number, moment: number): number;
 }
 
-/** How much was looked at. */
+/** Counts of what was checked. */
 export interface CheckReport {
   readonly calls: number;
   readonly answered: number;
   readonly refused: number;
   readonly unknown: number;
-  /**
-   * Histories that were searched for a linearization, and those of which the search was given up.
-   */
+  /** The number of histories searched for a linearization, and how many searches were abandoned. */
   readonly histories: number;
   readonly undecided: number;
 }

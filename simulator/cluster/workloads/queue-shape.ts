@@ -10,7 +10,7 @@ import type {
   QueueSettings,
 } from "../../../src/protocol/requests.ts";
 
-/** A queue of a run and how it is to be made. Its policies stay as they are. */
+/** A queue of the run and its settings, which never change. */
 export interface QueuePlan extends QueueSettings {
   readonly name: string;
   readonly partition: number;
@@ -18,16 +18,16 @@ export interface QueuePlan extends QueueSettings {
   readonly order: QueueOrder;
   readonly leaseMs: number;
   readonly maxDeliveries: number;
-  /** Not made by a client: the first dead letter makes it. */
+  /** Whether the first dead letter creates the queue, instead of a client. */
   readonly byDeath: boolean;
-  /** Priorities that are pushed; none: clients push nothing, only the dead come here. */
+  /** The priorities that clients push. Empty for a queue that receives only dead letters. */
   readonly priorities: readonly Int64[];
 }
 
 /** Shares are from 0 to 1. */
 export interface QueueShape {
   readonly queuesPerPartition: number;
-  /** 1: all queues alike; the higher, the more often the first ones. */
+  /** 1 chooses queues uniformly; higher values favour the first ones. */
   readonly skew: number;
   /** The share of pushes among the actions of an idle client; the rest are pops. */
   readonly pushes: number;
@@ -42,15 +42,15 @@ export interface QueueShape {
   readonly extends: number;
   readonly forgets: number;
   readonly groups: number;
-  /** Of the pushes. */
+  /** The share of pushes that are delayed. */
   readonly delays: number;
   readonly delayMaxMs: number;
   readonly expiries: number;
   readonly dedups: number;
   readonly payloadMaxBytes: number;
-  /** Of the writes: those with a request id. */
+  /** The share of writes that have a request id. */
   readonly ids: number;
-  /** Of the pops: those whose tasks belong to nobody's connection. */
+  /** The share of pops whose tasks are not tied to a connection. */
   readonly detached: number;
   /** The share of actions that end the client's connections. */
   readonly leaves: number;
@@ -131,7 +131,7 @@ function drawQueue(
   };
 }
 
-/** As a dead letter makes it; or made by a client, if that is first. */
+/** A dead-letter queue, created by its first dead letter or earlier by a client. */
 function drawDeadLetter(random: Random, name: string, home: QueuePlan): QueuePlan {
   return {
     name,

@@ -19,8 +19,8 @@ import type { QueuePlan, QueueShape } from "./queue-shape.ts";
 import type { StateBook } from "./state-book.ts";
 import type { StateRequest } from "./state-request.ts";
 
-/** A task that a client has, or believes to have. */
-interface Hand extends Lease {
+/** A task that a client holds, or believes it holds. */
+interface HeldTask extends Lease {
   readonly queue: QueuePlan;
 }
 
@@ -41,7 +41,7 @@ export class QueueWorkload {
   readonly #parts: QueueWorkloadParts;
   readonly #plans: readonly QueuePlan[];
   readonly #made = new Set<string>();
-  readonly #hands = new Map<number, Hand[]>();
+  readonly #heldTasks = new Map<number, HeldTask[]>();
 
   constructor(parts: QueueWorkloadParts) {
     const { random, book } = parts;
@@ -55,8 +55,8 @@ export class QueueWorkload {
   next(client: number, random: Random): readonly StateRequest[] | "leave" {
     const { shape } = this;
     if (chance(random, shape.leaves)) return "leave";
-    const hands = this.#handsOf(client);
-    if (hands.length > 0 && chance(random, 0.7)) return [this.#settle(client, random, hands)];
+    const held = this.#heldBy(client);
+    if (held.length > 0 && chance(random, 0.7)) return [this.#settle(client, random, held)];
     const pushes = chance(random, shape.pushes);
     const plan = this.#queue(random, pushes);
     if (!this.#made.has(plan.name) && !plan.byDeath) return [this.#create(client, plan)];
@@ -69,16 +69,16 @@ export class QueueWorkload {
     );
   }
 
-  /** Its connections have ended. Some clients go on with the tasks that they believe they hold. */
+  /** Called when a client disconnects. Some clients keep using the tasks they believe they hold. */
   left(client: number, random: Random): void {
-    if (chance(random, 0.6)) this.#hands.delete(client);
+    if (chance(random, 0.6)) this.#heldTasks.delete(client);
   }
 
-  #handsOf(client: number): Hand[] {
-    const known = this.#hands.get(client);
+  #heldBy(client: number): HeldTask[] {
+    const known = this.#heldTasks.get(client);
     if (known !== undefined) return known;
-    const fresh: Hand[] = [];
-    this.#hands.set(client, fresh);
+    const fresh: HeldTask[] = [];
+    this.#heldTasks.set(client, fresh);
     return fresh;
   }
 
@@ -114,7 +114,7 @@ export class QueueWorkload {
 
   #sweep(client: number, { name, partition, deadLetter }: QueuePlan, random: Random): StateRequest {
     const steps: readonly AnyRequest[] = [
-      // These checks follow a dead letter one way only; task-workload.ts brings them back.
+      // These checks do not cover dead letters that return to their queue; task-workload.ts does.
       { verb: "queue.revive", request: { queue: deadLetter ?? name } },
       { verb: "queue.purge", request: { queue: name } },
       { verb: "queue.purge", request: { queue: name, state: "dead" } },
@@ -161,49 +161,48 @@ export class QueueWorkload {
         if (outcome?.kind === "error") this.#made.delete(plan.name);
         if (outcome?.kind !== "tasks") return;
         for (const { task, lease } of outcome.tasks)
-          this.#handsOf(client).push({ task, lease, queue: plan });
+          this.#heldBy(client).push({ task, lease, queue: plan });
       },
     );
   }
 
   /** Acts on the client's held tasks. */
-  #settle(client: number, random: Random, hands: Hand[]): StateRequest {
-    const hand = must(hands.splice(randomBelow(random, hands.length), 1)[0]);
+  #settle(client: number, random: Random, held: HeldTask[]): StateRequest {
+    const heldTask = must(held.splice(randomBelow(random, held.length), 1)[0]);
     const { acks, nacks, extends: extensions, forgets, groups } = this.shape;
     const dice = (random.u32() / 0x1_0000_0000) * (acks + nacks + extensions + forgets + groups);
-    // Now and then a client has not understood that it has something no more.
+    // Occasionally a client keeps a task that it has already settled.
     const keeps = chance(random, 0.05);
-    if (keeps || dice < extensions) hands.push(hand);
+    if (keeps || dice < extensions) held.push(heldTask);
     if (dice < extensions)
-      return this.#request(client, hand.queue, this.#extend(hand, random), random);
-    if (dice < extensions + forgets) return this.#pop(client, hand.queue, random);
-    if (dice < extensions + forgets + groups) return this.#group(client, hand, random);
-    const all = [hand, ...takeOut(hands, hand, chance(random, 0.3) ? 4 : 0)];
+      return this.#request(client, heldTask.queue, this.#extend(heldTask, random), random);
+    if (dice < extensions + forgets) return this.#pop(client, heldTask.queue, random);
+    if (dice < extensions + forgets + groups) return this.#group(client, heldTask, random);
+    const all = [heldTask, ...takeOut(held, heldTask, chance(random, 0.3) ? 4 : 0)];
     const step = dice < extensions + forgets + groups + nacks ? this.#nack(all, random) : ack(all);
-    return this.#request(client, hand.queue, step, random);
+    return this.#request(client, heldTask.queue, step, random);
   }
 
-  #extend({ queue, task, lease }: Hand, random: Random): AnyRequest {
+  #extend({ queue, task, lease }: HeldTask, random: Random): AnyRequest {
     const leaseMs = chance(random, 0.5) ? { leaseMs: pick(random, [100, 1_000, 3_000]) } : {};
     const request = { queue: queue.name, leases: [{ task, lease }], ...leaseMs };
     return { verb: "queue.extend", request };
   }
 
-  #nack(hands: readonly Hand[], random: Random): AnyRequest {
+  #nack(held: readonly HeldTask[], random: Random): AnyRequest {
     const { delayMaxMs } = this.shape;
     const delay = chance(random, 0.4) ? { delayMs: 1 + randomBelow(random, delayMaxMs) } : {};
     const uncounted = chance(random, 0.15) ? { uncounted: true } : {};
-    return { verb: "queue.nack", request: { ...leasesOf(hands), ...delay, ...uncounted } };
+    return { verb: "queue.nack", request: { ...leasesOf(held), ...delay, ...uncounted } };
   }
 
   /**
-   * A step of the work and its outcome as one: the task is done, another is pushed, a record says
-   * so, and a session too.
+   * Builds an atomic group that settles a task, pushes another, and writes a record and a session.
    */
-  #group(client: number, hand: Hand, random: Random): StateRequest {
+  #group(client: number, heldTask: HeldTask, random: Random): StateRequest {
     const { book, sessionOf } = this.#parts;
-    const { partition } = hand.queue;
-    const steps: AnyRequest[] = [chance(random, 0.8) ? ack([hand]) : this.#nack([hand], random)];
+    const { partition } = heldTask.queue;
+    const steps: AnyRequest[] = [chance(random, 0.8) ? ack([heldTask]) : this.#nack([heldTask], random)];
     const homes = this.#plans.filter(
       (plan) =>
         plan.partition === partition && this.#made.has(plan.name) && plan.priorities.length > 0,
@@ -221,7 +220,7 @@ export class QueueWorkload {
   }
 }
 
-/** Mostly it is written to; it may end with the group, too. */
+/** Usually appends to the session, but may delete or store it. */
 function sessionStep(session: SessionHandle, data: Buffer, random: Random): AnyRequest {
   if (chance(random, 0.15)) return { verb: "session.delete", request: session };
   if (chance(random, 0.15)) return { verb: "session.store", request: session };
@@ -233,24 +232,24 @@ function settingsOf(plan: QueuePlan): QueueSettings {
   return settings;
 }
 
-function leasesOf(hands: readonly Hand[]): { queue: string; leases: Lease[] } {
-  const leases = hands.map(({ task, lease }) => ({ task, lease }));
-  return { queue: must(hands[0]).queue.name, leases };
+function leasesOf(held: readonly HeldTask[]): { queue: string; leases: Lease[] } {
+  const leases = held.map(({ task, lease }) => ({ task, lease }));
+  return { queue: must(held[0]).queue.name, leases };
 }
 
-function ack(hands: readonly Hand[]): AnyRequest {
-  return { verb: "queue.ack", request: leasesOf(hands) };
+function ack(held: readonly HeldTask[]): AnyRequest {
+  return { verb: "queue.ack", request: leasesOf(held) };
 }
 
-/** Takes others of the same queue out of the hands, each task once. */
-function takeOut(hands: Hand[], { queue, task }: Hand, maxCount: number): Hand[] {
-  const taken: Hand[] = [];
-  for (let at = hands.length - 1; at >= 0 && taken.length < maxCount; at--) {
-    const hand = must(hands[at]);
-    if (hand.queue !== queue || hand.task === task || taken.some((one) => one.task === hand.task))
+/** Removes up to `maxCount` other held tasks of the same queue, each task at most once. */
+function takeOut(held: HeldTask[], { queue, task }: HeldTask, maxCount: number): HeldTask[] {
+  const taken: HeldTask[] = [];
+  for (let at = held.length - 1; at >= 0 && taken.length < maxCount; at--) {
+    const heldTask = must(held[at]);
+    if (heldTask.queue !== queue || heldTask.task === task || taken.some((one) => one.task === heldTask.task))
       continue;
-    taken.push(hand);
-    hands.splice(at, 1);
+    taken.push(heldTask);
+    held.splice(at, 1);
   }
   return taken;
 }

@@ -42,7 +42,7 @@ export interface RecordPlan {
   readonly group: boolean;
 }
 
-/** Gets a request's fate, and again when a late answer changes it. */
+/** Called with a request's outcome, and again if a late response changes it. */
 export type RequestListener = (request: RecordRequest) => void;
 
 export class RecordRequest implements PartitionRequest, RecordCall {
@@ -144,7 +144,7 @@ export class RecordRequest implements PartitionRequest, RecordCall {
   }
 }
 
-/** A row's key in hexadecimal, a UUID and perhaps a tag, as a client writes it. */
+/** Converts a hexadecimal row key (a UUID and an optional tag) to the form that clients use. */
 export function textOfKey(key: string): string {
   const bytes = Buffer.from(key, "hex");
   const tag = bytes.toString("latin1", uuidBytes);

@@ -10,18 +10,18 @@ import type { Random } from "../../../src/base/random.ts";
 export interface RecordShape {
   /** Keys of each partition. */
   readonly keys: number;
-  /** 1: all keys alike; the higher, the more often the first ones. */
+  /** 1 chooses keys uniformly; higher values favour the first ones. */
   readonly skew: number;
-  /** Of all requests: reads that ask no majority. */
+  /** The share of all requests that are local reads. */
   readonly localReads: number;
-  /** Of all requests: reads behind a barrier. */
+  /** The share of all requests that are reads after a barrier. */
   readonly barrierReads: number;
-  /** Of operations that go through the log and are no groups: reads. */
+  /** The share of single logged operations that are reads. */
   readonly loggedReads: number;
-  /** Of operations that go through the log. */
+  /** The share of logged operations that are groups. */
   readonly groups: number;
   readonly groupMaxCount: number;
-  /** Of the writes. */
+  /** The share of writes that are deletes. */
   readonly deletes: number;
   readonly conditions: number;
   readonly expiries: number;
@@ -40,7 +40,7 @@ export function drawRecordShape(random: Random): RecordShape {
     keys: pick(random, [1, 3, 10, 10, 30, 100]),
     skew: pick(random, [1, 1, 2, 4]),
     localReads: share(random, 0.3),
-    // Some runs do little else: a read that sees too little is rare.
+    // Stale reads are rare, so some runs consist mostly of barrier reads.
     barrierReads: chance(random, 0.2) ? 0.9 : share(random, 0.5),
     loggedReads: share(random, 0.4),
     groups: share(random, 0.4),

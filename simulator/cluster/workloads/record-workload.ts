@@ -23,7 +23,7 @@ const finalClient = 0;
 
 export interface RecordWorkloadParts {
   readonly random: Random;
-  /** The time of which request ids are made. */
+  /** The time source for request ids. */
   readonly clock: Clock;
   readonly partitions: number;
   readonly listener: RequestListener;
@@ -39,9 +39,9 @@ export class RecordWorkload implements MachineWorkload {
   /** The version that a key was last seen with. */
   readonly #versions = new Map<string, number>();
   #nextStamp = 1;
-  /** As the library makes them, for all clients of the run. */
+  /** Generates ids as the library does, for all clients of the run. */
   readonly #ids = new RequestIds(new SeededRandom(1));
-  /** Requests with such an id, by its number. */
+  /** The sequence number of each request that has a library id. */
   readonly #withIds = new Map<RecordRequest, number>();
 
   constructor(parts: RecordWorkloadParts) {
@@ -92,7 +92,7 @@ export class RecordWorkload implements MachineWorkload {
     return request;
   }
 
-  /** It is sent no more, but for a replica that the network has kept. */
+  /** Marks the request as finished. Only a duplicate delayed by the network can still arrive. */
   #settle(request: RecordRequest): void {
     const number = this.#withIds.get(request);
     if (number !== undefined) this.#ids.settle(number);
@@ -127,7 +127,7 @@ export class RecordWorkload implements MachineWorkload {
     const key = this.#key(partition, random);
     if (chance(random, inGroup ? 0.3 : shape.loggedReads)) return { kind: "get", key };
     const seen = this.#versions.get(key) ?? 0;
-    // In a group a condition that does not hold ends all; so mostly without.
+    // A failed condition aborts the whole group, so groups rarely use conditions.
     const conditional = chance(random, inGroup ? shape.conditions / 6 : shape.conditions);
     if (chance(random, shape.deletes))
       return { kind: "delete", key, version: conditional ? seen : undefined };
@@ -173,7 +173,7 @@ export class RecordWorkload implements MachineWorkload {
       const text = `id-${random.u32().toString(36)}-${this.#nextStamp}`;
       return this.#nextStamp % 4 === 0 ? text : this.#ids.next();
     }
-    // Clocks of clients are not right.
+    // Simulates client clock skew.
     const skewMs = chance(random, 0.05) ? randomBelow(random, 140_000) - 70_000 : 0;
     return formatUuid(makeUuidV7(this.#parts.clock.wallMs() + skewMs, random));
   }

@@ -14,14 +14,14 @@ import type { Fate } from "../checkers/history.ts";
 
 /** A client's request, which records its own history. */
 interface RequestBase {
-  /** -1: of several; then it is submitted. */
+  /** -1 if the request spans partitions, in which case it is submitted to a node. */
   readonly partition: number;
-  /** May be sent again although nobody knows whether it was done. */
+  /** Whether it is safe to resend after an unknown outcome. */
   readonly repeatable: boolean;
   sent(moment: number): void;
   /**
-   * An outcome that is no refusal, for the first time or again. `place`: which life of which host
-   * gave it, and which replica.
+   * Records a first or repeated response that is not a rejection. `place` identifies the host
+   * incarnation and the replica that gave it.
    */
   answered(outcome: Outcome, moment: number, place: string): void;
   /**
@@ -31,22 +31,22 @@ interface RequestBase {
   ended(fate: Fate): void;
 }
 
-/** A look at the state of a replica. */
+/** A read of a replica's state. */
 export interface LookRequest extends RequestBase {
   readonly way: "barrier" | "local";
   read(partition: Partition): Outcome;
 }
 
-/** An operation of the log, or a look. */
+/** A logged operation or a read. */
 export interface PartitionRequest extends RequestBase {
   readonly way: "log" | LookRequest["way"];
   encode(writer: OperationWriter): void;
-  /** As a surface does it, at a node that may have no replica. Throws TrubaError. */
+  /** Submits as a public interface would, to a node that may have no replica. Throws TrubaError. */
   submit(node: Node, connection: Connection, sink: OutcomeSink): undefined;
   read(partition: Partition): Outcome;
 }
 
-/** A client's connection to one life of a host. */
+/** A client's connection to one incarnation of a host. */
 export interface Connection {
   readonly life: number;
   readonly owner: Owner;
@@ -56,17 +56,17 @@ export interface Connection {
 export interface NodeRequest extends RequestBase {
   readonly way: "submit";
   /**
-   * Hands it to the node; returns how to give up waiting. Throws TrubaError when it is refused at
-   * once.
+   * Submits the request and returns a function that cancels the wait. Throws TrubaError if it is
+   * rejected immediately.
    */
   submit(node: Node, connection: Connection, sink: OutcomeSink): (() => void) | undefined;
-  /** Whether an error of this code is an answer of the state. */
+  /** Whether an error with this code is a result from the state machine. */
   isAnswer(code: ErrorCode): boolean;
 }
 
 export type Request = LookRequest | PartitionRequest | NodeRequest;
 
-/** Not done, and may be later or elsewhere. */
+/** Not applied, but a retry may succeed later or on another node. */
 const refusedForNow: ReadonlySet<ErrorCode> = new Set([
   "NOTLEADER",
   "NOQUORUM",
@@ -76,7 +76,7 @@ const refusedForNow: ReadonlySet<ErrorCode> = new Set([
   "SHUTTINGDOWN",
   "DISKFULL",
 ]);
-/** Not done, and will not be. */
+/** Not applied, and no retry will succeed. */
 const refusedForGood: ReadonlySet<ErrorCode> = new Set([
   "REQUESTTOOOLD",
   "REQUESTAHEAD",
@@ -87,8 +87,8 @@ const refusedForGood: ReadonlySet<ErrorCode> = new Set([
 export type AttemptResult = "answered" | "refused" | "refused for good" | "unknown";
 
 /**
- * Classifies an outcome: an answer of the state, or a failure on the way to it. Throws
- * SimulationError on an error that is neither.
+ * Classifies an outcome as a state machine result or a failure to reach it. Throws SimulationError
+ * on any other error.
  */
 export function resultOf(outcome: Outcome, request: Request): AttemptResult {
   if (outcome.kind !== "error" || (request.way === "submit" && request.isAnswer(outcome.code)))

@@ -25,7 +25,7 @@ export class SessionWorkload {
   readonly shape: SessionShape;
   readonly kinds: ReadonlyMap<string, KindSettings>;
   readonly #parts: SessionWorkloadParts;
-  readonly #hands = new Map<number, SessionHandle[]>();
+  readonly #heldSessions = new Map<number, SessionHandle[]>();
   /** Sessions that an answer reported dead. */
   readonly #dead: string[] = [];
 
@@ -40,18 +40,18 @@ export class SessionWorkload {
     if (chance(random, shape.leaves)) return "leave";
     if (this.#dead.length > 0 && chance(random, shape.revives))
       return [this.#revive(client, random)];
-    const hands = this.#handsOf(client);
-    if (hands.length > 0 && chance(random, 0.75)) return [this.#write(client, random, hands)];
+    const held = this.#heldBy(client);
+    if (held.length > 0 && chance(random, 0.75)) return [this.#write(client, random, held)];
     return [chance(random, shape.opens) ? this.#open(client, random) : this.#take(client, random)];
   }
 
   left(client: number, random: Random): void {
-    if (chance(random, 0.6)) this.#hands.delete(client);
+    if (chance(random, 0.6)) this.#heldSessions.delete(client);
   }
 
   /** One of a client's sessions on a partition. */
   sessionOf(client: number, partition: number): SessionHandle | undefined {
-    return this.#handsOf(client).find(
+    return this.#heldBy(client).find(
       ({ session }) => this.#parts.book.partitionOf(session) === partition,
     );
   }
@@ -68,11 +68,11 @@ export class SessionWorkload {
     return this.#parts.book.request({ client, partition: -1, steps: [step], detached: true }, then);
   }
 
-  #handsOf(client: number): SessionHandle[] {
-    const known = this.#hands.get(client);
+  #heldBy(client: number): SessionHandle[] {
+    const known = this.#heldSessions.get(client);
     if (known !== undefined) return known;
     const fresh: SessionHandle[] = [];
-    this.#hands.set(client, fresh);
+    this.#heldSessions.set(client, fresh);
     return fresh;
   }
 
@@ -90,7 +90,7 @@ export class SessionWorkload {
       const outcome = answers[0]?.outcome;
       if (outcome?.kind !== "session") return;
       const { session, epoch } = outcome;
-      this.#handsOf(client).push({ session, epoch });
+      this.#heldBy(client).push({ session, epoch });
     });
   }
 
@@ -108,7 +108,7 @@ export class SessionWorkload {
         const outcome = answers[0]?.outcome;
         if (outcome?.kind !== "sessions") return;
         for (const { session, epoch } of outcome.sessions)
-          this.#handsOf(client).push({ session, epoch });
+          this.#heldBy(client).push({ session, epoch });
       },
     );
   }
@@ -122,11 +122,11 @@ export class SessionWorkload {
     return book.request({ client, partition, requestId, steps: [step] });
   }
 
-  #write(client: number, random: Random, hands: SessionHandle[]): StateRequest {
+  #write(client: number, random: Random, held: SessionHandle[]): StateRequest {
     const { book } = this.#parts;
     const { shape } = this;
-    const at = randomBelow(random, hands.length);
-    const handle = must(hands[at]);
+    const at = randomBelow(random, held.length);
+    const handle = must(held[at]);
     const shares = [
       ["session.append", shape.appends],
       ["session.replace", shape.replaces],
@@ -138,8 +138,8 @@ export class SessionWorkload {
     let dice = (random.u32() / 0x1_0000_0000) * shares.reduce((sum, [, share]) => sum + share, 0);
     const [chosen] = shares.find(([, share]) => (dice -= share) < 0) ?? shares[0];
     const ends = chosen === "session.store" || chosen === "session.delete" || chosen === "hang";
-    // Now and then a client goes on with a session that it has given up.
-    if (ends && !chance(random, 0.1)) hands.splice(at, 1);
+    // Occasionally a client keeps using a session that it has released.
+    if (ends && !chance(random, 0.1)) held.splice(at, 1);
     if (chosen === "hang") return this.#take(client, random);
     const step = this.#step(chosen, handle, random);
     const requestId = chance(random, shape.ids) ? book.requestId(random) : undefined;
@@ -155,10 +155,10 @@ export class SessionWorkload {
   }
 
   #drop(client: number, { session, epoch }: SessionHandle): void {
-    const hands = this.#handsOf(client);
-    this.#hands.set(
+    const held = this.#heldBy(client);
+    this.#heldSessions.set(
       client,
-      hands.filter((one) => one.session !== session || one.epoch !== epoch),
+      held.filter((one) => one.session !== session || one.epoch !== epoch),
     );
   }
 

@@ -1,4 +1,7 @@
-/** The way from one node to the simulated handler. It checks the concurrency and the breaker. */
+/**
+ * One node's endpoint for the simulated handler. It checks the concurrency limit and the circuit
+ * breaker.
+ */
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { limits } from "../../../src/base/limits.ts";
@@ -9,7 +12,7 @@ import { Violation } from "../violation.ts";
 
 interface EndpointParts {
   readonly cluster: Cluster;
-  /** Of the node's process. */
+  /** The clock of the node's process. */
   readonly clock: Clock;
   readonly concurrency: number;
   answer(id: string, posted: Posted): Conduct;
@@ -20,7 +23,7 @@ export class SimulatedEndpoint implements Endpoint {
   readonly #deliveries = new Set<string>();
   #open = 0;
   #probeMs = -Infinity;
-  /** Times of the connections that were refused since any request ended in another way. */
+  /** The times of the current streak of refused connections. */
   #refusalsMs: number[] = [];
 
   constructor(parts: EndpointParts) {

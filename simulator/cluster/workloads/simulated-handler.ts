@@ -1,7 +1,7 @@
 /**
- * The handler of a simulated cluster. It keeps no state: a session's records say which step is
- * next. Until it is healed it is also down at times, hangs, fails, breaks connections and talks
- * nonsense.
+ * The handler of a simulated cluster. It is stateless: a session's records determine the next step.
+ * Until healed, it sometimes goes down, hangs, fails, resets connections or sends invalid
+ * responses.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -22,7 +22,7 @@ export type Conduct = { readonly afterMs: number } & (
   | { readonly status: number; readonly body: string; readonly storeMs?: number }
 );
 
-/** The silence of the kind and the lease of the queue. Slow jobs take longer at every attempt. */
+/** The kind's silence timeout and the queue's lease. Slow jobs exceed it on every attempt. */
 export const holdMs = 1_500;
 const slowMs = 2_000;
 export const timeoutMs = 3_000;

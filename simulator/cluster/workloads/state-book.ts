@@ -28,7 +28,10 @@ export class StateBook {
     return this.#clock.monotonicMs();
   }
 
-  /** Writes a request into the book. `then`: told first, of the first answer only. */
+  /**
+   * Creates and records a request. `then` is called before the listener, for the first outcome
+   * only.
+   */
   request(plan: StatePlan, then?: StateListener): StateRequest {
     let isLate = false;
     const request = new StateRequest(plan, (one) => {
@@ -40,14 +43,14 @@ export class StateBook {
     return request;
   }
 
-  /** Bytes that nobody else writes, up to so many. */
+  /** Returns a unique value of at most `maxBytes`. */
   stamped(random: Random, maxBytes: number): Buffer {
     const more = Math.max(0, maxBytes - stampBytes);
     return stampedValue(this.#nextStamp++, stampBytes + randomBelow(random, more + 1));
   }
 
   requestId(random: Random): string {
-    // Clocks of clients are not right.
+    // Simulates client clock skew.
     const skewMs = chance(random, 0.05) ? randomBelow(random, 100_000) - 50_000 : 0;
     return formatUuid(makeUuidV7(this.#clock.wallMs() + skewMs, random));
   }
@@ -58,7 +61,7 @@ export class StateBook {
   }
 }
 
-/** The first name for each partition whose slot is there. */
+/** For each partition, the first tag that hashes to it. */
 export function tagsOf(partitions: number): string[] {
   const tags: string[] = [];
   for (let found = 0, i = 0; found < partitions; i++) {

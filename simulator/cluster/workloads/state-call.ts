@@ -11,13 +11,13 @@ import { stampOf } from "./stamped-value.ts";
 
 export interface StateAnswer {
   readonly outcome: Outcome;
-  /** When the client had it. */
+  /** When the client received it. */
   readonly moment: number;
 }
 
 export interface StateCall {
   readonly client: number;
-  /** -1: of several, as a take of sessions. */
+  /** -1 if the call spans partitions, as a session take does. */
   readonly partition: number;
   readonly requestId: string | undefined;
   readonly steps: readonly AnyRequest[];
@@ -26,8 +26,8 @@ export interface StateCall {
   readonly detached: boolean;
   readonly invoked: number;
   /**
-   * The lives of the hosts that got it; it may have been done in the name of the connection to any
-   * of them.
+   * The host incarnations that received the call. It may have been applied for the connection to
+   * any of them.
    */
   readonly lives: readonly number[];
   readonly fate: Fate;
@@ -36,9 +36,9 @@ export interface StateCall {
 }
 
 /**
- * `nothing`: it was surely not done, as a whole. `done`: an outcome for each step, and the moment
- * by which that was known. A single step that was refused by the state (LEASELOST, QUEUEFULL, …) is
- * done, with that error as its outcome.
+ * `nothing`: certainly no step was applied. `done`: an outcome for each step, and the moment by
+ * which they were known. A single step rejected by the state machine (LEASELOST, QUEUEFULL, …) is
+ * `done`, with that error as its outcome.
  */
 export type Told =
   | { readonly kind: "unknown" }

@@ -1,7 +1,7 @@
 /**
- * The end of a run for queues and sessions: when the clients have gone and all is healed,
- * everything that is left must still be delivered. One patient client pops and acknowledges, takes
- * and deletes, until nothing but the dead is left, or for too long.
+ * Drains queues and sessions at the end of a run: after healing, all remaining work must still be
+ * deliverable. One client pops and acknowledges tasks, and takes and deletes sessions, until only
+ * dead ones remain or time runs out.
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
@@ -11,11 +11,11 @@ import type { SessionWorkload } from "./session-workload.ts";
 import type { StateBook } from "./state-book.ts";
 import { StateLook, queueLeft, sessionsLeft } from "./state-look.ts";
 
-/** Virtual time that it may take: the longest lease, silence and delay are far below. */
+/** The virtual time limit, far above the longest lease, silence timeout and delay. */
 const drainMaxMs = 40_000;
 const leaseMs = 10_000;
 const atOnce = 50;
-const lookAgainMs = 250;
+const pollMs = 250;
 const client = 0;
 
 export interface DrainParts {
@@ -23,7 +23,7 @@ export interface DrainParts {
   readonly clock: Clock;
   readonly queues: readonly QueuePlan[];
   readonly sessions: SessionWorkload;
-  /** Sends a request, to whichever host it takes. */
+  /** Sends a request, trying as many hosts as needed. */
   readonly perform: (request: Request, done: () => void) => void;
 }
 
@@ -32,7 +32,7 @@ export class Drain {
   readonly #untilMs: number;
   readonly #done: () => void;
   #open = 0;
-  /** This round has found something. */
+  /** Whether this round found any work. */
   #found = false;
 
   constructor(parts: DrainParts, done: () => void) {
@@ -88,7 +88,7 @@ export class Drain {
     );
     perform(request, () => {
       if (leases.length === 0)
-        this.#lookAgain(
+        this.#pollQueue(
           partition,
           (one) => queueLeft(one, name),
           () => this.#drainQueue(queue),
@@ -116,7 +116,7 @@ export class Drain {
     });
     perform(request, () => {
       if (taken.length === 0) {
-        this.#lookAgainEverywhere(0);
+        this.#pollSessions(0);
         return;
       }
       this.#found = true;
@@ -132,33 +132,33 @@ export class Drain {
     });
   }
 
-  #lookAgainEverywhere(partition: number): void {
+  #pollSessions(partition: number): void {
     if (partition === this.#parts.book.tags.length) {
       this.#end();
       return;
     }
     this.#ask(partition, sessionsLeft, (left) => {
-      if (left === 0) this.#lookAgainEverywhere(partition + 1);
+      if (left === 0) this.#pollSessions(partition + 1);
       else this.#later(() => this.#drainSessions());
     });
   }
 
-  #lookAgain(partition: number, left: (partition: Partition) => number, goOn: () => void): void {
+  #pollQueue(partition: number, left: (partition: Partition) => number, resume: () => void): void {
     this.#ask(partition, left, (count) => {
       if (count === 0) this.#end();
-      else this.#later(goOn);
+      else this.#later(resume);
     });
   }
 
-  /** Goes on after a while, or ends if it has been too long: the checks find any leftovers. */
-  #later(goOn: () => void): void {
+  /** Continues after a pause, or stops at the time limit. The checks report any leftovers. */
+  #later(resume: () => void): void {
     const { clock } = this.#parts;
     this.#found = true;
     if (this.#isLate()) this.#end();
-    else clock.after(lookAgainMs, goOn);
+    else clock.after(pollMs, resume);
   }
 
-  /** A linearizable look at a partition. */
+  /** Runs a linearizable count on a partition. */
   #ask(
     partition: number,
     count: (partition: Partition) => number,

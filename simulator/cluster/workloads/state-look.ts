@@ -1,6 +1,6 @@
 /**
- * A linearizable look at a partition that counts something; that it sees all that was committed
- * before, the client checks of every look (client.ts).
+ * A linearizable read that counts something in a partition. client.ts checks that every such read
+ * sees all earlier commits.
  */
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Partition } from "../../../src/partition/partition.ts";

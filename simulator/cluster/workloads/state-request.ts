@@ -14,7 +14,7 @@ import { textOfOutcome } from "./state-call.ts";
 
 export interface StatePlan {
   readonly client: number;
-  /** Of all its steps; -1: of several. */
+  /** The partition of all steps; -1 if they span several. */
   readonly partition: number;
   readonly requestId?: string | undefined;
   readonly steps: readonly AnyRequest[];
@@ -23,10 +23,10 @@ export interface StatePlan {
   readonly detached?: boolean;
 }
 
-/** Gets a request's fate, and again when a late answer changes it. */
+/** Called with a request's outcome, and again if a late response changes it. */
 export type StateListener = (request: StateRequest) => void;
 
-/** The refusals that the state may answer. */
+/** The errors that the state machine may return. */
 const answerCodes: ReadonlySet<ErrorCode> = new Set([
   "NOQUEUE",
   "QUEUEFULL",
@@ -94,8 +94,8 @@ export class StateRequest implements NodeRequest, StateCall {
       throw new SimulationError(
         `${this.steps.length} steps were answered by ${textOfOutcome(outcome)}`,
       );
-    // Ids of others may be sent again when there is room, so an attempt that is still under way may
-    // do it.
+    // A non-library id can be retried once the queue has space, so an attempt still in flight may
+    // succeed.
     if (!isLibraryId(this.requestId) && isQueueFull(outcome)) return;
     this.answers.push({ outcome, moment });
   }

@@ -1,6 +1,6 @@
 /**
- * The load on queues and sessions of a run, as one: their groups reach over both. The leftovers are
- * drained, and read from every replica.
+ * The combined load on queues and sessions, since atomic groups span both. Remaining work is
+ * drained, and the final state is read from every replica.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
@@ -32,13 +32,13 @@ export interface StateWorkloadParts {
   readonly random: Random;
   readonly clock: Clock;
   readonly partitions: number;
-  /** Of all nodes. */
+  /** Identical on all nodes. */
   readonly kinds: readonly KindSettings[];
   readonly listener: StateListener;
   /** Override the drawn values. */
   readonly queues?: Partial<QueueShape> | undefined;
   readonly sessions?: Partial<SessionShape> | undefined;
-  /** Part of the requests that are for sessions. */
+  /** The fraction of requests that are for sessions. */
   readonly sessionShare?: number | undefined;
 }
 
@@ -48,8 +48,8 @@ export class StateWorkload implements MachineWorkload {
   readonly #book: StateBook;
   readonly #clock: Clock;
   readonly #sessionShare: number;
-  /** Part of the requests that are looks behind a barrier. */
-  readonly #looks: number;
+  /** The fraction of requests that are barrier reads. */
+  readonly #barrierReadShare: number;
 
   constructor(parts: StateWorkloadParts) {
     const { random, clock, partitions, kinds, listener } = parts;
@@ -63,12 +63,12 @@ export class StateWorkload implements MachineWorkload {
       shape: parts.queues,
     });
     const drawn = must([0, 0.3, 0.5, 0.5, 1][random.u32() % 5]);
-    this.#looks = chance(random, 0.2) ? 0.9 : share(random, 0.5);
+    this.#barrierReadShare = chance(random, 0.2) ? 0.9 : share(random, 0.5);
     this.#sessionShare = kinds.length === 0 ? 0 : (parts.sessionShare ?? drawn);
   }
 
   next(client: number, random: Random): ReturnType<MachineWorkload["next"]> {
-    if (chance(random, this.#looks)) return [this.#look(random)];
+    if (chance(random, this.#barrierReadShare)) return [this.#look(random)];
     const machine = chance(random, this.#sessionShare) ? this.sessions : this.queues;
     return machine.next(client, random);
   }
@@ -134,7 +134,7 @@ export class StateWorkload implements MachineWorkload {
     };
   }
 
-  /** Read from every replica; all have the same. */
+  /** Reads the final state from every replica, and requires them to agree. */
   #final(end: EndState): FinalState {
     const tasks: FinalTask[] = [];
     const sessions: FinalSession[] = [];
@@ -146,11 +146,11 @@ export class StateWorkload implements MachineWorkload {
         sessions: sessionsOf(replica),
       }));
       const [first] = found;
-      if (first === undefined) throw new SimulationError(`no copy of partition ${tag} is left`);
+      if (first === undefined) throw new SimulationError(`no replica of partition ${tag} is left`);
       for (const other of found) {
         if (textOf(other) === textOf(first)) continue;
         throw new SimulationError(
-          `P5: two copies of partition ${partition} differ: ${textOf(first)} and ${textOf(other)}`,
+          `P5: two replicas of partition ${partition} differ: ${textOf(first)} and ${textOf(other)}`,
         );
       }
       tasks.push(...first.tasks);
@@ -182,18 +182,18 @@ export class StateWorkload implements MachineWorkload {
     return found;
   }
 
-  /** The drain has had all the time it needs. */
+  /** After the drain, only dead tasks and sessions may remain. */
   #requireNothingLeft(end: EndState): void {
     const { tasks, sessions } = this.#final(end);
     const task = tasks.find(({ state }) => state !== "dead");
     if (task !== undefined)
       throw new SimulationError(
-        `liveness: task ${task.task} of ${task.queue} is ${task.state} at the end, and nobody is given it`,
+        `liveness: task ${task.task} of ${task.queue} is ${task.state} at the end, and is never delivered`,
       );
     const session = sessions.find(({ state }) => state !== "dead");
     if (session !== undefined)
       throw new SimulationError(
-        `liveness: session ${session.session} is ${session.state} at the end, and nobody is given it`,
+        `liveness: session ${session.session} is ${session.state} at the end, and is never delivered`,
       );
   }
 }
@@ -207,7 +207,8 @@ function sessionsOf({ stack }: Partition): FinalSession[] {
 }
 
 /**
- * The record of a group's key, `{tag}` and a UUID: the bytes of the UUID, then those of the tag.
+ * Reads a group's marker record. A key `{tag}UUID` is stored as the UUID's bytes followed by the
+ * tag's.
  */
 function markerOf(
   { stack }: Partition,

@@ -1,4 +1,7 @@
-/** Load on queues with groups, a concurrency or a rate. They keep their events for the checks. */
+/**
+ * Load on queues with task groups, concurrency limits or rate limits. The queues keep their events
+ * for the checks.
+ */
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -9,20 +12,20 @@ import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
 import { type TaskPlan, checkTasks } from "../checkers/task-checks.ts";
 
-interface Played {
+interface QueueUnderTest {
   readonly plan: TaskPlan;
   /** Deliveries that no client has settled yet; any client may. */
-  readonly hands: Lease[];
+  readonly held: Lease[];
   /** Requests that come before any drawn one. */
   readonly planned: AnyRequest[];
   lastPushed: number;
-  isMade: boolean;
+  isCreated: boolean;
 }
 
 export class TaskWorkload implements MachineWorkload {
   readonly #book: StateBook;
   /** One for each partition. */
-  readonly #queues: readonly Played[];
+  readonly #queues: readonly QueueUnderTest[];
 
   constructor(random: Random, book: StateBook) {
     this.#book = book;
@@ -40,7 +43,7 @@ export class TaskWorkload implements MachineWorkload {
       // A queue with a dead-letter queue keeps no dead task to revive.
       const revives = settings.deadLetter === null && chance(random, 0.7);
       const plan = { settings, waits: chance(random, 0.4), revives };
-      return { plan, hands: [], planned: [], lastPushed: 1, isMade: false };
+      return { plan, held: [], planned: [], lastPushed: 1, isCreated: false };
     });
   }
 
@@ -55,10 +58,10 @@ export class TaskWorkload implements MachineWorkload {
     const plan = { client, partition, requestId, steps, group, detached: chance(random, 0.5) };
     const request = this.#book.request(plan, ({ answers }) => {
       const outcome = answers[0]?.outcome;
-      if (outcome?.kind === "queue") played.isMade = true;
+      if (outcome?.kind === "queue") played.isCreated = true;
       if (outcome?.kind === "pushed") played.lastPushed = outcome.task;
       if (outcome?.kind === "tasks")
-        for (const { task, lease } of outcome.tasks) played.hands.push({ task, lease });
+        for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
     });
     return [request];
   }
@@ -69,8 +72,8 @@ export class TaskWorkload implements MachineWorkload {
 
   check(end: EndState): CheckReport {
     const { calls } = this.#book;
-    for (const [partition, { plan, isMade }] of this.#queues.entries()) {
-      if (!isMade) continue;
+    for (const [partition, { plan, isCreated }] of this.#queues.entries()) {
+      if (!isCreated) continue;
       const own = calls.filter((call) => call.partition === partition);
       for (const { stack } of end.replicas(partition))
         checkTasks(plan, own, stack.queues, (call) => end.ownerStopped(call));
@@ -82,13 +85,13 @@ export class TaskWorkload implements MachineWorkload {
   }
 }
 
-function stepOf({ plan, hands, planned, lastPushed, isMade }: Played, random: Random): AnyRequest {
+function stepOf({ plan, held, planned, lastPushed, isCreated }: QueueUnderTest, random: Random): AnyRequest {
   const { queue } = plan.settings;
-  if (!isMade) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
+  if (!isCreated) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
   const next = planned.shift();
   if (next !== undefined) return next;
-  if (hands.length > 0 && chance(random, 0.6)) {
-    const leases = hands.splice(randomBelow(random, hands.length), 1);
+  if (held.length > 0 && chance(random, 0.6)) {
+    const leases = held.splice(randomBelow(random, held.length), 1);
     const result = Buffer.from(String(leases[0]?.lease));
     if (chance(random, plan.revives ? 0.4 : 0.8))
       return { verb: "queue.ack", request: { queue, leases, result } };
@@ -100,7 +103,7 @@ function stepOf({ plan, hands, planned, lastPushed, isMade }: Played, random: Ra
     return { verb: "queue.nack", request: { queue, leases, ...how } };
   }
   if (chance(random, 0.05)) return { verb: "queue.cancel", request: { queue, task: lastPushed } };
-  if (plan.revives && chance(random, hands.length > 0 ? 0.4 : 0.03))
+  if (plan.revives && chance(random, held.length > 0 ? 0.4 : 0.03))
     return { verb: "queue.revive", request: { queue } };
   if (chance(random, 0.6)) {
     const waitMs = plan.waits ? randomBelow(random, 250) : 0;

@@ -31,14 +31,16 @@ import type { Partition } from "../../../src/partition/partition.ts";
 
 export interface WorkloadShape extends ClientShape {
   readonly clients: number;
-  /** Between an answer and the next request, at most. */
+  /** The maximum pause between a response and the next request. */
   readonly thinkMaxMs: number;
-  /** All clients are busy for so long, then all rest for so long; 0 = nobody rests. */
+  /**
+   * All clients alternate between `busyMs` of activity and `restMs` of rest; 0 disables resting.
+   */
   readonly busyMs: number;
   readonly restMs: number;
   /** The share of actions for queues and sessions; the rest is for records. */
   readonly states: number;
-  /** Between two looks of the {@link ReadWatch}; 0 = it does not look. */
+  /** The polling interval of {@link ReadWatch}; 0 disables it. */
   readonly watchEveryMs: number;
 }
 
@@ -46,7 +48,7 @@ export interface WorkloadOptions {
   readonly random: Random;
   readonly clock: Clock;
   readonly cluster: ClusterPort;
-  /** Gets each request's fate. */
+  /** Receives each request's outcome. */
   readonly trace: (line: string, partition?: number) => void;
   /** Overrides the drawn values. */
   readonly shape?: Partial<WorkloadShape>;
@@ -55,19 +57,19 @@ export interface WorkloadOptions {
   readonly sessions?: Partial<SessionShape>;
   /** The sessions' share of the actions for queues and sessions. */
   readonly sessionShare?: number;
-  /** Of sessions, as the nodes are configured. */
+  /** The session kinds that the nodes are configured with. */
   readonly kinds?: readonly KindSettings[];
-  /** Of all hosts. With it a third of the runs have schedules. */
+  /** The earliest wall clock among all hosts. If set, a third of the runs have schedules. */
   readonly slowestWallMs?: () => number;
 }
 
-/** After so many requests clients slow down: the checkers' time is not virtual. */
+/** Clients slow down after this many requests, because checking them takes real time. */
 const requestsMaxCount = 5_000;
 const slowMs = 1_000;
-/** Reads at the end, at once. */
+/** The number of concurrent final reads. */
 const lastAtOnce = 16;
 const lastPatienceMs = 30_000;
-const lookAgainMs = 50;
+const pollMs = 50;
 const lastTimeoutMs = 1_000;
 
 export class Workload {
@@ -155,14 +157,14 @@ export class Workload {
     for (let index = 0; index < this.#clients.length; index++) this.#think(index);
   }
 
-  /** No more requests; resolves when all are over, and the state at the end has been read. */
+  /** Stops sending requests. Resolves when all have finished and the final state has been read. */
   async stop(): Promise<void> {
     this.#watch?.stop();
     await new Promise<void>((resolve) => {
       this.#stopped = resolve;
       if (this.#running === 0) resolve();
     });
-    await this.#nothingInHand();
+    await this.#waitUntilIdle();
     const last = this.#machines.flatMap((machine) => machine.last());
     await new Promise<void>((resolve) => this.#readLast(last, resolve));
     for (const machine of this.#machines) {
@@ -177,13 +179,13 @@ export class Workload {
     }
   }
 
-  /** Waits for abandoned requests and doubled answers that are still on their way. */
-  async #nothingInHand(): Promise<void> {
+  /** Waits for abandoned and repeated requests that are still in flight. */
+  async #waitUntilIdle(): Promise<void> {
     const { clock, cluster } = this.#options;
-    await delay(clock, repeatMaxMs + lookAgainMs);
+    await delay(clock, repeatMaxMs + pollMs);
     const isIdle = (host: number): boolean =>
       cluster.nodeOn(host)?.partitions.every(({ idle }) => idle) === true;
-    while (!cluster.hosts.every(isIdle)) await delay(clock, lookAgainMs);
+    while (!cluster.hosts.every(isIdle)) await delay(clock, pollMs);
   }
 
   /** After `stop`. Throws SimulationError on an impossible history. */
@@ -243,7 +245,7 @@ export class Workload {
   #end(): EndState {
     const { cluster } = this.#options;
     return {
-      replicas: (partition) => newestCopies(cluster, partition),
+      replicas: (partition) => newestReplicas(cluster, partition),
       times: cluster.oracle?.times,
       lifeEnded: (life) => this.#lives.endOf(life),
       ownerStopped: ({ detached, lives }) =>
@@ -257,7 +259,7 @@ export class Workload {
     const client = this.#reader;
     let next = 0;
     let open = 0;
-    const goOn = (): void => {
+    const sendMore = (): void => {
       if (next === requests.length && open === 0) done();
       while (open < lastAtOnce && next < requests.length) {
         open++;
@@ -265,17 +267,17 @@ export class Workload {
           must(requests[next++]),
           () => {
             open--;
-            goOn();
+            sendMore();
           },
           lastPatienceMs,
         );
       }
     };
-    goOn();
+    sendMore();
   }
 }
 
-function newestCopies(cluster: ClusterPort, partition: number): Partition[] {
+function newestReplicas(cluster: ClusterPort, partition: number): Partition[] {
   const copies: Partition[] = [];
   for (const host of cluster.hosts) {
     const node = cluster.nodeOn(host);
