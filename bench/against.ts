@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- --against CHECKOUT`: this build beside that of another checkout, each with its
- * own client, turn about, over records, tasks and sessions. Ends with code 1 when the median of a
+ * `npm run bench -- --against CHECKOUT` compares this build with another checkout's on records,
+ * tasks and sessions. The builds alternate, each with its own client. Exits with code 1 if a median
  * ratio is below {@link LEAST}. `--cells PATTERN` runs only the cells whose names match.
  */
 
@@ -28,7 +28,7 @@ const LEAST = 0.95;
 const ROUNDS = 10;
 const BUILDS = ["earlier", "truba"] as const;
 
-/** This build to the earlier one in every cell. */
+/** Compares this build with the earlier one in every cell. */
 export function judgeAgainst(cells: readonly Cell[]): Verdict[] {
   return judge(
     cells,
@@ -45,8 +45,8 @@ function perSecondOfCpu({ perSecond, cpu }: Run): number {
 }
 
 /**
- * This build's operations for a second of the server's processor, to the earlier one's: the median
- * of the rounds. Others on the machine disturb it less than the clock.
+ * The median ratio of this build's operations per server CPU second to the earlier build's. Other
+ * load on the machine affects it less than wall time.
  */
 function effort({ samples }: Cell): string {
   const ratios = (samples.truba ?? []).flatMap((run, round) => {

@@ -1,6 +1,7 @@
 /**
- * Backup and restore of 200 MB and of 2 GB, as commands against a server. While 64 clients overwrite
- * records, it compares the write rate and the server's peak memory with and without a backup.
+ * Backup and restore of 200 MB and of 2 GB, as commands against a server. While 64 clients
+ * overwrite records, it compares the write rate and the server's peak memory with and without a
+ * backup.
  *
  *     node --import tsx bench/backup.ts [--rounds 5] [--megabytes 2000] [--dir DIR]
  */
@@ -38,7 +39,7 @@ async function command({ program }: RunningServer, ...words: string[]) {
     try {
       peakBytes = residentBytes(child.pid ?? 0).peak;
     } catch {
-      // It has just ended.
+      // The process has just exited.
     }
   }, 50);
   await once(child, "exit");
@@ -75,7 +76,7 @@ async function measure(arena: Arena, filled: Filled) {
   const [file, data] = [join(arena.directory, "backup"), join(arena.directory, "restored")];
   const backUp = () => command(server, "backup", file, "--address", `127.0.0.1:${server.port}`);
   const beside = await underLoad(filled, backUp);
-  // For as long, so that both sides include the node's own checkpoints and merges.
+  // Run for the same duration, so that both sides include the node's own checkpoints and merges.
   const alone = await underLoad(filled, () => sleep(1_000 * beside.result.seconds));
   rmSync(file);
   const backup = await backUp();

@@ -1,13 +1,13 @@
 /**
- * The least that a plain Node program does to answer `SET` over RESP only after fdatasync.
+ * A minimal Node.js server that answers `SET` over RESP only after fdatasync.
  * It parses, appends to a zero-filled file, syncs once per turn of the event loop, and answers from
  * a Map. Truba is measured against it to show the cost of the layers above a bare log.
  *
- * It is a measure, not a store. Other connections may read a value before it is durable, and a full
- * log starts over. Nothing is read back at start, and unread answers have no limit. But `+OK` still
- * comes only when the record is on disk.
+ * It is a baseline, not a store. Other connections may read a value before it is durable, and a
+ * full log starts over. Nothing is read back at start, and unread answers have no limit. But `+OK`
+ * still comes only when the record is on disk.
  *
- * The log is a row of batches, one for each turn that had a SET:
+ * The log is a sequence of batches, one for each turn that had a SET:
  *
  *     0        4        8                16
  *     +--------+--------+----------------+---------------------------------+
@@ -16,10 +16,10 @@
  *
  * Integers are little-endian; `length` and `crc32` cover the commands only.
  *
- * With followers, a batch leaves for them before the own fdatasync, and is answered when one of
+ * With followers, a batch is sent to them before the local fdatasync, and is answered when one of
  * them has it on disk too. Followers apply nothing, and a GET may overtake a pipelined SET.
  *
- * It imports nothing of ours, so that the benchmark can translate this one file and run it on plain
+ * It imports no project code, so that the benchmark can compile this one file and run it on plain
  * `node`.
  */
 
@@ -45,7 +45,7 @@ const STAR = 0x2a;
 const DOLLAR = 0x24;
 const ZERO = 0x30;
 const NINE = 0x39;
-/** Turns an ASCII capital into its small letter. */
+/** The bit that converts an ASCII letter to lower case. */
 const LOWER = 0x20;
 
 /** The group commit: the records of one turn go out in one write and one fdatasync. */
@@ -128,13 +128,13 @@ class Followers {
     for (const socket of this.#sockets) socket.write(batch);
   }
 
-  /** Call it once behind each batch. */
+  /** Call once after sending each batch. */
   onConfirmed(task: () => void): void {
     this.#waiting.push(task);
   }
 }
 
-/** A follower: all whole batches that have come share one fdatasync. */
+/** Runs a follower. All complete batches received together share one fdatasync. */
 function follow(log: Log, leader: Socket): void {
   let rest: Buffer = Buffer.alloc(0);
   leader.on("data", (arrived: Buffer) => {
@@ -152,15 +152,13 @@ function follow(log: Log, leader: Socket): void {
   });
 }
 
-/**
- * One client: bytes of a command not complete yet, and the answers that leave in the next write.
- */
+/** One client's state: the bytes of an incomplete command, and the replies for the next write. */
 class Connection {
   readonly socket: Socket;
   rest: Buffer | undefined = undefined;
   answers = "";
   /**
-   * True while a SET of this turn is not durable yet: its answer and all behind it wait for the
+   * True while a SET of this turn is not yet durable. Its reply and all later ones wait for the
    * commit.
    */
   waiting = false;
@@ -175,7 +173,7 @@ class Connection {
   }
 }
 
-/** The server. It closes the log with itself. */
+/** Closing the server also closes its log. */
 export class BareServer {
   readonly #log: Log;
   readonly #followers: Followers | undefined;
@@ -217,7 +215,7 @@ export class BareServer {
     const connection = new Connection(socket);
     this.#connections.add(connection);
     socket.on("data", (chunk: Buffer) => this.#receive(connection, chunk));
-    // A client that goes away is no event for a benchmark; "close" follows and forgets it.
+    // Client errors are ignored; the "close" event that follows removes the connection.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#connections.delete(connection));
   }
@@ -227,7 +225,7 @@ export class BareServer {
       connection.rest === undefined ? arrived : Buffer.concat([connection.rest, arrived]);
     connection.rest = undefined;
     let at = 0;
-    // Neighbouring SETs go into the log in one copy: [firstSet, at) is the stretch not copied yet.
+    // Consecutive SETs are copied to the log together; [firstSet, at) is not copied yet.
     let firstSet = -1;
     while (at < chunk.length) {
       const next = this.#parse(chunk, at);
@@ -235,8 +233,8 @@ export class BareServer {
         if (next === MALFORMED || chunk.length - at > MAX_COMMAND_BYTES) {
           connection.answers += "-ERR Protocol error\r\n";
           connection.socket.pause();
-          // Behind the commit of this turn, so that the answers to good commands before the bad one
-          // still leave.
+          // Close after this turn's commit, so that replies to the earlier valid commands are still
+          // sent.
           setImmediate(() => connection.socket.destroySoon());
         } else {
           connection.rest = at === 0 ? chunk : chunk.subarray(at);
@@ -255,9 +253,7 @@ export class BareServer {
     if (!connection.waiting) connection.send();
   }
 
-  /**
-   * Finds the arguments of the command at `at`; the offset behind it, or INCOMPLETE or MALFORMED.
-   */
+  /** Parses the command at `at`. Returns the offset after it, INCOMPLETE or MALFORMED. */
   #parse(chunk: Buffer, at: number): number {
     if (chunk[at] !== STAR) return MALFORMED;
     const end = chunk.length;
@@ -301,8 +297,8 @@ export class BareServer {
   }
 
   /**
-   * Answers the command just parsed. True if it is a SET, which must be in the log before the
-   * answer leaves.
+   * Executes the parsed command. Returns true for a SET, which must be logged before its reply is
+   * sent.
    */
   #execute(connection: Connection, chunk: Buffer): boolean {
     const start = this.#starts[0] ?? 0;
@@ -338,7 +334,7 @@ export class BareServer {
   #wait(connection: Connection): void {
     if (connection.waiting) return;
     connection.waiting = true;
-    // Immediates run when all sockets of this turn have been read: that is the group of the group
+    // Immediates run after all sockets of this turn have been read, so their writes share one
     // commit.
     if (this.#waiting.push(connection) === 1) setImmediate(() => this.#commit());
   }

@@ -5,7 +5,7 @@
  *
  *     npm run build && node --import tsx bench/documents-cluster.ts [--writers 1,16,64] [--seconds N] [--rounds N] [--dir DIR] [--json FILE] [--source]
  *
- * `--source` runs Truba from src/ by way of tsx, to see that it works; its figures prove nothing.
+ * `--source` runs Truba from src/ through tsx as a smoke test; its figures are meaningless.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -25,7 +25,6 @@ import { QUIET_PERCENT, grouped, machineReport, markdownTable } from "./table.ts
 
 const nodeCount = 3;
 const keys = 480;
-/** Before the figures count. */
 const warmUpMs = 1_500;
 const startMaxMs = 30_000;
 const settleMaxMs = 20_000;
@@ -56,7 +55,7 @@ interface RunningNode {
   readonly http: number;
 }
 
-/** A patch under way. */
+/** A patch in flight. */
 interface Write {
   readonly sentMs: number;
   /** Nodes that have not shown it. */
@@ -92,7 +91,9 @@ class Trial {
     }
   }
 
-  /** A patch of each node has come everywhere: the links are up. */
+  /**
+   * Waits until a patch from each node is visible everywhere, which shows that the links are up.
+   */
   async greet(): Promise<void> {
     for (let node = 0; node < this.#nodes.length; node++) await this.#writeOne(node);
     await this.#settled();
@@ -130,7 +131,7 @@ class Trial {
     for (const socket of this.#sockets) socket.terminate();
   }
 
-  /** Every patch has a word of its own, by which it is known again. */
+  /** Identifies a received patch by its unique marker word. */
   #told(text: string): void {
     const word = /bench-\d+/.exec(text)?.[0];
     const write = word === undefined ? undefined : this.#open.get(word);
@@ -202,7 +203,7 @@ function percentiles(times: readonly number[]): { readonly p50: number; readonly
   return { p50: percentile(sorted, 0.5), p99: percentile(sorted, 0.99) };
 }
 
-/** They always die with this process. */
+/** Starts the nodes, which are killed when this process exits. */
 async function startNodes(directory: string): Promise<RunningNode[]> {
   const ports = await freePorts(2 * nodeCount);
   const http = ports.slice(nodeCount);

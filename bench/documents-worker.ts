@@ -16,7 +16,7 @@ export interface Answer {
   readonly otherPercent: number;
   readonly measured?: Measurement;
   readonly rates?: Rates;
-  /** Something was wrong. */
+  /** Set if the measurement failed. */
   readonly error?: string;
 }
 
@@ -40,7 +40,7 @@ process.on("message", (question: Question) => {
   process.send?.({ ...answer, otherPercent: cpu.read().other } satisfies Answer);
 });
 
-/** Only one of them is in this process. */
+/** Loads only the library that this process measures. */
 async function load(): Promise<Library> {
   if (name === "yjs") return (await import("./documents/yjs.ts")).yjs;
   if (name === "automerge") return (await import("./documents/automerge.ts")).automergeLibrary;

@@ -45,7 +45,7 @@ class Worker {
     this.name = name;
     this.#child = fork(workerPath, [name], {
       execArgv: ["--expose-gc", "--max-old-space-size=4096", "--import", "tsx"],
-      // Infinity is an answer.
+      // Unlike JSON, this preserves Infinity in results.
       serialization: "advanced",
     });
   }
@@ -84,7 +84,7 @@ try {
 }
 tell();
 
-/** The libraries take turns within each cell, another one first each time. */
+/** The libraries take turns within each cell, in rotating order. */
 async function playRound(round: number): Promise<void> {
   for (const [at, { name }] of chosen.entries()) {
     for (let turn = 0; turn < workers.length; turn++) {

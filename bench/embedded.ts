@@ -100,7 +100,7 @@ function openSqlite(directory: string): Contender {
   };
 }
 
-/** How many a second, with so many under way. */
+/** Measures steps per second, with `inFlight` concurrent steps. */
 async function rate(
   seconds: number,
   inFlight: number,

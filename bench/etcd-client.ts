@@ -32,7 +32,7 @@ export class EtcdClient {
       for (const call of this.#calls.values()) call.reject(new Error("etcd closed the connection"));
     });
     this.#send(`PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame(kinds.settings, 0, 0, "")}`);
-    // A gigabyte of answers is more than one run brings.
+    // A 1 GiB window is more than one run needs.
     this.#send(frame(kinds.windowUpdate, 0, 0, u32(2 ** 30)));
   }
 
@@ -46,7 +46,7 @@ export class EtcdClient {
     return this.#call("Put", field(1, key) + field(2, value));
   }
 
-  /** A linearizable read. Resolves with the encoded answer, in which the value stands. */
+  /** A linearizable read. Resolves with the encoded response, which contains the value. */
   range(key: string): Promise<Buffer> {
     return this.#call("Range", field(1, key));
   }
@@ -107,7 +107,7 @@ function u32(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
 }
 
-/** Of fewer than 127 bytes. */
+/** Prefixes the length to a text of fewer than 127 bytes. */
 function sized(text: string): string {
   return String.fromCharCode(text.length) + text;
 }

@@ -35,7 +35,7 @@ const record = "x".repeat(128);
 const nowMs = (): number => performance.timeOrigin + performance.now();
 
 let arrivals: number[] = [];
-/** The handler answers behind it, so that a backlog can be built first. */
+/** The handler responds only after this resolves, so that a backlog can build up first. */
 let gate: Promise<unknown> = Promise.resolve();
 
 if (values["post-to"] === undefined) await compare();

@@ -1,6 +1,6 @@
 /**
- * Fills a server with records that follow from a seed. A later run can check any of them without
- * having kept it.
+ * Fills a server with records derived from a seed, so that a later run can verify any record
+ * without storing it.
  */
 
 import { SeededRandom } from "../src/base/seeded-random.ts";

@@ -1,7 +1,6 @@
 /**
- * Readings of the machine: processor time (ours and other programs'), resident memory, bytes of a
- * folder, the price of one fdatasync; and the few statistics they print. Linux only: it reads
- * /proc.
+ * Measures CPU time, resident memory, directory size and fdatasync latency, and computes simple
+ * statistics. Linux only, since it reads /proc.
  */
 
 import { execFileSync } from "node:child_process";
@@ -19,7 +18,7 @@ const PROBE_BYTES = 4096;
 const PROBE_FILE_BYTES = 16 * 1024 * 1024;
 const TMPFS_MAGIC = 0x01021994;
 
-/** The middle of several runs and how far they lie apart. */
+/** The median and range of several runs. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
@@ -27,7 +26,7 @@ export interface Spread {
   readonly runs: number;
 }
 
-/** Throws a RangeError on an empty list: a median of nothing is a bug of the caller. */
+/** Throws a RangeError on an empty list. */
 export function spread(values: readonly number[]): Spread {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;
@@ -78,7 +77,7 @@ export function processorSeconds(pid: number): number {
   return processTicks(pid) / TICKS_PER_SECOND;
 }
 
-/** This process and those of its children that have ended: the load generator is one of them. */
+/** CPU ticks of this process and its exited children, which include the load generator. */
 function ownTicks(): number {
   const fields = processFields("self");
   return Number(fields[11]) + Number(fields[12]) + Number(fields[13]) + Number(fields[14]);
@@ -114,7 +113,7 @@ export class CpuWatch {
   readonly #clientTicks: number;
   readonly #serverTicks: number;
 
-  /** Without `serverPid`, name a server that starts meanwhile when reading. */
+  /** For a server that starts later, omit `serverPid` here and pass it to `read`. */
   constructor(serverPid: number | undefined, clientPid?: number) {
     this.#server = serverPid;
     this.#client = clientPid;
@@ -171,7 +170,7 @@ export function directoryBytes(path: string): number {
   return total;
 }
 
-/** The machine a table was made on; without it the numbers mean nothing. */
+/** The machine on which the results were measured. */
 export interface Machine {
   readonly cpu: string;
   readonly cores: number;
@@ -179,7 +178,7 @@ export interface Machine {
   readonly node: string;
   readonly redis: string;
   /**
-   * Write of 4 KiB over a zero-filled file and fdatasync, one after the other, for about a second.
+   * Sequential 4 KiB writes to a zero-filled file, each followed by fdatasync, for about a second.
    */
   readonly fdatasync: {
     readonly perSecond: number;
@@ -190,7 +189,7 @@ export interface Machine {
   readonly inMemory: boolean;
 }
 
-/** Looks at the machine and probes the disk under `directory`. Takes about a second. */
+/** Describes the machine and probes the disk under `directory`. Takes about a second. */
 export function describeMachine(directory: string): Machine {
   return {
     cpu: cpus()[0]?.model ?? "unknown",

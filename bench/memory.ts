@@ -40,8 +40,8 @@ interface MemoryResult {
   readonly loadedBytes: number;
   readonly loadedDiskBytes: number;
   /**
-   * From the start of the new process to the first correct value; undefined for the bare server,
-   * which forgets.
+   * From process start to the first correct value. Undefined for the bare server, which does not
+   * recover its data.
    */
   readonly restartSeconds: number | undefined;
   readonly restartedBytes: number | undefined;
@@ -108,8 +108,8 @@ async function restart(
   arena: Arena,
 ): Promise<{ readonly server: RunningServer; readonly seconds: number }> {
   const start = performance.now();
-  // The port is known only when `start` resolves, and that is when the server says it is ready;
-  // both count.
+  // `start` resolves once the server reports that it is ready. That wait is part of the restart
+  // time.
   const server = await arena.start(dead.name, dead.data);
   const last = records.count - 1;
   const expected = recordValue(records, last, 0);
@@ -127,7 +127,10 @@ async function restart(
   }
 }
 
-/** A value, null for none, or the error: not reachable yet, or not willing. */
+/**
+ * Returns the value, null if there is none, or the error if the server is unreachable or rejects
+ * the read.
+ */
 async function askOnce(port: number, key: string): Promise<string | null | Error> {
   try {
     const client = await RespClient.connect(port);
@@ -200,7 +203,10 @@ function report(results: readonly MemoryResult[]): string {
   ]);
 }
 
-/** The targets, for a full set only: a small one measures the empty process. */
+/**
+ * Judges the targets. Needs the full record set, since a small one mostly measures the empty
+ * process.
+ */
 function verdicts(results: readonly MemoryResult[]): string[] {
   const truba = results.find((result) => result.server === "truba");
   const redis = results.find((result) => result.server === "redis");

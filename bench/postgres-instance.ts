@@ -26,7 +26,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
     data: { type: "string", default: "0,10,100" },
-    /** For the benchmark's own child: be an idle instance on this address. */
+    /** Internal: makes a child process run as an idle instance on this address. */
     idle: { type: "string" },
     folder: { type: "string" },
   },

@@ -4,13 +4,12 @@ import type { Job } from "./brokers/process.ts";
 import type { Cell, Pair, Target } from "./table.ts";
 import { BROKERS, type BrokerName } from "./servers.ts";
 
-/** Of a payload, in the cells. */
 export const PAYLOAD_BYTES = 128;
 
 /** A load that some or all brokers run in turns. */
 export interface QueueCell extends Cell {
   readonly brokers: readonly BrokerName[];
-  /** Whether the tasks must be there before: they are pushed in bulks, which is not measured. */
+  /** Whether the cell consumes tasks, which are then pushed beforehand without being measured. */
   readonly drains: boolean;
   readonly job: (queue: string, count: number) => Job;
 }
@@ -52,16 +51,16 @@ export const QUEUE_TARGETS: readonly Target[] = [
   { cell: work, of: "truba", to: "bullmq", atLeast: 3 },
 ];
 
-/** A session takes three writes, so its rate is held against a third of Truba's own pushes. */
+/** A session takes three writes, so its rate is compared with a third of Truba's push rate. */
 export const SESSIONS_TARGET = { cell: sessions, to: push, atLeast: 0.33 } as const;
-/** A push into a queue with many waiting may take so many times as long as into an empty one. */
+/** The maximum ratio of push time in a deep queue to push time in an empty one. */
 export const DEPTH_TARGET = { waiting: 400_000, atMost: 1.5 } as const;
-/** Of a million waiting tasks of 100 bytes. */
+/** Memory and restart targets for a million waiting tasks of 100 bytes. */
 export const MEMORY_TARGET = {
   tasks: 1_000_000,
   bytes: 100,
   ofBullMq: 0.5,
   restartOfBullMq: 1.5,
 } as const;
-/** Percent of one core that a server may use while all that it has is consumers that wait. */
+/** The maximum CPU use, in percent of one core, of a server that has only waiting consumers. */
 export const IDLE_TARGET = { consumers: 1_000, atMostPercent: 1 } as const;

@@ -10,13 +10,10 @@ import { QUIET_PERCENT } from "./table.ts";
 
 export interface DepthResult {
   readonly waiting: number;
-  /** Pushes in a second, median. */
+  /** Median pushes per second. */
   readonly deepPerSecond: number;
   readonly emptyPerSecond: number;
-  /**
-   * Time of a push into the deep queue to that into the empty one: the median over the rounds, each
-   * compared with itself.
-   */
+  /** The median per-round ratio of push time in the deep queue to push time in the empty one. */
   readonly ratio: number;
   readonly noisy: boolean;
 }

@@ -70,14 +70,14 @@ async function subscribe(db: Truba): Promise<void> {
     const queue = db.queue(`subscribed${i}`);
     await queue.create();
     const consumer = queue.consume({ prefetch: 256 });
-    // Its database is closed under it in the end.
+    // This rejects when the client is closed at the end.
     consumer.next().catch(() => {});
   }
 }
 
 /** Connections that each wait for one task of the queue `idle`. */
 class Waiters {
-  /** How many got one, or stopped waiting without. */
+  /** The number of waiters that got a task or stopped waiting. */
   answered = 0;
   #woken: (() => void) | undefined;
 

@@ -21,7 +21,7 @@ export interface QueueMemoryResult {
   readonly diskBytes: number;
   /** From the start of the new process to a popped task. */
   readonly restartSeconds: number;
-  /** Others used the processors meanwhile, so that it says little. */
+  /** Whether other programs used the CPU during the restart, which makes its time unreliable. */
   readonly restartNoisy: boolean;
   readonly restartedBytes: number;
 }
@@ -55,7 +55,7 @@ export async function measureMemory(
     client = await BrokerProcess.start(broker);
     const watch = new CpuWatch(undefined, client.pid);
     const start = performance.now();
-    // It says that it is ready when it can be asked; both count, and so does the connection.
+    // The restart time includes waiting for readiness and connecting.
     server = await arena.start(broker, server.data);
     await client.ask({ kind: "connect", server });
     await client.ask({ kind: "pop", queue });

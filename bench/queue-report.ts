@@ -1,4 +1,4 @@
-/** The results of the benchmark of queues as text, held against the targets. */
+/** Formats the queue benchmark's results and compares them with the targets. */
 
 import { DEPTH_TARGET, IDLE_TARGET, MEMORY_TARGET, SESSIONS_TARGET } from "./queue-cells.ts";
 import type { QueueCell } from "./queue-cells.ts";
@@ -81,7 +81,10 @@ function depthFinding(depth: DepthResult | undefined): Finding {
   };
 }
 
-/** Truba's figure to BullMQ's. Fewer tasks than the target names prove nothing. */
+/**
+ * The ratio of Truba's figure to BullMQ's. Undefined if fewer tasks were loaded than the target
+ * requires.
+ */
 function memoryRatio(
   memory: readonly QueueMemoryResult[],
   figure: "loadedBytes" | "restartSeconds",

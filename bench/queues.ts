@@ -38,7 +38,7 @@ const CALIBRATION_TASKS = 3_000;
 const PARTS = ["cells", "depth", "memory", "idle"] as const;
 type Part = (typeof PARTS)[number];
 
-/** How long and how large everything is. */
+/** The durations and sizes of a run. */
 interface Scale {
   readonly rounds: number;
   readonly repeats: number;
@@ -69,7 +69,7 @@ export const FULL: Scale = {
   idleSettleMs: 15_000,
 };
 
-/** To see that everything works: its figures prove nothing, and it gives no verdicts. */
+/** A smoke test. Its figures are meaningless, and it gives no verdicts. */
 export const QUICK: Scale = {
   rounds: 1,
   repeats: 0,

@@ -1,12 +1,12 @@
 /**
- * A private RabbitMQ in the benchmark's folder, with its own data, ports, cookie and Erlang port
- * mapper, and no plugins. So it neither meets the machine's RabbitMQ nor leaves anything running.
+ * A private RabbitMQ in the benchmark's directory, with its own data, ports, cookie and Erlang port
+ * mapper, and no plugins. It does not interfere with a system RabbitMQ or leave anything running.
  */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** As Debian installs it; the one on the PATH would change the user and the folder. */
+/** Debian's path. The wrapper on the PATH would change the user and the directory. */
 export const RABBITMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server";
 
 export class RabbitMq {
@@ -33,8 +33,8 @@ export class RabbitMq {
   }
 
   /**
-   * Environment of the server with this folder and this port for clients. One at a time: they would
-   * have one name.
+   * The environment of a server with this data directory and client port. Only one can run at a
+   * time, since they share a node name.
    */
   environment(data: string, port: number): NodeJS.ProcessEnv {
     const configuration = join(this.#directory, "rabbitmq.conf");

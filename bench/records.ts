@@ -1,6 +1,6 @@
 /**
- * SET and GET of small values by redis-benchmark against the bare server, Redis and Truba, turn
- * about, so that a slow spell of the machine falls on all three. See README.md for method and
+ * SET and GET of small values by redis-benchmark against the bare server, Redis and Truba, in
+ * turns, so that a slow period of the machine affects all three. See README.md for method and
  * results.
  *
  * In every round the servers start on empty folders; then for each cell each server runs once, in
@@ -46,10 +46,7 @@ interface Options extends Play {
   readonly json: string | undefined;
 }
 
-/**
- * One size of value after another: between them the servers are filled anew, so that every GET
- * finds its key.
- */
+/** The servers are refilled for each value size, so that every GET finds its key. */
 const VALUE_SIZES: readonly {
   readonly bytes: number;
   readonly shapes: readonly (readonly [number, number])[];
@@ -146,7 +143,7 @@ async function runCell(
   if (quietest !== undefined) (cell.samples[server.name] ??= []).push(quietest);
 }
 
-/** A short run says how many requests fill the time; the run that counts follows. */
+/** A short calibration run determines the number of requests; the measured run follows. */
 async function measureOnce(
   load: Load,
   server: RunningServer,

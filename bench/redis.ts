@@ -1,6 +1,6 @@
 /**
  * Redis as the durable peer: it replies only after syncing its append-only file. `redis-benchmark`
- * loads all servers, so that no client of ours flatters one of them.
+ * generates the load for all servers, so that the client favours none of them.
  */
 
 import { execFile } from "node:child_process";
@@ -117,10 +117,7 @@ export async function runLoad(
   return parseReport(text);
 }
 
-/**
- * Reads the report of `redis-benchmark --csv`, by the names of its columns. Throws if it is another
- * text.
- */
+/** Parses the output of `redis-benchmark --csv` by column name. Throws on any other text. */
 export function parseReport(text: string): LoadResult {
   const lines = text.split("\n").filter((line) => line.startsWith('"'));
   const names = cells(lines[0] ?? "");

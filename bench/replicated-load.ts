@@ -23,7 +23,7 @@ const records = { seed: 13, count: 10_000, valueBytes: 128 };
 const keys = Array.from({ length: records.count }, (_, at) => recordKey(records, at));
 const value = recordValue(records, 0, 0);
 
-/** Runs for so long, and for at least `minCount` requests. */
+/** Runs for `seconds`, and for at least `minCount` requests. */
 export async function measureStore(
   store: Store,
   cell: StoreLoad,

@@ -1,7 +1,6 @@
 /**
- * A small RESP2 client for the benchmarks' own questions (loading, probing, checking). It is not
- * the client of Truba and shares no code with the server: the same mistake on both sides would go
- * unseen.
+ * A small RESP2 client for loading, probing and checking servers. It shares no code with Truba, so
+ * that a mistake on both sides cannot go unnoticed.
  */
 
 import type { Socket } from "node:net";
@@ -12,17 +11,17 @@ export class ReplyError extends Error {
   override readonly name = "ReplyError";
 }
 
-/** Strings are latin1, so that bytes come back as they went. */
+/** Strings are latin1, so that bytes round-trip unchanged. */
 export type Reply = string | number | null | ReplyError | Reply[];
 
-/** A command as RESP wants it, in latin1. */
+/** Encodes a command as RESP, in latin1. */
 export function command(...words: string[]): string {
   let text = `*${words.length}\r\n`;
   for (const word of words) text += `$${word.length}\r\n${word}\r\n`;
   return text;
 }
 
-/** Bytes in, replies out, in chunks of any size. Throws on bytes that are no RESP2. */
+/** Decodes replies from chunks of any size. Throws on invalid RESP2. */
 export class ReplyDecoder {
   #text = "";
   #at = 0;

@@ -3,14 +3,16 @@ import { must } from "../src/base/assert.ts";
 import { spread } from "./measure.ts";
 import { grouped, markdownTable, mebibytes, QUIET_PERCENT } from "./table.ts";
 
-/** The most that the fullest node may hold of the data, by the number of nodes. */
+/** The maximum share of the data on the fullest node, by cluster size. */
 const SHARES: ReadonlyMap<number, number> = new Map([
   [6, 0.6],
   [9, 0.45],
 ]);
-/** The most processor time for a write at the busiest of 9 nodes, to that at the busiest of 3. */
+/**
+ * The maximum ratio of CPU time per write on the busiest of 9 nodes to that on the busiest of 3.
+ */
 const BUSIEST_RATIO = 0.6;
-/** Batch sizes count as equal within this part. */
+/** Batch sizes within this fraction count as equal. */
 const BATCH_TOLERANCE = 0.1;
 
 export interface NodeFacts {

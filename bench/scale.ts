@@ -1,12 +1,12 @@
 /**
- * What more nodes bring, and what they cost. Ends with code 1 when a target is missed.
+ * Measures the benefit and cost of more nodes. Exits with code 1 when a target is missed.
  *
  *     node --import tsx bench/scale.ts [--only sizes,forward,earlier] [--against CHECKOUT]
  *       [--quick] [--rounds N] [--seconds N] [--batch N,N] [--dir DIR]
  *
  * - `sizes`: bytes and processor time of each node in spread clusters of 3, 6 and 9 nodes.
- * - `forward`: SETs at a node without the replica, to SETs at the leader.
- * - `earlier`: one and three nodes, to the build of another checkout. Needs `--against`.
+ * - `forward`: SETs at a node without the replica, compared with SETs at the leader.
+ * - `earlier`: one and three nodes, compared with another checkout's build. Needs `--against`.
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -46,7 +46,7 @@ const EARLIER_LOADS: readonly Load[] = [
 
 interface Play {
   readonly rounds: number;
-  /** Of one run. */
+  /** The duration of one run. */
   readonly seconds: number;
   readonly warmSeconds: number;
   /** Writes to each partition in one step of the lockstep. */
@@ -118,8 +118,8 @@ function lockstepWrites(records: RecordSet, batch: number): string[][] {
 }
 
 /**
- * Each step sends one pipeline to the leader of each partition, and awaits all answers. Free-running
- * clients would make larger batches at a slower cluster, and so cheaper writes.
+ * Each step sends one pipeline to the leader of each partition, and awaits all answers.
+ * Free-running clients would make larger batches at a slower cluster, and so cheaper writes.
  */
 async function runLockstep(
   cluster: SpreadCluster,

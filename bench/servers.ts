@@ -27,10 +27,10 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /** Servers of records, and servers of tasks; `bullmq` is a Redis for BullMQ alone. */
 export const STORES = ["bare", "redis", "truba"] as const;
 export const BROKERS = ["truba", "bullmq", "rabbitmq", "beanstalkd"] as const;
-/** `earlier` is another build of Truba, to which this one is held: see against.ts. */
+/** `earlier` is another build of Truba that this one is compared with; see against.ts. */
 export type BrokerName = (typeof BROKERS)[number] | "earlier";
 export type ServerName = (typeof STORES)[number] | BrokerName | "etcd";
-/** Any kinds of sessions would do; without one there are no sessions. */
+/** Sessions need at least one configured kind. */
 const CONFIGURATION = "sessions:\n  bench:\n    number: 1\n";
 
 /** Why a server cannot take part here; undefined if it can. */
@@ -98,7 +98,7 @@ export interface RunningServer {
 export class Arena {
   readonly directory: string;
   readonly #children = new Map<number, ChildProcess>();
-  /** A signal ends the process by way of its "exit" event, where the servers are killed. */
+  /** Exiting on a signal triggers the "exit" handler, which kills the servers. */
   readonly #onSignal = (): void => process.exit(130);
   readonly #onExit = (): void => {
     for (const child of this.#children.values()) child.kill("SIGKILL");
@@ -109,16 +109,13 @@ export class Arena {
   #rabbitMq: Promise<RabbitMq> | undefined;
   #folders = 0;
 
-  /**
-   * `parent` must lie on the disk to be measured; `builds` are the programs of other builds of
-   * Truba.
-   */
+  /** `parent` must be on the disk to be measured. `builds` are the paths of other Truba builds. */
   constructor(parent = tmpdir(), builds: { truba?: string; earlier?: string } = {}) {
     this.#builds = { truba: TRUBA, earlier: TRUBA, ...builds };
     this.directory = mkdtempSync(join(parent, "truba-bench-"));
     for (const signal of SIGNALS) process.once(signal, this.#onSignal);
-    // Also on an error that nobody caught, EPIPE of a closed terminal among them: no server may
-    // stay behind.
+    // Also runs after an uncaught error, such as EPIPE from a closed terminal, so no server is left
+    // running.
     process.once("exit", this.#onExit);
   }
 
@@ -195,7 +192,7 @@ export class Arena {
     return child;
   }
 
-  /** Erlang wants a process that maps names to ports; this one is ours and ends with us. */
+  /** Erlang needs a port mapper process. This private one ends with the benchmark. */
   #erlang(): Promise<RabbitMq> {
     this.#rabbitMq ??= this.#startPortMapper();
     return this.#rabbitMq;
@@ -321,7 +318,7 @@ function waitForReady(name: ServerName, child: ChildProcess): Promise<void> {
   });
 }
 
-/** For servers that say nothing. */
+/** Waits for a server that prints no ready line. */
 async function untilConnected(child: ChildProcess, port: number): Promise<void> {
   const end = performance.now() + START_TIMEOUT_MS;
   // Discard its output.

@@ -10,7 +10,7 @@ export const FACTOR = 3;
 
 const FOUNDING = ["--placement", "spread", "--partitions", `${PARTITIONS}`];
 const FLAGS = ["--replication-factor", `${FACTOR}`, "--rebalance-after", "1s"];
-/** Longer than `--rebalance-after`: a placement that lasts so long has no move to come. */
+/** Longer than `--rebalance-after`, so a placement that is stable this long is final. */
 const CALM_MS = 3_000;
 const MOVES_MAX_MS = 180_000;
 
@@ -47,7 +47,9 @@ export class SpreadCluster {
     for (const { pid } of this.servers) process.kill(pid, name);
   }
 
-  /** Lets a stopped cluster run for the time of `work`. Nodes that stop together elect nobody. */
+  /**
+   * Resumes a stopped cluster while `work` runs. Nodes that are stopped together hold no election.
+   */
   async resumed<Result>(work: () => Promise<Result>): Promise<Result> {
     this.signal("SIGCONT");
     const result = await work();
@@ -56,7 +58,7 @@ export class SpreadCluster {
     return result;
   }
 
-  /** Throws if a replica or a leader has moved: requests were then not where they should be. */
+  /** Throws if a replica or leader has moved, since requests then went to the wrong nodes. */
   async checkUnmoved(): Promise<void> {
     const { version } = await placementOf(this.servers);
     if (version !== this.#version)

@@ -1,5 +1,5 @@
 /**
- * Samples in, a table in Markdown and verdicts out: the part of the benchmarks that can be checked
+ * Turns samples into Markdown tables and verdicts. This part of the benchmarks can be tested
  * without running one.
  */
 
@@ -17,7 +17,7 @@ export interface Run {
   readonly cpu: CpuUse;
 }
 
-/** A run whose latencies were seen. */
+/** A run with measured latencies. */
 export interface Sample extends LoadResult, Run {}
 
 /** All runs of one kind of load. */
@@ -58,7 +58,7 @@ export function figureOf<R extends Run>(samples: readonly R[] | undefined): Figu
   };
 }
 
-/** A promise about the ratio of two servers in one cell. */
+/** A target for the ratio of two servers in one cell. */
 export interface Target {
   readonly cell: string;
   readonly of: ServerName;
@@ -77,11 +77,10 @@ export const TARGETS: readonly Target[] = [
 /** How two servers compare in one cell. */
 export interface Ratio {
   /**
-   * The median over the rounds, each compared with itself: a slow spell of the machine falls on
-   * both sides.
+   * The median of the per-round ratios, so that a slow period of the machine affects both sides.
    */
   readonly value: number;
-  /** Of the rounds that it is made of. */
+  /** The range over the rounds used. */
   readonly min: number;
   readonly max: number;
   /**
@@ -118,7 +117,7 @@ export interface Verdict {
   readonly verdict: "met" | "missed" | "disturbed" | "not measured";
 }
 
-/** Holds the cells against the targets. */
+/** Compares the cells with the targets. */
 export function judge(cells: readonly Cell[], targets: readonly Target[] = TARGETS): Verdict[] {
   return targets.map((target) => {
     const cell = cells.find(({ name }) => name === target.cell);
@@ -142,7 +141,7 @@ const RECORD_PAIRS: readonly Pair[] = [
   ["bare", "redis"],
 ];
 
-/** The table of throughput. `~` before a number: no run behind it was quiet. */
+/** The throughput table. `~` marks a number based only on noisy runs. */
 export function throughputReport(
   cells: readonly Cell[],
   servers: readonly ServerName[],
@@ -237,7 +236,7 @@ function latencyText(figure: Figure<Sample> | undefined): string {
   return `${p50.toFixed(3)} / ${p99.toFixed(3)}`;
 }
 
-/** As it stands in tables. */
+/** Formats a ratio for a table. */
 export function ratioText(ratio: Ratio | undefined): string {
   return ratio === undefined ? "-" : `${ratio.noisy ? "~" : ""}${ratio.value.toFixed(2)}`;
 }

@@ -25,9 +25,9 @@ const cells: readonly Cell[] = [
   { verb: "set", clients: 1, targets: { etcd: 1.5 } },
   { verb: "get", clients: 64, targets: { etcd: 1.5 } },
 ];
-/** Their reads ask no other node, so they are no match for linearizable ones. */
+/** These stores read locally, so their reads are not comparable with linearizable ones. */
 const readLocally = new Set(["redis", "bare"]);
-/** Other programs may use so much, in percent of one core. */
+/** The CPU use allowed to other programs, in percent of one core. */
 const quietPercent = 30;
 
 function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {

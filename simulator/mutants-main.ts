@@ -1,6 +1,6 @@
 /**
- * Checks that the simulator detects bugs: plants each bug of simulator/mutants/ in a copy of the source and
- * plays seeds until it is caught.
+ * Checks that the simulator detects bugs: plants each bug of simulator/mutants/ in a copy of the
+ * source and plays seeds until it is caught.
  *
  *     npm run mutants                        all of them, two at a time
  *     npm run mutants -- --only 'aba|^store' --seeds 500 --jobs 1

@@ -306,7 +306,8 @@ export class SimulatedFileSystem implements FileSystem {
     const incarnation = this.#incarnation;
     return {
       mustBeAlive: () => {
-        if (incarnation !== this.#incarnation) throw new PowerLossError("a file that it had opened is used");
+        if (incarnation !== this.#incarnation)
+          throw new PowerLossError("a file that it had opened is used");
         this.#mustBeAlive("a file is used");
       },
       run: <T>(operation: Operation, effect: () => T) => this.#run(operation, effect),

@@ -1,5 +1,5 @@
 /**
- * beanstalkd: its protocol over one pipelined connection, as no client for Node is kept up. A queue
+ * A beanstalkd client over one pipelined connection, since Node.js has no maintained one. A queue
  * is a tube.
  */
 
@@ -15,18 +15,16 @@ import {
   payloadText,
 } from "./broker.ts";
 
-/**
- * A line of reply, split at its blanks, and the bytes that follow it where the protocol says so.
- */
+/** A reply line split at spaces, and its body if it has one. */
 export interface BeanstalkdReply {
   readonly words: readonly string[];
   readonly body: Buffer | undefined;
 }
 
-/** Replies that announce a body, and the word that is its length in bytes. */
+/** For each reply that has a body, the index of the word that gives its length. */
 const BODY_LENGTH: Readonly<Record<string, number>> = { RESERVED: 2, FOUND: 2, OK: 1 };
 
-/** Bytes in, replies out, however the bytes are cut. */
+/** Decodes replies from arbitrarily split chunks. */
 export class BeanstalkdDecoder {
   #rest: Buffer = Buffer.alloc(0);
 
@@ -63,7 +61,7 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** Commands in a row, replies in the same row. */
+/** A pipelined connection: replies arrive in command order. */
 class Connection {
   readonly #socket: Socket;
   readonly #decoder = new BeanstalkdDecoder();
@@ -137,7 +135,7 @@ export class BeanstalkdBroker implements Broker {
     return new BeanstalkdBroker(await Connection.open(port));
   }
 
-  /** Tubes make themselves. */
+  /** Tubes are created on first use. */
   make(): Promise<void> {
     return Promise.resolve();
   }
@@ -169,7 +167,7 @@ export class BeanstalkdBroker implements Broker {
 
   async #putter({ queue, bytes }: Tasks): Promise<() => Promise<unknown>> {
     await this.#connection.ask(`use ${queue}\r\n`, "USING");
-    // Priority 0, no delay, a minute to delete it in.
+    // Priority 0, no delay, 60 s to run.
     const command = `put 0 0 60 ${bytes}\r\n${payloadText(bytes)}\r\n`;
     return () => this.#connection.ask(command, "INSERTED");
   }

@@ -3,9 +3,9 @@
  * load, defined here: requests in flight, batch size and prefetch.
  */
 
-/** Pushes without an answer, one connection. */
+/** Pushes in flight on one connection. */
 export const IN_FLIGHT = 64;
-/** Tasks that a bulk push carries, and bulks without an answer. */
+/** Tasks per bulk push, and bulk pushes in flight. */
 export const BULK = 100;
 export const BULKS_IN_FLIGHT = 8;
 /** Tasks that a consumer holds. */
@@ -16,7 +16,7 @@ export const HANDLERS = 64;
 export interface Tasks {
   readonly queue: string;
   readonly count: number;
-  /** Of each payload. */
+  /** The size of each payload. */
   readonly bytes: number;
   /** Priorities are drawn from this seed; without it there are none. */
   readonly seed?: number;
@@ -34,19 +34,19 @@ export interface Jobs {
 }
 
 /**
- * All but `make`, `close`, `jobs` and `popOne` resolve to the milliseconds that the load took, connections
- * and preparations not counted.
+ * All but `make`, `close`, `jobs` and `popOne` resolve to the milliseconds that the load took,
+ * connections and preparations not counted.
  */
 export interface Broker {
-  /** Makes a queue; with priorities, any of 32 bits. */
+  /** Creates a queue, optionally with arbitrary 32-bit priorities. */
   make(queue: string, priorities: boolean): Promise<void>;
   /** Pushes tasks one by one, {@link IN_FLIGHT} at a time. Each is durable when it is answered. */
   push(tasks: Tasks): Promise<number>;
-  /** Pushes tasks {@link BULK} by {@link BULK}, {@link BULKS_IN_FLIGHT} bulks at a time. */
+  /** Pushes tasks in bulks of {@link BULK}, {@link BULKS_IN_FLIGHT} bulks at a time. */
   pushBulk(tasks: Tasks): Promise<number>;
   /** Takes and durably acknowledges `count` waiting tasks, {@link PREFETCH} at a time. */
   consume(queue: string, count: number): Promise<number>;
-  /** The same by the client's worker, with {@link HANDLERS} handlers that do nothing. */
+  /** Like `consume`, but through the client's worker with {@link HANDLERS} no-op handlers. */
   work?(queue: string, count: number): Promise<number>;
   /** Starts a worker with {@link HANDLERS} handlers, on a connection of its own. */
   jobs?(queue: string, handle: (data: JobData) => void): Promise<Jobs>;
@@ -58,8 +58,7 @@ export interface Broker {
 }
 
 /**
- * Does `count` things, at most `width` at a time, and resolves to the milliseconds until all are
- * done.
+ * Calls `one` `count` times, at most `width` concurrently. Resolves with the elapsed milliseconds.
  */
 export async function inFlight(
   count: number,
@@ -75,7 +74,7 @@ export async function inFlight(
   return performance.now() - start;
 }
 
-/** As {@link inFlight}, for bulks: `bulk` is told where it begins and how many things it has. */
+/** Like {@link inFlight}, for bulks. `bulk` receives its start index and size. */
 export function bulksInFlight(
   count: number,
   bulk: (from: number, size: number) => Promise<unknown>,

@@ -1,6 +1,6 @@
 /**
- * BullMQ on a Redis that syncs its file before it answers, by the driver that BullMQ's users take.
- * Done jobs are removed, as everywhere else here.
+ * BullMQ with its usual driver, on a Redis that syncs before it replies. Completed jobs are
+ * removed, as with the other brokers.
  */
 
 import { Queue, Worker } from "bullmq";
@@ -19,7 +19,7 @@ import {
   payloadText,
 } from "./broker.ts";
 
-/** An option of the worker: as one of each job it would be stored with each job. */
+/** Set on the worker, because a per-job option would be stored with every job. */
 const keepNothing = { removeOnComplete: { count: 0 }, removeOnFail: { count: 0 } } as const;
 
 export class BullMqBroker implements Broker {
@@ -116,7 +116,7 @@ export class BullMqBroker implements Broker {
   }
 
   #open(): Redis {
-    // A worker's connection must not give up by itself.
+    // A worker's connection must retry indefinitely.
     return new Redis({ port: this.#port, host: "127.0.0.1", maxRetriesPerRequest: null });
   }
 

@@ -1,4 +1,4 @@
-/** Producers and a worker at once, with a bounded backlog between them. */
+/** Runs producers and a worker concurrently, with a bounded backlog between them. */
 import { LatencyHistogram } from "../../src/cli/commands/latency-histogram.ts";
 import { type Point, Timeline } from "../payloads/timeline.ts";
 import { type Broker, IN_FLIGHT, payloadText } from "./broker.ts";
@@ -13,9 +13,9 @@ export interface Flow {
 }
 
 export interface FlowResult {
-  /** Jobs, from the first push to the last acknowledgement. */
+  /** Jobs per second, from the first push to the last acknowledgement. */
   readonly perSecond: number;
-  /** Of the pushes. */
+  /** The p99 latency of pushes. */
   readonly p99Ms: number;
   readonly timeline: readonly Point[];
 }

@@ -1,6 +1,7 @@
 /**
- * The process in which one client runs, so that no client shares a heap, a compiler or an event
- * loop with another; and the other end of it. One job at a time goes in, its milliseconds come out.
+ * Runs each client in its own process, so that clients share no heap, compiler or event loop. This
+ * file holds both the child and its parent's handle. The child runs one job at a time and returns
+ * its duration.
  */
 
 import { type ChildProcess, fork } from "node:child_process";
@@ -36,8 +37,8 @@ export class BrokerProcess {
   }
 
   /**
-   * Resolves when the process takes jobs; its first must be `connect`. `nodeOptions` come before
-   * the program, for profiles.
+   * Resolves when the process accepts jobs; the first must be `connect`. `nodeOptions` are Node.js
+   * flags, for profiling.
    */
   static async start(
     name: BrokerName,
@@ -181,7 +182,7 @@ function serveJobs(name: BrokerName): void {
         if (job.kind === "close") setImmediate(() => process.exit());
       });
   });
-  // A client that is left alone has nothing to do.
+  // Exit when the parent process is gone.
   process.on("disconnect", () => process.exit());
   tell({ result: 0 });
 }

@@ -40,7 +40,7 @@ export class RabbitMqBroker implements Broker {
     return inFlight(tasks.count, IN_FLIGHT, this.#publisher(tasks));
   }
 
-  /** A bulk is nothing but publishing without waiting. */
+  /** A bulk is just several publishes without waiting in between. */
   pushBulk(tasks: Tasks): Promise<number> {
     const one = this.#publisher(tasks);
     return bulksInFlight(tasks.count, (_from, size) =>

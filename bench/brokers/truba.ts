@@ -1,6 +1,6 @@
 /**
- * Truba by its own client, over one connection. As the server, the client is measured as it ships:
- * compiled, not translated while it is loaded.
+ * Truba through its own client, over one connection. Like the server, the client is measured from
+ * the compiled build, without a loader.
  */
 
 import { dirname, join } from "node:path";
@@ -35,7 +35,7 @@ export class TrubaBroker implements Broker {
     this.#db = db;
   }
 
-  /** `program` is the server's: the client is that of the same build. */
+  /** `program` is the server's path; the client is loaded from the same build. */
   static async connect(port: number, program: string): Promise<TrubaBroker> {
     const door = pathToFileURL(join(dirname(program), "../index.js"));
     const shipped = (await import(door.href)) as Library;
@@ -53,7 +53,7 @@ export class TrubaBroker implements Broker {
     return inFlight(tasks.count, IN_FLIGHT, one);
   }
 
-  /** A bulk of ours is nothing but pushes of one turn. */
+  /** A Truba bulk is just several pushes in one event loop turn. */
   pushBulk(tasks: Tasks): Promise<number> {
     const one = this.#pusher(tasks);
     return bulksInFlight(tasks.count, (_from, size) =>

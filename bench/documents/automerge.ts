@@ -1,8 +1,7 @@
 /**
- * automerge, in its own terms: one change per edit, sent as the change itself
- * (`getLastLocalChange`; `saveIncremental` took three times as long). Strings are
- * `ImmutableString`s, for a plain one is a text that several edit at once, which the others are not
- * asked for.
+ * Automerge with one change per edit, sent with `getLastLocalChange` (`saveIncremental` took three
+ * times as long). Strings are `ImmutableString`s, because a plain string is collaborative text,
+ * which the other libraries are not asked to provide.
  */
 import * as automerge from "@automerge/automerge";
 import type { Json } from "../../src/base/json.ts";

@@ -1,7 +1,7 @@
 /**
- * The cells, alike for every library. B1 and B3 are the definitions of
- * github.com/dmonad/crdt-benchmarks (js-lib/b1.js, b3.js) with N = 6000; the healed partition is
- * ours. Each checks its result: a library that is wrong is not fast.
+ * The benchmark cells, identical for every library. B1 and B3 follow
+ * github.com/dmonad/crdt-benchmarks (js-lib/b1.js, b3.js) with N = 6000; the healed partition is an
+ * addition. Each cell verifies its result.
  */
 import { isDeepStrictEqual } from "node:util";
 import { deflateRawSync } from "node:zlib";
@@ -15,9 +15,9 @@ import { type Client, type Library, type Update, bytesOf } from "./library.ts";
 const count = 6_000;
 /** 20√N. */
 const clientCount = Math.floor(Math.sqrt(count)) * 20;
-/** Clients of B3 that are timed as they take everything at once. */
+/** The number of B3 clients timed while applying all updates as one batch. */
 const batchRuns = 5;
-/** For updates that are taken one by one. */
+/** The time limit for applying updates one by one. */
 export const patienceMs = 1_000;
 const records = 480;
 const fields = ["name", "price", "count", "note"];
@@ -29,21 +29,21 @@ export interface Measurement {
    * all updates at once. Heal: the other side's edits in one batch.
    */
   readonly timeMs: number;
-  /** B1: of it the edits, which are all that the definition times. */
+  /** B1: the part spent on edits, which is all that the original benchmark times. */
   readonly editMs?: number;
   /**
-   * B3: one client takes them one by one, in the order in which they were made, and the other way
-   * round; Infinity: given up after {@link patienceMs}.
+   * B3: the time to apply the updates one by one, in order and in reverse. Infinity if it exceeds
+   * {@link patienceMs}.
    */
   readonly singleMs?: number;
   readonly reverseMs?: number;
   readonly encodeMs: number;
   readonly parseMs: number;
-  /** On average, of one edit. */
+  /** The average size of one edit's update. */
   readonly updateBytes: number;
   readonly documentBytes: number;
   readonly deflatedBytes: number;
-  /** Of a client that has loaded the document. */
+  /** The memory used by a client that has loaded the document. */
   readonly memoryBytes: number;
 }
 
@@ -139,7 +139,7 @@ function insertAll(library: Library, draw: (random: SeededRandom) => Insertion[]
   };
 }
 
-/** Every client makes one change that no other knows; then some of them are given all. */
+/** Every client makes one concurrent change; then some clients receive all changes. */
 function meet(library: Library, change: (client: Client, at: number) => void): Measurement {
   const updates: Update[] = [];
   const clients = Array.from({ length: clientCount }, () =>

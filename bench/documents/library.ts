@@ -1,19 +1,19 @@
 /** A library as the benchmarks use it: a shared map, a shared list, and updates. */
 import type { Json } from "../../src/base/json.ts";
 
-/** As it goes over the wire. */
+/** An update in its wire format. */
 export type Update = Uint8Array | string;
 
 export interface Client {
-  /** Each makes one update, which is told to the listener before it returns. */
+  /** Each edit produces one update, and passes it to the listener before returning. */
   setMember(name: string, value: Json): void;
   insert(index: number, value: Json): void;
   /** A field of a record that {@link Library.records} made. */
   setField(record: number, field: string, value: Json): void;
-  /** Takes updates of others as the library does it best when it has many. */
+  /** Applies many remote updates in the library's most efficient way. */
   receiveAll(updates: readonly Update[]): void;
   receive(update: Update): void;
-  /** All that a client needs to go on, history included. */
+  /** Encodes the full state, including history. */
   encode(): Update;
   /** The updates that this client lacks, in the library's best form, for {@link receiveAll}. */
   missing(other: Client): readonly Update[];
@@ -28,7 +28,7 @@ export interface Library {
   readonly healEdits: number;
   create(listener?: (update: Update) => void): Client;
   load(state: Update): Client;
-  /** The state of a document with so many records of the fields, all 0: for `load`. */
+  /** Returns a state for `load` with `count` records whose fields are all 0. */
   records(count: number, fields: readonly string[]): Update;
 }
 

@@ -20,10 +20,10 @@ export interface Rates {
   readonly largeBytes: number;
   readonly largeMembers: number;
   readonly largePerSecond: number;
-  /** Of one transaction, in the batches of a catch-up. */
+  /** Bytes per transaction in catch-up batches. */
   readonly catchUpBytes: number;
   readonly catchUpPlainBytes: number;
-  /** In a batch of the greatest size. */
+  /** Transactions in a batch of the maximum size. */
   readonly batchTransactions: number;
 }
 
@@ -32,7 +32,7 @@ const recordCount = 480;
 const batchCount = 500;
 const largeMembers = 23_000;
 const membersPerPatch = 1_000;
-/** Of each figure the median. */
+/** Each figure is the median of this many runs. */
 const runs = 5;
 
 export function rates(): Rates {
@@ -69,7 +69,7 @@ interface Story {
   readonly perSecond: number;
 }
 
-/** So many members, or items, of a document get another price, one after the other. */
+/** Builds a document, then makes `count` edits that each change a random member's price. */
 function edited(content: JsonObject, count: number, clock: Clock): Story {
   const author = newReplica("author", clock);
   const names = Object.keys(content);
@@ -92,7 +92,7 @@ function edited(content: JsonObject, count: number, clock: Clock): Story {
   return { first, made, perSecond };
 }
 
-/** How fast another replica takes it, so many at a time. */
+/** The rate at which another replica applies the edits, in batches of `atOnce`. */
 function taken({ first, made }: Story, atOnce: number): number {
   const reader = newReplica("reader", new SystemClock());
   reader.receive(first.map(wire), "truba");
@@ -132,7 +132,7 @@ function median(run: () => number): number {
   return spread(Array.from({ length: runs }, run)).median;
 }
 
-/** People work: some milliseconds between two transactions. */
+/** A clock that imitates human pace, with up to 400 ms between transactions. */
 class Strolling extends SystemClock {
   readonly #random = new SeededRandom(3);
   #nowMs = Date.UTC(2026, 0, 1);

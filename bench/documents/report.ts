@@ -1,4 +1,4 @@
-/** Runs in, tables in Markdown and verdicts out. */
+/** Formats runs as Markdown tables and verdicts. */
 import { limits } from "../../src/base/limits.ts";
 import { spread } from "../measure.ts";
 import { QUIET_PERCENT, grouped, markdownTable } from "../table.ts";
@@ -14,7 +14,7 @@ export interface Run extends Measurement {
   readonly wholeMs: number;
 }
 
-/** Those of one library in the order of the rounds. */
+/** The runs of each cell and library, in round order. */
 export type Runs = ReadonlyMap<CellName, Map<LibraryName, Run[]>>;
 
 type Metric = Exclude<keyof Run, "otherPercent" | "wholeMs">;
@@ -26,7 +26,7 @@ interface Figure {
   readonly noisy: boolean;
 }
 
-/** Of the quiet runs; of all, and marked so, if none was quiet. */
+/** Summarizes the quiet runs. If none was quiet, uses all runs and marks the figure as noisy. */
 function figureOf(runs: readonly Run[] | undefined, metric: Metric): Figure | undefined {
   const measured = (runs ?? []).filter((run) => run[metric] !== undefined);
   if (measured.length === 0) return undefined;
@@ -36,7 +36,7 @@ function figureOf(runs: readonly Run[] | undefined, metric: Metric): Figure | un
   return { median, min, max, noisy: quiet.length === 0 };
 }
 
-/** How many times as long the other library took, of the figures that are shown. */
+/** The ratio of the other library's median to Truba's. */
 function ratioOf(runs: ReadonlyMap<LibraryName, Run[]>, other: LibraryName, metric: Metric) {
   const own = figureOf(runs.get("truba"), metric);
   const beside = figureOf(runs.get(other), metric);
@@ -135,7 +135,7 @@ export function ratesReport(rates: Rates, otherPercent: number): string {
   ]);
 }
 
-/** One line per target; `~`: no run behind it was quiet, so that it proves little. */
+/** One line per target. `~` marks a verdict based only on noisy runs. */
 export function verdictsReport(runs: Runs): string {
   const rows = [["cell", "target", "measured", "verdict"]];
   for (const [cell, found] of runs) {

@@ -105,7 +105,7 @@ function textOf({ source, id, payload }: StoredTransaction): string {
   return transactionText({ source, id, payload });
 }
 
-/** As a link sends them when it catches up. */
+/** Groups transactions into batches, as a link does during catch-up. */
 export function batches(transactions: readonly StoredTransaction[]): string[] {
   const texts: string[] = [];
   let parts: string[] = [];

@@ -82,7 +82,7 @@ export class Application implements AsyncDisposable {
     return delays;
   }
 
-  /** Truba only: leaves a transaction open that has pushed, and lets so many jobs pass it. */
+  /** Truba only: pushes in a transaction that stays open, then completes `jobs` later jobs. */
   async holdAndPass(jobs: number): Promise<void> {
     const open = await this.#connect();
     await open.query("BEGIN");

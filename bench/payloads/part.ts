@@ -2,7 +2,7 @@
 import type { Arena, ServerName } from "../servers.ts";
 import type { Point } from "./timeline.ts";
 
-/** What one side did in one round. */
+/** One side's results in one round. */
 export interface Turn {
   /** By the `figure` of the part's rows. */
   readonly figures: Readonly<Record<string, number>>;
@@ -29,7 +29,7 @@ export interface Part {
   readonly name: string;
   readonly peer: ServerName;
   readonly rows: readonly Row[];
-  /** `scale` is 1 for the full load, and less for a quick look. */
+  /** `scale` is 1 for the full load, and less for a quick run. */
   open(arena: Arena, side: ServerName, scale: number): Promise<Side>;
 }
 

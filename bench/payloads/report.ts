@@ -29,7 +29,7 @@ function figuresOf({ turns }: PartResult, row: Row, side: ServerName): number[] 
   return (turns[side] ?? []).map(({ figures }) => must(figures[row.figure]));
 }
 
-/** Each round is compared with itself, so that a slow spell of the machine falls on both sides. */
+/** Ratios are taken within each round, so that a slow period of the machine affects both sides. */
 function ratioOf(result: PartResult, row: Row, side: ServerName): Spread | undefined {
   const peer = figuresOf(result, row, result.part.peer);
   const ratios = figuresOf(result, row, side).flatMap((figure, round) => {

@@ -1,4 +1,4 @@
-/** 64 clients of `redis-benchmark` overwrite keys for 200 MB, 900 MB in each turn. */
+/** 64 `redis-benchmark` clients overwrite a 200 MB key set, writing 900 MB in each turn. */
 import { benchmarkKey, benchmarkValue, type Load, runLoad } from "../redis.ts";
 import { command, RespClient } from "../resp-client.ts";
 import type { RunningServer } from "../servers.ts";
@@ -25,7 +25,7 @@ export function setsPart(kilobytes: number): Part {
       const keys = Math.ceil((keysBytes * scale) / valueBytes);
       const requests = Math.ceil((turnBytes * scale) / valueBytes);
       const server = await startStore(arena, side);
-      // Makes nearly all keys, and lets both logs reach their usual length.
+      // Creates nearly all keys, and lets both logs reach their usual length.
       await runLoad(server.port, { ...load, pipeline: kilobytes > 1 ? 1 : 8 }, requests, keys);
       await untilIdle(server);
       return {

@@ -139,7 +139,8 @@ export class Drills {
 
   async #until(what: string, maxMs: number, holds: () => unknown): Promise<void> {
     for (let waitedMs = 0; !holds(); waitedMs += pollEveryMs) {
-      if (waitedMs >= maxMs) throw new Violation(-1, `after ${maxMs} ms this is still false: ${what}`);
+      if (waitedMs >= maxMs)
+        throw new Violation(-1, `after ${maxMs} ms this is still false: ${what}`);
       await this.#cluster.pass(pollEveryMs);
     }
   }

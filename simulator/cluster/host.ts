@@ -128,7 +128,8 @@ export class Host {
     this.rotsAtStart = this.rots;
     if (!this.files.alive) this.files.restart();
     const clock = new HostClock(time, {
-      wallOffsetMs: this.#wallAdjustmentMs + randomBelow(random, 2 * wallOffsetMaxMs + 1) - wallOffsetMaxMs,
+      wallOffsetMs:
+        this.#wallAdjustmentMs + randomBelow(random, 2 * wallOffsetMaxMs + 1) - wallOffsetMaxMs,
       onTask: () => this.#ranTask(incarnation),
       turnMs: swarm.turnMs,
     });

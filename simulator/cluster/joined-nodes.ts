@@ -164,7 +164,10 @@ export class JoinedNodes {
       for (const [partition, replica] of replicas.entries()) {
         if (directory.copy(partition, replica) !== undefined) continue;
         if (disk === host.disks && directory.on(partition, host.number) !== undefined)
-          throw new Violation(partition, `h${host.number} gets r${replica} although it has an intact replica`);
+          throw new Violation(
+            partition,
+            `h${host.number} gets r${replica} although it has an intact replica`,
+          );
         const state = disk === host.disks ? "alive" : "lost";
         directory.add({ partition, replica, host: host.number, state, doubtful: host.doubtful });
       }

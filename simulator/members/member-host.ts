@@ -120,7 +120,7 @@ export class MemberHost {
       const earlier = this.warnings.length;
       const stopped = (): void => {
         if (this.#process !== process) return;
-        this.hasHandedOver = !this.warnings.slice(earlier).join().includes("on this node only");
+        this.hasHandedOver = !this.warnings.slice(earlier).join().includes("only on this node");
         exit();
       };
       clock.soon(() => void stopInOrder(node).then(stopped, exit));

@@ -1,4 +1,6 @@
-/** Writes records and a document at random nodes, and requires that acknowledged writes are kept. */
+/**
+ * Writes records and a document at random nodes, and requires that acknowledged writes are kept.
+ */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { Node } from "../../src/node/node.ts";

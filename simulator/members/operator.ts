@@ -219,7 +219,10 @@ export class Operator {
 
   #requireRefusal({ name, refusal, files }: MemberHost, reason: RegExp): void {
     if (!reason.test(refusal ?? ""))
-      throw new Violation(-1, `Members: ${name} was expected to exit with ${reason}, but got: ${refusal}`);
+      throw new Violation(
+        -1,
+        `Members: ${name} was expected to exit with ${reason}, but got: ${refusal}`,
+      );
     if (!files.paths().some((path) => path.includes("/wal/")))
       throw new Violation(-1, `Members: the refused ${name} has deleted its log`);
   }

@@ -21,7 +21,10 @@ export interface ReplicaView {
 
 /** The term of an entry that the replica has, its base included. */
 export function termOf(view: ReplicaView, index: Index): Term {
-  return must(view.termAt(index), `replica ${view.id} does not know the term of its entry ${index}`);
+  return must(
+    view.termAt(index),
+    `replica ${view.id} does not know the term of its entry ${index}`,
+  );
 }
 
 /** The first index of the term's entries that end at `end`; at least the replica's base. */

@@ -70,7 +70,9 @@ function checkOrder(name: string, history: readonly PlacedTransaction[]): void {
     const expected = (counts.get(source) ?? 0) + 1;
     counts.set(source, expected);
     if (id !== expected)
-      throw new SimulationError(`I2: ${source}:${id} appears in ${name} where Id ${expected} was expected`);
+      throw new SimulationError(
+        `I2: ${source}:${id} appears in ${name} where Id ${expected} was expected`,
+      );
     if (position !== at + 1 || !final)
       throw new SimulationError(`${source}:${id} is at position ${position} in ${name}, not final`);
     if (before !== undefined && !isBefore(before, transaction))
@@ -126,12 +128,16 @@ function checkWrites(story: DocumentStory, history: readonly PlacedTransaction[]
         `P3: ${textOf(write)} is there ${places.length} times: ${places.map(placeText).join(" and ")}`,
       );
     if (write.fate === "failed" && places.length > 0)
-      throw new SimulationError(`${textOf(write)}, but it is present: ${placeText(must(places[0]))}`);
+      throw new SimulationError(
+        `${textOf(write)}, but it is present: ${placeText(must(places[0]))}`,
+      );
     if (write.fate !== "acknowledged" || write.source === undefined) continue;
     const key = `${write.source}:${write.id}`;
     const owner = owners.get(key);
     if (owner !== undefined)
-      throw new SimulationError(`I7: two writes share one Id: ${textOf(owner)} and ${textOf(write)}`);
+      throw new SimulationError(
+        `I7: two writes share one Id: ${textOf(owner)} and ${textOf(write)}`,
+      );
     owners.set(key, write);
     checkAcknowledged(story, write, byName.get(key), places);
   }

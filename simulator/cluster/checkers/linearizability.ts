@@ -1,8 +1,8 @@
 /**
  * Whether a history is linearizable (Herlihy, Wing 1990). Each operation must fit between its call
  * and its answer, in an order where a sequential model gives the same answers. The search is that
- * of Wing and Gong (1993) with the memoization of Lowe (2017). It goes depth first, and visits each pair
- * of done operations and state once. Three things keep it near linear on correct histories:
+ * of Wing and Gong (1993) with the memoization of Lowe (2017). It goes depth first, and visits each
+ * pair of done operations and state once. Three things keep it near linear on correct histories:
  *
  *     a read is linearized as early as possible, since delaying it never helps
  *     ranks: where answers tell the order of some operations, only the lowest is tried

@@ -56,7 +56,8 @@ function windowsOf(facts: QueueFacts, task: Task): Window[] {
   const untouched = final?.state === "waiting" && final.deliveries === 0;
   if (waits && first !== undefined && first.deliveries === 1 && !mayHaveUnseenHolder(first.by))
     add(number, first.lease);
-  if (waits && first === undefined && untouched && !mayHaveUnseenHolder(Infinity)) add(number, Infinity);
+  if (waits && first === undefined && untouched && !mayHaveUnseenHolder(Infinity))
+    add(number, Infinity);
   for (const [at, delivery] of deliveries.entries()) {
     const next = deliveries[at + 1];
     const nack = settlings.find(

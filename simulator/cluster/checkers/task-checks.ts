@@ -56,7 +56,9 @@ export function checkTasks(
   checkGroups(plan, deliveries);
   const { waiting, delayed, leased, rate } = queues.read("queue.stats", { queue });
   if (waiting > 0 && delayed + leased === 0 && rate === undefined && queues.readyCount(queue) === 0)
-    throw new SimulationError(`liveness: ${waiting} tasks of ${queue} are waiting although nothing blocks them`);
+    throw new SimulationError(
+      `liveness: ${waiting} tasks of ${queue} are waiting although nothing blocks them`,
+    );
 }
 
 function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {

@@ -202,7 +202,9 @@ export class QueueWorkload {
   #group(client: number, heldTask: HeldTask, random: Random): StateRequest {
     const { book, sessionOf } = this.#parts;
     const { partition } = heldTask.queue;
-    const steps: AnyRequest[] = [chance(random, 0.8) ? ack([heldTask]) : this.#nack([heldTask], random)];
+    const steps: AnyRequest[] = [
+      chance(random, 0.8) ? ack([heldTask]) : this.#nack([heldTask], random),
+    ];
     const homes = this.#plans.filter(
       (plan) =>
         plan.partition === partition && this.#made.has(plan.name) && plan.priorities.length > 0,
@@ -246,7 +248,11 @@ function takeOut(held: HeldTask[], { queue, task }: HeldTask, maxCount: number):
   const taken: HeldTask[] = [];
   for (let at = held.length - 1; at >= 0 && taken.length < maxCount; at--) {
     const heldTask = must(held[at]);
-    if (heldTask.queue !== queue || heldTask.task === task || taken.some((one) => one.task === heldTask.task))
+    if (
+      heldTask.queue !== queue ||
+      heldTask.task === task ||
+      taken.some((one) => one.task === heldTask.task)
+    )
       continue;
     taken.push(heldTask);
     held.splice(at, 1);

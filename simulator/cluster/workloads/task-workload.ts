@@ -85,7 +85,10 @@ export class TaskWorkload implements MachineWorkload {
   }
 }
 
-function stepOf({ plan, held, planned, lastPushed, isCreated }: QueueUnderTest, random: Random): AnyRequest {
+function stepOf(
+  { plan, held, planned, lastPushed, isCreated }: QueueUnderTest,
+  random: Random,
+): AnyRequest {
   const { queue } = plan.settings;
   if (!isCreated) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
   const next = planned.shift();
