@@ -3,7 +3,7 @@
  *
  *     backup    each partition has the digest that the log had at its position, and that position
  *               is at least the highest that any node had applied when the backup began
- *     restore   a power loss leaves a target that is complete or is rejected; the restored node serves
+ *     restore   a power loss leaves a complete or rejected target; the restored node serves
  *               alone, nothing is leased, and no operation number of the old cluster is reused
  */
 import { must } from "../../src/base/assert.ts";
