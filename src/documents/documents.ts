@@ -9,6 +9,7 @@
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
+import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
@@ -39,6 +40,7 @@ import { MemberReports } from "./member-reports.ts";
 import type { Replica } from "./order/replica.ts";
 import { decodeBase } from "./order/replica-base.ts";
 import { OwnClock } from "./own-clock.ts";
+import { replacement, RequestIndex } from "./request-index.ts";
 import { DocumentStore, noFiles, type StoreParts } from "./storage/document-store.ts";
 import { Journal } from "./storage/journal.ts";
 import { openStore } from "./storage/store-opening.ts";
@@ -65,12 +67,12 @@ export interface DocumentsParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly wal: Wal;
-  /** `documents` of the data directory; made when the first document is written there. */
+  /** The subdirectory `documents` of the data directory, created on the first write. */
   readonly directory: string;
   /** The node's name, under which it writes unless it had to take another. */
   readonly source: Source;
   readonly entryMaxBytes: number;
-  /** How long history is kept; absent: for ever. */
+  /** How long history is kept. Default: forever. */
   readonly historyDays?: number | undefined;
   /** Asks for a turn of the node. */
   readonly wake: () => void;
@@ -79,6 +81,7 @@ export interface DocumentsParts {
 export class Documents implements DocumentService, DocumentExchange {
   readonly nodeId: number;
   readonly counters = new DocumentCounters();
+  readonly requestIndex: RequestIndex;
   /** While set, every write fails with this error. */
   refusal: TrubaError | undefined;
   readonly #parts: DocumentsParts;
@@ -114,6 +117,7 @@ export class Documents implements DocumentService, DocumentExchange {
     const { counters } = this;
     this.nodeId = parts.nodeId;
     this.#parts = parts;
+    this.requestIndex = new RequestIndex(this, clock);
     this.#source = parts.source;
     this.#journal = new Journal(parts);
     this.#committed = this.#journal.durable;
@@ -187,7 +191,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   // The node's turns
 
-  /** There is something that {@link seal} would stage or merge. */
+  /** Whether {@link seal} has anything to stage or merge. */
   get gathered(): boolean {
     return this.#changed.size > 0 || this.#journal.gathered || this.#own.due;
   }
@@ -229,7 +233,7 @@ export class Documents implements DocumentService, DocumentExchange {
       for (const document of this.#loadedDocuments()) if (document.tentative) document.unsettle();
   }
 
-  /** Nothing is in hand. */
+  /** Whether no change is pending or being committed. */
   get idle(): boolean {
     return this.#changed.size === 0 && this.#sealed.size === 0 && this.#journal.idle;
   }
@@ -273,19 +277,26 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   async patch(name: string, patch: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (options.requestId !== undefined) return this.#once(name, checkedPatch(patch), options);
     if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     return document.pin(changeDocument(document, checkedPatch(patch), options));
   }
 
   async put(name: string, text: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (options.requestId !== undefined)
+      return this.#once(name, replacement(checkedJson(text, "the document")), options);
     if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     const value = checkedJson(text, "the document");
     const same =
       document.replica.transactions > 0 && canonicalText(value) === document.replica.text();
-    const operations = same ? [] : [{ op: "add", path: "", value }];
-    return document.pin(changeDocument(document, operations, options));
+    return document.pin(changeDocument(document, same ? [] : replacement(value), options));
+  }
+
+  #once(name: string, operations: readonly Json[], { requestId = "", ...rest }: ChangeOptions) {
+    const change = { ...rest, name, requestId, operations };
+    return this.requestIndex.once(change, (patch) => this.patch(name, patch, rest));
   }
 
   async history(name: string, query: HistoryQuery = {}): Promise<HistoryPage> {
@@ -313,7 +324,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#watchers >= limits.documentWatchersMaxCount) {
       throw new TrubaError(
         "OVERLOADED",
-        `${this.#watchers} watchers follow documents of this node, as many as may`,
+        `the node has reached its limit of ${this.#watchers} document watchers`,
         { retryAfterMs: limits.overloadedRetryAfterMs },
       );
     }
@@ -349,7 +360,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (source === document.replica.source)
       throw new TrubaError("BADVALUE", `${source} is this node, which cannot evict itself`);
     if (!document.replica.members().some((member) => member.source === source))
-      throw new TrubaError("NOMEMBER", `${source} takes no part in document ${name}`);
+      throw new TrubaError("NOMEMBER", `${source} is not a member of document ${name}`);
     return document.evict(source, signal);
   }
 
@@ -510,7 +521,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#registry.size >= limits.documentsMaxCount) {
       throw new TrubaError(
         "OVERLOADED",
-        `the node has ${this.#registry.size} documents, as many as it may; ${name} would be one more`,
+        `cannot create ${name}: the node has reached its limit of ${this.#registry.size} documents`,
         { retryAfterMs: limits.documentIdleMs },
       );
     }
@@ -532,20 +543,20 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#failed !== undefined) throw stopped();
   }
 
-  /** Throws unless the node takes writes now. */
+  /** Throws unless the node accepts writes now. */
   #mustTake(): void {
     if (this.#failed !== undefined) throw stopped();
     if (this.refusal !== undefined) throw this.refusal;
     if (this.#journal.openBytes > limits.pipelineMaxBytes) {
       throw new TrubaError(
         "OVERLOADED",
-        `${this.#journal.openBytes} bytes of documents wait for the disk; the limit is ${limits.pipelineMaxBytes}`,
+        `${this.#journal.openBytes} bytes of document changes are waiting for the disk; the limit is ${limits.pipelineMaxBytes}`,
         { retryAfterMs: limits.overloadedRetryAfterMs },
       );
     }
   }
 
-  /** The document, to be looked at. Throws TrubaError NODOCUMENT. */
+  /** Loads a document for reading. Throws TrubaError NODOCUMENT. */
   async #existing(name: string): Promise<Document> {
     this.#mustRun();
     const known = this.#registry.get(name);
@@ -556,7 +567,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#obtain(name).use();
   }
 
-  /** The document, to be changed. */
+  /** Loads or creates a document for writing. */
   async #writable(name: string): Promise<Document> {
     this.#mustTake();
     const document = await this.#obtain(name).use();
@@ -564,7 +575,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return document;
   }
 
-  /** Acts on a link's news once the document is loaded. A damaged document ignores it. */
+  /** Applies a link's notification once the document is loaded. A damaged document ignores it. */
   #later(name: string, act: (document: Document) => void): void {
     if (this.refusal !== undefined) return;
     const work = async (): Promise<void> => {
@@ -629,7 +640,7 @@ export class Documents implements DocumentService, DocumentExchange {
     for (const document of this.#registry.values()) {
       if (!document.isUnusedSince(sinceMs)) continue;
       if (this.#failed !== undefined) return;
-      // Names that were looked up and never written must not add up to the limit of documents.
+      // Names that were looked up but never written must not count towards the document limit.
       if (!document.exists) this.#registry.delete(document.name);
       else if (document.isCheckpointed || (await document.checkpoint())) {
         if (!document.maybeUnload(sinceMs)) continue;
@@ -661,7 +672,7 @@ export class Documents implements DocumentService, DocumentExchange {
     try {
       await journal.whenDurable(this.#restate());
     } catch {
-      // The node stops.
+      // The node is stopping.
       return false;
     }
     for (const document of this.#registry.values())

@@ -1,4 +1,4 @@
-/** A document as its users see it: read, patched, followed. */
+/** The public API for reading, changing and watching a document. */
 import { present } from "../../base/present.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
@@ -19,7 +19,7 @@ import {
 } from "./document-subscription.ts";
 import type { DocumentParts } from "./document-values.ts";
 import { jsonText } from "../json-value.ts";
-import { withoutMarks } from "./marked-change.ts";
+import { withoutLibraryIds } from "./retried-change.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
 /**
@@ -29,13 +29,13 @@ import { type NamesOf, optionsOf } from "../options.ts";
 export interface PatchOperation {
   readonly op: "add" | "remove" | "replace" | "move" | "copy" | "test";
   readonly path: string;
-  /** Of `move` and `copy`. */
+  /** The source location for `move` and `copy`. */
   readonly from?: string;
   /** For `add`, `replace` and `test`: any JSON value. */
   readonly value?: unknown;
 }
 
-/** Where in time to look. */
+/** Selects the version of a document to read. */
 export interface DocumentGetOptions {
   /**
    * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
@@ -46,7 +46,7 @@ export interface DocumentGetOptions {
 
 const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitNames };
 
-/** How a change is to be made. */
+/** Options of `patch` and `put`. */
 export interface DocumentChangeOptions {
   /**
    * `durable` (default): on disk, but patches of other nodes may still precede it and change its
@@ -57,12 +57,19 @@ export interface DocumentChangeOptions {
   readonly ifHash?: string;
   /** Reports the result, with the document as `text`, and changes nothing. */
   readonly dryRun?: boolean;
+  /**
+   * Makes the change take effect once across calls and processes. A repeat within ten minutes
+   * returns the first transaction, without `hash`. Another node knows the id only after the change
+   * has reached it. 1 to 64 printable characters without spaces, ideally a UUID.
+   */
+  readonly requestId?: string | undefined;
 }
 
 const changeNames: NamesOf<DocumentChangeOptions & CallLimits> = {
   until: true,
   ifHash: true,
   dryRun: true,
+  requestId: true,
   ...limitNames,
 };
 const historyNames: NamesOf<HistoryQuery & CallLimits> = {
@@ -79,13 +86,13 @@ export interface DocumentState<Out> {
   /** SHA-256 of its canonical JSON (RFC 8785), for `ifHash`. Equal documents hash the same. */
   readonly hash: string;
   readonly vclock: VectorClock;
-  /** Transactions in the order; those of them that are final; those that are rejected. */
+  /** The number of transactions; `final` and `rejected` count subsets of them. */
   readonly transactions: number;
   readonly final: number;
   readonly rejected: number;
 }
 
-/** How long one request waits for members to agree: shorter than a connection may be silent. */
+/** How long one request waits for members to agree; shorter than a connection's silence limit. */
 const evictWaitMs = 2_000;
 
 /**
@@ -93,9 +100,9 @@ const evictWaitMs = 2_000;
  * `db.document(name)`. Changes are JSON Patches (RFC 6902). All nodes put them into one order, in
  * which each is applied or rejected.
  *
- * A change takes effect at most once, but has no request id. If its answer is lost, the call
- * rejects with UNKNOWNOUTCOME. Only a patch over HTTP is first looked up in the history and resent
- * if that is safe.
+ * A change takes effect at most once. If its response is lost, it is retried only if it has a
+ * `requestId`; a patch over HTTP gets one automatically. Otherwise the call rejects with
+ * UNKNOWNOUTCOME.
  */
 export class SharedDocument<In, Out> {
   readonly name: string;
@@ -142,10 +149,10 @@ export class SharedDocument<In, Out> {
     const patch = typeof operations === "string" ? operations : jsonText(operations, "the patch");
     const request = { document: this.name, patch, ...conditions(given) };
     const { caller } = this.#parts;
-    return this.#until(await caller.patch(request, given), given);
+    return this.#until(await caller.document("doc.patch", request, given), given);
   }
 
-  /** Makes the document this value, in one transaction. Otherwise as {@link patch}. */
+  /** Replaces the whole document in one transaction. Otherwise it behaves like {@link patch}. */
   async put(value: In, options?: DocumentChangeOptions & CallLimits): Promise<Accepted> {
     const given = optionsOf(options, changeNames, "put");
     const text = await this.#parts.values.textOf(value);
@@ -154,11 +161,11 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.document("doc.put", request, given), given);
   }
 
-  /** A page of transactions, in order; pass `next` as `from` to go on. Rejects with NODOCUMENT. */
+  /** Returns a page of transactions; pass `next` as `from` to continue. Rejects with NODOCUMENT. */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
-    return withoutMarks(await this.#parts.caller.document("doc.history", request, { signal }));
+    return withoutLibraryIds(await this.#parts.caller.document("doc.history", request, { signal }));
   }
 
   /**
@@ -174,7 +181,9 @@ export class SharedDocument<In, Out> {
     return (await this.#parts.caller.document("doc.conflicts", request, limits)).conflicts;
   }
 
-  /** The document's status and members, as the asked node sees them. Rejects with NODOCUMENT. */
+  /**
+   * The document's status and members, as the connected node sees them. Rejects with NODOCUMENT.
+   */
   async status(options?: CallLimits): Promise<DocumentStatus> {
     const limited = optionsOf(options, limitNames, "status");
     return this.#parts.caller.document("doc.status", { document: this.name }, limited);
@@ -220,11 +229,11 @@ export class SharedDocument<In, Out> {
   }
 }
 
-function conditions({ ifHash, dryRun }: DocumentChangeOptions) {
-  return present({ ifHash, dryRun });
+function conditions({ ifHash, dryRun, requestId }: DocumentChangeOptions) {
+  return present({ ifHash, dryRun, requestId });
 }
 
-/** A time goes as text that every version of a node understands. */
+/** Formats a position or a time as text that every version of a node understands. */
 function momentText(at: number | Date | string): string {
   const isTime = typeof at === "object" && !Number.isNaN(at.getTime());
   const moment = momentOf(isTime ? at.toISOString() : String(at));

@@ -45,7 +45,7 @@ export function wholeExchange(
   return read(documentPath(request.document) + queryText({ at: request.at, whole: "true" }));
 }
 
-/** The response in an answer. Rejects with TrubaError BADANSWER. */
+/** Converts an HTTP response to the verb's response. Rejects with TrubaError BADANSWER. */
 export async function answerOf(asked: AnyDocumentRequest, response: Response): Promise<object> {
   const text = await response.text();
   if (asked.verb === "doc.get") return viewOf(asked.request.document, text, response.headers);
@@ -61,9 +61,9 @@ function objectIn(text: string): object {
   try {
     value = JSON.parse(text);
   } catch {
-    throw badAnswer("something else than JSON");
+    throw badAnswer("a body that is not JSON");
   }
-  if (typeof value !== "object" || value === null) throw badAnswer("something else than an object");
+  if (typeof value !== "object" || value === null) throw badAnswer("JSON that is not an object");
   return value;
 }
 
@@ -90,15 +90,20 @@ function read(path: string): HttpExchange {
 
 function change(
   path: string,
-  { ifHash, untilFinal = false, dryRun = false }: Omit<DocumentRequestOf<"doc.put">, "value">,
+  {
+    ifHash,
+    untilFinal = false,
+    dryRun = false,
+    requestId,
+  }: Omit<DocumentRequestOf<"doc.put">, "value">,
   subtype: string,
-): Pick<HttpExchange, "path" | "headers" | "changes"> {
+): Pick<HttpExchange, "path" | "headers" | "changes" | "requestId"> {
   const query = queryText({
     wait: untilFinal ? "stable" : undefined,
     "dry-run": dryRun ? "true" : undefined,
   });
   const headers = { ...condition(ifHash), "content-type": `application/${subtype}` };
-  return { path: path + query, headers, changes: !dryRun };
+  return { path: path + query, headers, changes: !dryRun, requestId };
 }
 
 function condition(ifHash: string | undefined): Readonly<Record<string, string>> {

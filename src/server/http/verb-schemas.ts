@@ -1,4 +1,4 @@
-/** The JSON schemas of requests and responses, made from the table of verbs. */
+/** The JSON schemas of requests and responses, derived from the verb table. */
 import * as z from "zod";
 import { must } from "../../base/assert.ts";
 import type { Field, FieldFacts, Fields } from "../../protocol/field.ts";
@@ -36,7 +36,7 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
   if (field === undefined) return request;
   const inBase64 = valueSchema(field, "request").meta({ examples: undefined });
   const asText = text({
-    description: `the same as text, instead of ${field.name}; it is kept in UTF-8`,
+    description: `the same as text, instead of ${field.name}; it is stored as UTF-8`,
     // The payload of a workflow's schedule must be JSON.
     example: verb === "schedule.create" ? '{"report":"daily"}' : "hello",
   });
@@ -65,7 +65,7 @@ export function objectSchema<F extends Fields>(
   return object(Object.fromEntries(members)) as unknown as ObjectSchema<F>;
 }
 
-function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.ZodType {
+export function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.ZodType {
   const described = (more = "") => ({ ...field, description: `${field.help}${more}` });
   switch (field.type) {
     case "queue":
@@ -109,8 +109,15 @@ function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.Zod
       const bounded = field.max === undefined ? items : items.min(field.min ?? 0).max(field.max);
       return bounded.meta(notes(described()));
     }
-    case "object":
-      return objectSchema(must(field.members), side, jsonAsValues);
+    case "object": {
+      const { members, item, variants } = field;
+      const nested = (each: FieldFacts) => valueSchema(each, side, jsonAsValues);
+      let schema: z.ZodType = z.unknown();
+      if (members !== undefined) schema = objectSchema(members, side, jsonAsValues);
+      else if (item !== undefined) schema = z.record(z.string(), nested(item));
+      else if (variants !== undefined) schema = z.union(variants.map(nested));
+      return field.help === "" ? schema : schema.meta(notes(described()));
+    }
     default:
       return field.type satisfies never;
   }
