@@ -8,6 +8,7 @@ import { evenLeaders } from "../../src/cluster/leader-balance.ts";
 import { type NodeHealth, planned } from "../../src/cluster/planner.ts";
 import { type Roster, replicasDue, stayingMembers, votersDue } from "../../src/cluster/roster.ts";
 import { PlannedCluster, factsOf } from "./planned-cluster.ts";
+import { byRound } from "../round.ts";
 
 interface Options extends Partial<Roster> {
   readonly isCalm?: boolean;
@@ -75,7 +76,7 @@ function layoutOf({ members, draining = [] }: Roster): string {
 }
 
 /** `npm run test:long` plays more. */
-const seedsCount = Number(process.env["SEEDS"] ?? 100);
+const seedsCount = Number(process.env["SEEDS"] ?? byRound({ short: 10, long: 100 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);
 
 const spreadOf = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
@@ -142,15 +143,19 @@ suite("cluster: the planner's leaders", () => {
 });
 
 suite("cluster: the planner over a model of Raft", () => {
-  test("balances 100 nodes and 1,024 partitions within one replica and one leader", () => {
-    const cluster = new PlannedCluster(new SeededRandom(1), { partitions: 1_024, factor: 3 });
+  const { nodes, partitions } = byRound({
+    short: { nodes: 25, partitions: 256 },
+    long: { nodes: 100, partitions: 1_024 },
+  });
+  test(`balances ${nodes} nodes and ${partitions.toLocaleString("en")} partitions within one replica and one leader`, () => {
+    const cluster = new PlannedCluster(new SeededRandom(1), { partitions, factor: 3 });
     cluster.join();
     cluster.join();
-    cluster.addEmpty(97);
+    cluster.addEmpty(nodes - 3);
     cluster.settle(200);
     assert.deepEqual(new Set(cluster.replicaCounts), new Set([30, 31]));
     assert.deepEqual(new Set(cluster.leaderCounts), new Set([10, 11]));
-    const neededCount = 3 * 1_024 - 3 * 31;
+    const neededCount = 3 * partitions - 3 * 31;
     assert.ok(cluster.addedCount < 1.005 * neededCount, `${cluster.addedCount} moves`);
   });
 

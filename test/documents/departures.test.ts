@@ -5,6 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
+import { byRound } from "../round.ts";
 
 /** A message without the transactions of `c`. */
 function withoutC(text: string): readonly string[] {
@@ -143,13 +144,14 @@ suite("a removed member (D16)", () => {
     await edge.writeFinal("new", "one");
   });
 
-  test("all three machines are replaced twelve times over, and the final order only grows", async () => {
+  const roundsCount = byRound({ short: 2, long: 12 });
+  test(`all three machines are replaced ${roundsCount} times over, and the final order only grows`, async () => {
     await using world = new MemberWorld();
     const machines: Machine[] = await world.three();
     await must(machines[0]).writeFinal("idle", "first");
     const keys: string[] = [];
     let final: readonly string[] = [];
-    for (let turn = 0; turn < 36; turn++) {
+    for (let turn = 0; turn < 3 * roundsCount; turn++) {
       const old = must(machines.shift());
       keys.push(`last${turn}`, `first${turn}`);
       await old.write("notes", `last${turn}`);

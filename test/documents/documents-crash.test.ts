@@ -14,10 +14,11 @@ import { loseAll, randomChooser, type CrashChooser } from "../../simulator/crash
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openWorld, bareReplica } from "./documents-world.ts";
+import { byRound } from "../round.ts";
 
 const names = ["one", "two", "default"];
 /** The step between the disk operations that are tried. */
-const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : 7;
+const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : byRound({ short: 37, long: 7 });
 
 class CrashWorld {
   readonly clock = new SimulatedClock();
@@ -195,12 +196,12 @@ suite("documents and power loss (P1, P7)", () => {
       } catch (error) {
         throw new Error(`cut off at operation ${first + points * stride}`, { cause: error });
       }
-      assert(points > 20, `${points} points`);
+      assert(points > byRound({ short: 3, long: 20 }), `${points} points`);
     });
 
   test("history that a killed process left unsynced makes up for a damaged checkpoint, and lasts", async () => {
     let cut = true;
-    for (let point = 0; cut; point++) {
+    for (let point = 0; cut; point += byRound({ short: 5, long: 1 })) {
       const world = new CrashWorld();
       const { clock, files } = world;
       const node = await clock.drive(world.open());
@@ -265,7 +266,7 @@ suite("documents and power loss (P1, P7)", () => {
 
   test("a checkpoint that fails loses nothing, and the next one has it all (P7)", async () => {
     for (const on of ["create", "write", "sync", "rename", "syncDirectory"] as const) {
-      for (let skip = 0; skip < 4; skip++) {
+      for (let skip = 0; skip < byRound({ short: 2, long: 4 }); skip++) {
         const world = new CrashWorld();
         const { clock, files } = world;
         const node = await clock.drive(world.open());

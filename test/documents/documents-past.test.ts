@@ -7,6 +7,7 @@ import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
 import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
 import { oneTo } from "../lists.ts";
+import { byRound } from "../round.ts";
 
 /** A node elsewhere that writes by itself. */
 class Elsewhere {
@@ -149,7 +150,7 @@ suite("what comes from before all that can be undone", () => {
   });
 
   test("a checkpoint under way does not lose its places, whenever it begins", async () => {
-    for (let turns = 0; turns < 16; turns++) {
+    for (let turns = 0; turns < 16; turns += byRound({ short: 6, long: 1 })) {
       const world = openWorld();
       const node = await world.open();
       const { documents } = node;

@@ -6,11 +6,13 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld } from "./links/member-world.ts";
+import { byRound } from "../round.ts";
 
 const names = ["notes", "plans"];
 
 /** `TRUBA_SEEDS=7-7` repeats one seed. */
-const [firstSeed = 1, lastSeed = 3] = process.env["TRUBA_SEEDS"]?.split("-").map(Number) ?? [];
+const [firstSeed = 1, lastSeed = byRound({ short: 1, long: 3 })] =
+  process.env["TRUBA_SEEDS"]?.split("-").map(Number) ?? [];
 
 async function play(seed: number): Promise<void> {
   await using world = new MemberWorld();

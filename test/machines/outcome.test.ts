@@ -12,6 +12,7 @@ import {
   sessionStatuses,
 } from "../../src/machines/outcome.ts";
 import { decodeOutcome, encodeOutcome } from "../../src/machines/outcome-codec.ts";
+import { byRound } from "../round.ts";
 
 const version = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const code = fc.constantFrom(...errorCodes);
@@ -65,7 +66,7 @@ suite("outcomes as bytes", () => {
       fc.property(fc.oneof(flat, group), (outcome) => {
         assert.deepEqual(decodeOutcome(encodeOutcome(outcome)), outcome);
       }),
-      { numRuns: 1_000 },
+      { numRuns: byRound({ short: 200, long: 1_000 }) },
     );
   });
 

@@ -11,6 +11,7 @@ import {
   writeOwner,
 } from "../../src/machines/owner.ts";
 import { forSeeds } from "../state/draws.ts";
+import { byRound } from "../round.ts";
 
 suite("owners", () => {
   test("an owner is 24 bytes in an operation and reads back, as large as numbers get", () => {
@@ -46,7 +47,7 @@ function owner(node: number, run: number, connection: number): Owner {
 
 suite("Holdings: what each owner holds", () => {
   test("whatever comes and goes, in whatever order, it holds what a plain list holds", () => {
-    forSeeds(1, 30, (draws) => {
+    forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
       const holdings = new Holdings();
       let held: { owner: Owner; number: number }[] = [];
       for (let i = 0; i < 200; i++) {

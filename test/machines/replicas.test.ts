@@ -23,6 +23,7 @@ import {
   versionSeven,
 } from "./replica.ts";
 import { DiskReplica } from "./disk-replica.ts";
+import { byRound } from "../round.ts";
 
 const start = 1_700_000_000_000;
 
@@ -183,10 +184,10 @@ async function life(draws: Draws, isReleased: boolean): Promise<void> {
 
 suite("replicas of one log (P3, P5)", () => {
   test("a replica that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, 40, (draws) => life(draws, false));
+    await forSeedsAsync(1, byRound({ short: 2, long: 40 }), (draws) => life(draws, false));
   });
 
   test("so do replicas of a log that version 0.3.0 has written", async () => {
-    await forSeedsAsync(1, 20, (draws) => life(draws, true));
+    await forSeedsAsync(1, byRound({ short: 1, long: 20 }), (draws) => life(draws, true));
   });
 });

@@ -5,6 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { NumberSet } from "../../src/machines/number-set.ts";
 import { SortedRows } from "../../src/machines/sorted-rows.ts";
 import { type Draws, forSeeds } from "../state/draws.ts";
+import { byRound } from "../round.ts";
 
 type Row = readonly [number, number, number];
 
@@ -86,7 +87,7 @@ suite("sorted rows", () => {
 
 suite("a set of numbers", () => {
   test("random lives, also with one number or none", () => {
-    forSeeds(1, 30, (draws) => {
+    forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
       const set = new NumberSet();
       const there = new Set<number>();
       for (let i = 0; i < 300; i++) {

@@ -13,6 +13,7 @@ import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { keyOf, set } from "./node-world.ts";
+import { byRound } from "../round.ts";
 
 type Step =
   | { readonly partition: number; readonly operation: PlainOperation; readonly requestId?: string }
@@ -77,7 +78,7 @@ async function play(operations: number, syncMs: number) {
 }
 
 /** Operations of the disk from one cut to the next; `TRUBA_TEST_WHOLE=1` cuts at every one. */
-const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : 4;
+const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : byRound({ short: 37, long: 4 });
 
 const choosers: readonly (readonly [string, CrashChooser | Random | "kill"])[] = [
   ["nothing unsynced survives", loseAll],
@@ -109,7 +110,7 @@ async function recover(simulation: NodeSimulation, where: string): Promise<void>
 suite("P1, P3, P7: power loss at every operation of the disk", () => {
   for (const [name, syncMs, step] of [
     ["a fast disk", 0, stride],
-    ["a slow disk", 5, 4 * stride],
+    ["a slow disk", 5, byRound({ short: 2, long: 4 }) * stride],
   ] as const) {
     test(`${name}: what was acknowledged is there, groups whole, ids once; and the node goes on`, async () => {
       let cuts = 0;
@@ -139,7 +140,11 @@ suite("P1, P3, P7: power loss at every operation of the disk", () => {
 
   test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
     let crashes = 0;
-    for (let operations = 7; ; operations += stride === 1 ? 13 : 27) {
+    for (
+      let operations = 7;
+      ;
+      operations += stride === 1 ? 13 : byRound({ short: 101, long: 27 })
+    ) {
       const { simulation, finished } = await play(operations, 0);
       const [chosen, chooser] = must(choosers[operations % choosers.length]);
       const first = simulation.fork();
@@ -164,6 +169,6 @@ suite("P1, P3, P7: power loss at every operation of the disk", () => {
         );
       }
     }
-    assert.ok(crashes > 100, `only ${crashes} crashes`);
+    assert.ok(crashes > byRound({ short: 20, long: 100 }), `only ${crashes} crashes`);
   });
 });

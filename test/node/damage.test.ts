@@ -6,6 +6,10 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { dataDirectory } from "../../simulator/node-simulation.ts";
 import type { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { contentsOf, fill, openDirectly, set, startNode } from "./node-world.ts";
+import { byRound } from "../round.ts";
+
+/** Multiplies the distance between two flipped bits. */
+const stride = byRound({ short: 7, long: 1 });
 
 /** A stopped node with two partitions, runs, a log that was trimmed and goes over two segments. */
 async function stoppedNode(): Promise<NodeSimulation> {
@@ -56,7 +60,7 @@ suite("P7: damage at rest", () => {
     assert.ok(paths.length >= 4, paths.join(" "));
     for (const path of paths) {
       const size = simulation.files.contents(path).length;
-      for (let at = 0; at < size; at += path.endsWith("manifest") ? 5 : 37) {
+      for (let at = 0; at < size; at += stride * (path.endsWith("manifest") ? 5 : 37)) {
         const error = await refusalOf(simulation, ({ files }) => files.flipBit(path, at, at % 8));
         assert.equal(error?.code, "DATADAMAGED", `byte ${at} of ${path}`);
         assert.ok(error?.message.includes(path), error?.message);
@@ -73,7 +77,7 @@ suite("P7: damage at rest", () => {
     for (const path of segments) {
       const bytes = simulation.files.contents(path);
       const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
-      for (let at = 0; at < end; at += 131) {
+      for (let at = 0; at < end; at += 131 * stride) {
         flips++;
         const error = await refusalOf(simulation, ({ files }) => files.flipBit(path, at, at % 8));
         if (error === undefined) continue;
@@ -83,7 +87,7 @@ suite("P7: damage at rest", () => {
       }
     }
     // What is not refused lies in the zeros between records, or in the seal.
-    assert.ok(flips > 100 && refused > flips * 0.9, `${refused} of ${flips} refused`);
+    assert.ok(flips * stride > 100 && refused > flips * 0.9, `${refused} of ${flips} refused`);
   });
 
   test("a file that is lost is missed: each segment, run, manifest, and the identity", async () => {

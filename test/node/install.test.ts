@@ -14,6 +14,7 @@ import type { Message } from "../../src/raft/vocabulary.ts";
 import { Machines, dataDirectory, emptyCluster, summaryOf } from "../cluster/machines.ts";
 import { copyCheckpoint } from "./checkpoint-copy.ts";
 import { codeOf, set } from "./node-world.ts";
+import { byRound } from "../round.ts";
 
 type Story = Awaited<ReturnType<typeof farBehind>>;
 
@@ -188,7 +189,7 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
   for (const from of ["fetch", "install"] as const) {
     test(`at any operation of the disk from the ${from} on: the old state is there or the new one, and the copy goes on`, async () => {
       const seen = new Set<string>();
-      for (let operations = 0; ; operations++) {
+      for (let operations = 0; ; operations += byRound({ short: 9, long: 1 })) {
         await using story = await farBehind(operations % 2 === 1);
         const { cluster, behind, old } = story;
         let newest = "";

@@ -9,8 +9,9 @@ import { mutate } from "../mutate.ts";
 import { crashRun } from "../../simulator/node-crash.ts";
 import { SimulatedFileHandle } from "../../simulator/simulated-file-handle.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
+import { byRound } from "../round.ts";
 
-const seeds = 50;
+const seeds = byRound({ short: 3, long: 50 });
 /** A mutant that lives longer than so many seeds was not caught. */
 const mutantSeeds = 25;
 
@@ -22,7 +23,7 @@ suite("P1, P3, P5, P7: a node under random load, with a power loss at random mom
   });
 
   test("the same seed is the same run, to the last operation of the disk", async () => {
-    for (const seed of [3, 1_000_003]) {
+    for (const seed of byRound({ short: [3], long: [3, 1_000_003] })) {
       const first = await crashRun(seed);
       assert.deepEqual(await crashRun(seed), first);
       assert.notEqual((await crashRun(seed + 1)).trace, first.trace);

@@ -16,6 +16,7 @@ import {
   renumber,
   settleWithout,
 } from "./replica-changes.ts";
+import { byRound } from "../round.ts";
 
 function pathsOf(host: Machine, pattern: RegExp): string[] {
   return host.files.paths().filter((path) => pattern.test(path));
@@ -194,8 +195,9 @@ suite("P7: a damaged copy is retired", () => {
   });
 
   test("whenever the power goes while it is retired, the next start ends it", async () => {
+    const stride = byRound({ short: 5, long: 1 });
     let points = 0;
-    for (let operations = 0; ; operations++) {
+    for (let operations = 0; ; operations += stride) {
       const cluster = await clusterAtWork();
       const host = followerOf(cluster);
       await host.stop();
@@ -219,7 +221,7 @@ suite("P7: a damaged copy is retired", () => {
       await cluster.stop();
       if (came) break;
     }
-    assert.ok(points > 8, `${points} points`);
+    assert.ok(points * stride > 8, `${points} points`);
   });
 });
 
@@ -274,7 +276,7 @@ suite("copies come and go", () => {
 
 suite("a copy that comes with a checkpoint of a peer", () => {
   test("starts from it, under its own id, and gets the rest from the log; whenever the power goes meanwhile", async () => {
-    for (let operations = 0; ; operations++) {
+    for (let operations = 0; ; operations += byRound({ short: 9, long: 1 })) {
       const cluster = await clusterAtWork();
       const leader = await cluster.leader(1);
       const host = followerOf(cluster);

@@ -7,6 +7,7 @@ import { canonicalText, jsonEqual } from "../../src/patch/canonical.ts";
 import type { Json } from "../../src/base/json.ts";
 import { isLighter, weightOf } from "../../src/patch/weight.ts";
 import { randomJson } from "./random-json.ts";
+import { byRound } from "../round.ts";
 
 suite("canonical JSON (RFC 8785)", () => {
   test("the example of §3.2.2 and §3.2.4", () => {
@@ -73,7 +74,7 @@ suite("canonical JSON (RFC 8785)", () => {
   });
 
   test("it is JSON, of the same value, whatever the order of members", () => {
-    for (let seed = 1; seed <= 2_000; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const text = canonicalText(value);
       const back = JSON.parse(text) as Json;
@@ -86,7 +87,7 @@ suite("canonical JSON (RFC 8785)", () => {
 
   test("equal are those with one text, and no others", () => {
     let equal = 0;
-    for (let seed = 1; seed <= 4_000; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 400, long: 4_000 }); seed++) {
       const random = new SeededRandom(seed);
       const [a, b] = [randomJson(random, 1), randomJson(random, 1)];
       const same = canonicalText(a) === canonicalText(b);
@@ -107,7 +108,7 @@ suite("canonical JSON (RFC 8785)", () => {
 
 suite("weight", () => {
   test("it is the bytes of the canonical text, and one for each container with something in it", () => {
-    for (let seed = 1; seed <= 3_000; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 300, long: 3_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const bytes = Buffer.byteLength(canonicalText(value));
       assert.equal(weightOf(value), bytes + filled(value), `seed ${seed}`);
@@ -124,7 +125,7 @@ suite("weight", () => {
   });
 
   test("what is lighter is found without looking at all of it", () => {
-    for (let seed = 1; seed <= 2_000; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const weight = weightOf(value);
       assert.ok(isLighter(value, weight), `seed ${seed}`);

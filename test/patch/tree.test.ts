@@ -12,6 +12,7 @@ import { Tree } from "../../src/patch/tree.ts";
 import { Undo } from "../../src/patch/undo.ts";
 import { weightOf } from "../../src/patch/weight.ts";
 import { plainNames, randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
+import { byRound } from "../round.ts";
 
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 
@@ -21,7 +22,7 @@ const tight = { upsert: true, maxWeight: 400 };
 suite("patches on random documents (RFC 6902, P6)", () => {
   test("a patch that fails changes nothing, and says which of its operations cannot be done", () => {
     let failed = 0;
-    forSeeds(1_500, (random) => {
+    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
       const tree = new Tree(randomJson(random));
       const before = canonicalText(tree.value);
       const { weight } = tree;
@@ -44,7 +45,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("undo leads back to the same text and weight, over many patches, in the reverse order", () => {
-    forSeeds(400, (random) => {
+    forSeeds(byRound({ short: 40, long: 400 }), (random) => {
       const tree = new Tree(randomJson(random));
       const done: { undo: Undo; text: string; weight: number }[] = [];
       for (let patches = 0; patches < 12; patches++) {
@@ -61,7 +62,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("what was undone can be done again, any number of times, with the same outcome", () => {
-    forSeeds(400, (random) => {
+    forSeeds(byRound({ short: 40, long: 400 }), (random) => {
       const tree = new Tree(randomJson(random));
       const patches: Patch[] = [];
       const first = run();
@@ -85,7 +86,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
 
   test("the inverse is a strict patch that leads back, and asking for it changes nothing", () => {
     let operations = 0;
-    forSeeds(1_500, (random) => {
+    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
       const tree = new Tree(randomJson(random));
       const before = canonicalText(tree.value);
       const { weight } = tree;
@@ -114,7 +115,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("weight is a function of the value alone", () => {
-    forSeeds(1_500, (random) => {
+    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
       const tree = new Tree(randomJson(random));
       for (let patches = 0; patches < 4; patches++) {
         tree.apply(randomPatch(random, tree.value), undefined, strict);
@@ -125,7 +126,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("the outcome does not depend on the order of members, nor on what was undone before", () => {
-    forSeeds(1_500, (random) => {
+    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
       const value = randomJson(random);
       const worn = new Tree(structuredCloneOf(value));
       for (let patches = 0; patches < 3; patches++) {
@@ -146,7 +147,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("a patch is not changed by being done, nor by what is done to the document later", () => {
-    forSeeds(1_000, (random) => {
+    forSeeds(byRound({ short: 100, long: 1_000 }), (random) => {
       const tree = new Tree(randomJson(random));
       const patch = randomPatch(random, tree.value);
       const text = JSON.stringify(patch);
@@ -172,7 +173,7 @@ suite("patches as another library does them (RFC 6902)", () => {
   test("rfc6902 makes the same documents, and fails at the same missing members and tests", () => {
     let done = 0;
     let failed = 0;
-    forSeeds(2_500, (random) => {
+    forSeeds(byRound({ short: 250, long: 2_500 }), (random) => {
       const value = randomJson(random, 3, shape);
       const patch = randomPatch(random, value, 5, shape);
       const tree = new Tree(structuredCloneOf(value));

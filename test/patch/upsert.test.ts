@@ -12,6 +12,7 @@ import { upsertPatch } from "../../src/patch/upsert.ts";
 import { pluck } from "../checks.ts";
 import { randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
 import { add, copy, remove, replace } from "./trees.ts";
+import { byRound } from "../round.ts";
 
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 const lenient = { ...strict, upsert: true };
@@ -40,7 +41,7 @@ suite("replace that makes what is missing (the exercise)", () => {
 
   test("the strict patch does strictly what the given one does leniently, and nothing is changed by asking", () => {
     let rewritten = 0;
-    for (let seed = 1; seed <= 2_000; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const random = new SeededRandom(seed);
       const value = randomJson(random);
       const patch = missingRandomly(random, randomPatch(random, value));

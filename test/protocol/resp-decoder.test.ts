@@ -7,6 +7,7 @@ import { RespDecoder } from "../../src/protocol/resp-decoder.ts";
 import { encodeRequest } from "../../src/protocol/resp-request-writer.ts";
 import { anyCuts, cutAt, cutEvery, decodeAll } from "./streams.ts";
 import type { Decoded } from "./streams.ts";
+import { byRound } from "../round.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");
 const decode = (text: string) => decodeAll(new RespDecoder(), [latin1(text)]);
@@ -140,7 +141,7 @@ suite("RESP requests", () => {
         assert.deepEqual(decodeAll(new RespDecoder(), cutAt(bytes, cuts)), whole);
         assert.deepEqual(decodeAll(new RespDecoder(), cutEvery(bytes, 1)), whole);
       }),
-      { numRuns: 1_000 },
+      { numRuns: byRound({ short: 100, long: 1_000 }) },
     );
   });
 

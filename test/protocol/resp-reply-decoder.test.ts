@@ -7,6 +7,7 @@ import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
 import { RespError, RespPush } from "../../src/protocol/resp-reply.ts";
 import type { RespReply } from "../../src/protocol/resp-reply.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
+import { byRound } from "../round.ts";
 
 /** Replies, and after them the text of the error if there was one. */
 function decodeAll(chunks: readonly Uint8Array[], decoder = new RespReplyDecoder()) {
@@ -177,7 +178,7 @@ suite("RESP replies", () => {
         assert.deepEqual(decodeAll(cutAt(stream, cuts)), whole);
         assert.deepEqual(decodeAll(cutEvery(stream, 1)), whole);
       }),
-      { numRuns: 1_000 },
+      { numRuns: byRound({ short: 100, long: 1_000 }) },
     );
   });
 

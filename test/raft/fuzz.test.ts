@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CoreFuzz } from "./fuzz.ts";
+import { byRound } from "../round.ts";
 
 test("thesis figure 3.2: the invariants hold under lost, doubled and reordered messages, slow disks, crashes and changes of members", () => {
   const first = Number(process.env["RAFT_FUZZ_SEED"] ?? 1);
-  const seeds = Number(process.env["RAFT_FUZZ_SEEDS"] ?? 300);
+  const seeds = Number(process.env["RAFT_FUZZ_SEEDS"] ?? byRound({ short: 20, long: 300 }));
   const total = { committed: 0, elections: 0, changes: 0, reads: 0, snapshots: 0 };
   for (let seed = first; seed < first + seeds; seed++) {
     try {

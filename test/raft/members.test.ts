@@ -14,6 +14,7 @@ import type { Configuration, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { runFile } from "../raft-scenarios/configuration-tables.ts";
 import { changesOf } from "../raft-scenarios/changes.ts";
 import { publishedFiles } from "../raft-scenarios/published-files.ts";
+import { byRound } from "../round.ts";
 
 const empty: Configuration = {
   voters: [],
@@ -141,7 +142,7 @@ suite("members under random changes (thesis chapter 4)", () => {
           checkInvariants(members);
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 
@@ -168,7 +169,7 @@ suite("members under random changes (thesis chapter 4)", () => {
           assert.equal(left.progress.get(id), held.get(id));
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 

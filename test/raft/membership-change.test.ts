@@ -9,6 +9,7 @@ import {
   leaveJoint,
   type ConfigurationChange,
 } from "../../src/raft/membership-change.ts";
+import { byRound } from "../round.ts";
 
 const plain = { noNullPrototype: true };
 const change: fc.Arbitrary<ConfigurationChange> = fc.record(
@@ -94,7 +95,7 @@ suite("changes of the configuration in the log (thesis chapter 4)", () => {
           assert.equal((error as { code?: unknown }).code, "DATADAMAGED", String(error));
         }
       }),
-      { numRuns: 1_000 },
+      { numRuns: byRound({ short: 200, long: 1_000 }) },
     );
   });
 });

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { TrubaError } from "../../src/base/errors.ts";
 import { decodeMessage, encodeMessage, messageBytes } from "../../src/raft/message-codec.ts";
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
+import { byRound } from "../round.ts";
 
 /** Objects as the code makes them, to be compared with. */
 function plain<T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
@@ -67,7 +68,7 @@ suite("messages between copies as bytes", () => {
         assert.equal(bytes.length, messageBytes(one));
         assert.deepEqual(decodeMessage(bytes), one);
       }),
-      { numRuns: 500 },
+      { numRuns: byRound({ short: 100, long: 500 }) },
     );
   });
 
@@ -92,7 +93,7 @@ suite("messages between copies as bytes", () => {
         changed[place % bytes.length] = value;
         isSoundOrRefused(changed);
       }),
-      { numRuns: 2_000 },
+      { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 
@@ -106,7 +107,7 @@ suite("messages between copies as bytes", () => {
           isSoundOrRefused(garbage);
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 

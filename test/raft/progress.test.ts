@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { Inflights } from "../../src/raft/inflights.ts";
 import { Progress } from "../../src/raft/progress.ts";
+import { byRound } from "../round.ts";
 
 function newProgress(next = 1, messages = 3, bytes = Infinity): Progress {
   return new Progress({ next, maxInflightMessages: messages, maxInflightBytes: bytes });
@@ -275,7 +276,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
           else if (kind === "send" && progress.inflights.full) assert.ok(progress.isPaused);
         }
       }),
-      { numRuns: 1_000 },
+      { numRuns: byRound({ short: 200, long: 1_000 }) },
     );
   });
 });

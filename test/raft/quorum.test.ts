@@ -6,6 +6,7 @@ import { committedIndex, voteResult } from "../../src/raft/quorum.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { publishedFiles } from "../raft-scenarios/published-files.ts";
 import { runFile } from "../raft-scenarios/quorum-tables.ts";
+import { byRound } from "../round.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 9 });
 const matches = fc.array(fc.option(fc.integer({ min: 0, max: 6 }), { nil: undefined }), {
@@ -43,7 +44,7 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
         }
         assert.equal(committed, expected);
       }),
-      { numRuns: 3_000 },
+      { numRuns: byRound({ short: 300, long: 3_000 }) },
     );
   });
 
@@ -61,7 +62,7 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
         const expected = wonIf(false) ? "won" : wonIf(true) ? "pending" : "lost";
         assert.equal(result, expected);
       }),
-      { numRuns: 3_000 },
+      { numRuns: byRound({ short: 300, long: 3_000 }) },
     );
   });
 

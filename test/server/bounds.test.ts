@@ -7,6 +7,7 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 import { notThroughGateway } from "../tested-node.ts";
+import { byRound } from "../round.ts";
 
 const key = keyOf(1);
 
@@ -120,7 +121,7 @@ suite("bad input", () => {
       "GET /",
       "*1\r\n$99999999999\r\n",
     ];
-    for (let seed = 1; seed <= 400; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 40, long: 400 }); seed++) {
       const random = new SeededRandom(seed);
       const wire = server.connect();
       let text = "";
@@ -195,23 +196,24 @@ suite("slow and greedy clients (P8)", () => {
     for (const mode of ["resp", "line"] as const) {
       const wire = server.connect();
       const value = "v".repeat(limits.valueMaxBytes - 100);
+      const readsCount = byRound({ short: 30, long: 300 });
       const [set, get] =
         mode === "resp"
           ? [request("SET", key, value), request("GET", key)]
           : [`SET ${key} ${value}\n`, `GET ${key}\n`];
       wire.stalled = true;
-      await wire.deliver(set + get.repeat(300));
+      await wire.deliver(set + get.repeat(readsCount));
       assert.equal(wire.state, "open", mode);
       assert.ok(wire.bufferedBytes < 3 * limits.connectionOutputPauseBytes, mode);
       let received = wire.take().length;
-      for (let round = 0; round < 300 && wire.bufferedBytes > 0; round++) {
+      for (let round = 0; round < readsCount && wire.bufferedBytes > 0; round++) {
         wire.takeStalled();
         wire.stalled = true;
         await server.clock.settle();
         assert.ok(wire.bufferedBytes < 3 * limits.connectionOutputPauseBytes, mode);
         received += wire.take().length;
       }
-      assert.ok(received > 300 * value.length, mode);
+      assert.ok(received > readsCount * value.length, mode);
       wire.hangUp();
     }
   });

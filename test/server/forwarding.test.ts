@@ -11,6 +11,7 @@ import { HttpPort } from "../../src/server/http/http-port.ts";
 import { type Machine, Machines } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients, oneLine } from "./member-clients.ts";
 import { TestServer, keyOf, request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 const spread = { placement: "spread", partitions: 4, walSegmentBytes: 16_777_216 } as const;
 const soon = { cluster: { rebalanceAfterMs: 1_000 } };
@@ -113,7 +114,7 @@ suite("one connection over local and forwarded partitions", () => {
       () => ["DBSIZE", `:${values.size}`],
     ];
     for (const mode of ["READWRITE", "READONLY"]) {
-      const played = Array.from({ length: 500 }, (_, i) =>
+      const played = Array.from({ length: byRound({ short: 100, long: 500 }) }, (_, i) =>
         must(steps[randomBelow(random, steps.length)])(anyKey(), anyKey(), `v${i}`),
       );
       const said = await client.ask([mode, ...played.map(([sent]) => sent)].join("; "), 3_000);

@@ -6,6 +6,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { limits } from "../../src/base/limits.ts";
 import { notThroughGateway } from "../tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 function bulk(found: string | undefined): string {
   return found === undefined ? "$-1\r\n" : `$${found.length}\r\n${found}\r\n`;
@@ -72,7 +73,7 @@ async function sendCut(server: TestServer, wire: Wire, text: string, random: See
 
 suite("pipelines", () => {
   test("a connection sees its requests done in their order, on any number of partitions", async () => {
-    for (let seed = 1; seed <= 60; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 4, long: 60 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 8), seed });
       const wire = server.connect();
@@ -87,7 +88,7 @@ suite("pipelines", () => {
   });
 
   test("of lines, too", async () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 2, long: 20 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 4, seed });
       const wire = server.connect();

@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { limits } from "../../src/base/limits.ts";
 import { TestServer, keyOf, request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
@@ -32,7 +33,7 @@ suite("keys of records", () => {
         assert.ok(scanned.startsWith(`*2\r\n$1\r\n0\r\n*${keys.length}\r\n`));
         assert.equal(await again.call("DEL", ...keys), `:${keys.length}\r\n`);
       }),
-      { numRuns: 25, seed: 15 },
+      { numRuns: byRound({ short: 3, long: 25 }), seed: 15 },
     );
   });
 

@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 async function page(wire: Wire, ...words: readonly string[]) {
   const answer = await wire.call("SCAN", ...words);
@@ -14,7 +15,7 @@ async function page(wire: Wire, ...words: readonly string[]) {
 
 suite("SCAN", () => {
   test("returns every record that is there all the time exactly once, while others come, go and grow", async () => {
-    for (let seed = 1; seed <= 15; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 2, long: 15 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 5), seed });
       const wire = server.connect();

@@ -7,6 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { notThroughGateway } from "../tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];
 const mebibyte = "x".repeat(1_048_576);
@@ -149,7 +150,8 @@ suite("takes in a pipeline", () => {
   ]) {
     const staleHint = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
     test(title, waits ? staleHint : {}, async () => {
-      for (let seed = 1; seed <= 10; seed++) await comparePipeline(seed, { tag, waits });
+      for (let seed = 1; seed <= byRound({ short: 1, long: 10 }); seed++)
+        await comparePipeline(seed, { tag, waits });
     });
   }
 

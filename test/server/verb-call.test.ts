@@ -8,6 +8,7 @@ import { type TableVerb, tableVerbs, verbs } from "../../src/protocol/verbs.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { type ParsedRequest, VerbParser } from "../../src/server/verb-call.ts";
 import { request } from "./test-server.ts";
+import { byRound } from "../round.ts";
 
 function parse(verb: TableVerb, ...words: readonly string[]): ParsedRequest {
   const decoder = new RespDecoder();
@@ -155,7 +156,7 @@ suite("a call as a request", () => {
             if (option === undefined) assert.ok(name in parsed, `${verb} lacks ${name}`);
         },
       ),
-      { numRuns: 3_000 },
+      { numRuns: byRound({ short: 300, long: 3_000 }) },
     );
   });
 });

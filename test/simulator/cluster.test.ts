@@ -12,6 +12,7 @@ import { Trace } from "../../simulator/cluster/trace.ts";
 import { UnreliableSender } from "../../simulator/cluster/network/unreliable-sender.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { messageOf } from "../raft/cores.ts";
+import { faultsFor } from "./run-length.ts";
 
 /** A sender from host 0 to host 1, and the indexes of the messages that it has passed on. */
 function newSender(weather: Partial<Weather> = {}) {
@@ -185,15 +186,16 @@ suite("the clock of a host", () => {
 suite("the runs of a cluster", () => {
   test("one seed gives the same trace twice, byte for byte, and the same hash without text", async () => {
     for (const seed of process.env["TRUBA_TEST_WHOLE"] === "1" ? [11, 12, 13] : [11]) {
+      const adjust = faultsFor(2_000);
       const texts: string[] = [];
       const hashes: string[] = [];
       for (let run = 0; run < 2; run++) {
         const lines: string[] = [];
-        const report = await runSeed(seed, { onLine: ({ text }) => lines.push(text) });
+        const report = await runSeed(seed, { adjust, onLine: ({ text }) => lines.push(text) });
         texts.push(lines.join("\n"));
         hashes.push(report.hash);
       }
-      hashes.push((await runSeed(seed)).hash);
+      hashes.push((await runSeed(seed, { adjust })).hash);
       assert.ok((texts[0] ?? "").length > 1_000, `seed ${seed} has a trace`);
       assert.ok(texts[0] === texts[1], `the text of seed ${seed} is another the second time`);
       assert.equal(new Set(hashes).size, 1, `seed ${seed}: ${hashes.join(", ")}`);

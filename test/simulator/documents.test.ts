@@ -1,25 +1,34 @@
 /** Documents in the simulated cluster (P1, P6). A seed repeats its run exactly. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { runSeed } from "../../simulator/cluster/run.ts";
+import { type SeedReport, runSeed } from "../../simulator/cluster/run.ts";
 import { drawDocuments } from "../../simulator/cluster/workloads/document-shape.ts";
+import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { faultsFor } from "./run-length.ts";
+import { byRound } from "../round.ts";
 
-const seeds = [1, 2, 4];
+const seeds = byRound({ short: [2], long: [1, 2, 4] });
+const options = { documents: true, adjust: faultsFor(3_000) };
 
 suite("documents of a simulated cluster", () => {
+  const reports = new Map<number, SeedReport>();
+  async function firstRunOf(seed: number): Promise<SeedReport> {
+    const report = reports.get(seed) ?? (await runSeed(seed, options));
+    reports.set(seed, report);
+    return report;
+  }
+
   for (const seed of seeds)
     test(`seed ${seed}: all nodes come to one order, one document and one verdict for each`, async () => {
-      const { violation, patches } = await runSeed(seed, { documents: true });
+      const { violation, patches } = await firstRunOf(seed);
       assert.equal(violation?.text, undefined);
       assert.ok(patches > 0);
     });
 
   test("the same seed is the same run", async () => {
-    const [one, other] = [
-      await runSeed(1, { documents: true }),
-      await runSeed(1, { documents: true }),
-    ];
+    const seed = must(seeds[0]);
+    const [one, other] = [await firstRunOf(seed), await runSeed(seed, options)];
     assert.equal(one.hash, other.hash);
     assert.equal(one.events, other.events);
   });

@@ -2,12 +2,17 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";
+import { faultsFor } from "./run-length.ts";
+import { byRound } from "../round.ts";
 
 suite("simulated nodes that deliver to a handler", () => {
   test("P4: every job is finished, each step is recorded once, and none comes early", async () => {
     let jobs = 0;
-    for (let seed = 1; seed <= 6; seed++) {
-      const { violation, writes } = await runSeed(seed, { handlers: true });
+    for (let seed = 1; seed <= byRound({ short: 1, long: 6 }); seed++) {
+      const { violation, writes } = await runSeed(seed, {
+        handlers: true,
+        adjust: faultsFor(5_000),
+      });
       assert.equal(violation?.text, undefined, `npm run simulate -- --handlers --seed ${seed}`);
       jobs += writes;
     }
@@ -15,8 +20,11 @@ suite("simulated nodes that deliver to a handler", () => {
   });
 
   test("among outages and restarts only poison work dies, and good work goes on", async () => {
-    for (let seed = 1; seed <= 3; seed++) {
-      const { violation, writes } = await runSeed(seed, { attempts: true });
+    for (let seed = 1; seed <= byRound({ short: 1, long: 3 }); seed++) {
+      const { violation, writes } = await runSeed(seed, {
+        attempts: true,
+        adjust: faultsFor(10_000),
+      });
       assert.equal(violation?.text, undefined, `npm run simulate -- --attempts --seed ${seed}`);
       assert.ok(writes > 100, `${writes} jobs`);
     }

@@ -9,6 +9,7 @@ import { drawStoreSwarm } from "../../simulator/store/store-swarm.ts";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { restarted } from "../../src/partition/own-operations.ts";
+import { byRound } from "../round.ts";
 
 /** Two nodes that serve one partition, without faults and without notifications. */
 async function calm() {
@@ -39,7 +40,8 @@ async function calm() {
 suite("nodes on a simulated database", () => {
   test("seeds hold under faults, and play the same way twice", async () => {
     const reports = [];
-    for (const seed of [1, 1, 2, 3, 4, 5, 6, 7]) reports.push(await runStoreSeed(seed));
+    for (const seed of byRound({ short: [1, 1, 2], long: [1, 1, 2, 3, 4, 5, 6, 7] }))
+      reports.push(await runStoreSeed(seed));
     assert.deepEqual(
       reports.filter(({ violation }) => violation !== undefined),
       [],

@@ -15,6 +15,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openNode } from "../node-builder.ts";
 import { labelled } from "../labelled.ts";
+import { byRound } from "../round.ts";
 
 const partitions = 2;
 const kinds = [
@@ -157,24 +158,27 @@ suite("the load of the cluster simulator, on a node that is right", () => {
   test("runs of all shapes, with crashes, end without anything found (P1, P2, P3)", async () => {
     let calls = 0;
     let unknown = 0;
-    for (let seed = 1; seed <= 16; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 4, long: 16 }); seed++) {
       const report = await labelled(`seed ${seed}`, play({ seed, crashes: 2 }));
       assert.equal(report.undecided, 0, `seed ${seed}`);
       calls += report.calls;
       unknown += report.unknown;
     }
-    assert.ok(calls > 2_000, `${calls} calls`);
-    assert.ok(unknown > 5, `${unknown} of them with an unknown outcome`);
+    assert.ok(calls > byRound({ short: 500, long: 2_000 }), `${calls} calls`);
+    assert.ok(
+      unknown > byRound({ short: 1, long: 5 }),
+      `${unknown} of them with an unknown outcome`,
+    );
   });
 
   test("queues and sessions only, in all shapes, with crashes (P1, P3, P4)", async () => {
     let answered = 0;
-    for (let seed = 101; seed <= 108; seed++) {
+    for (let seed = 101; seed <= byRound({ short: 102, long: 108 }); seed++) {
       const options = { shape: { states: 1 } };
       const report = await labelled(`seed ${seed}`, play({ seed, crashes: 3, options }));
       answered += report.answered;
     }
-    assert.ok(answered > 1_000, `${answered} answers`);
+    assert.ok(answered > byRound({ short: 250, long: 1_000 }), `${answered} answers`);
   });
 
   test("two runs of one seed are the same, line for line", async () => {
@@ -267,7 +271,7 @@ suite("the load of the cluster simulator, on what is broken", () => {
   });
 
   test("found: a disk that loses what was synced (P1)", async () => {
-    for (const seed of [2, 3, 4]) {
+    for (const seed of byRound({ short: [2], long: [2, 3, 4] })) {
       await assert.rejects(
         play({ seed, losesMs: 300, options: { shape: { ...busy, loss: 0 }, records: fewKeys } }),
         /P1: lost update|P2: |P3: double effect|P3: two answers/,

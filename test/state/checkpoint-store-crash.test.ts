@@ -24,6 +24,7 @@ import {
 } from "./run-rows.ts";
 import type { Rows, World } from "./run-rows.ts";
 import { labelled } from "../labelled.ts";
+import { byRound } from "../round.ts";
 
 const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });
@@ -124,9 +125,10 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
         const { disk } = cut;
         const sectors = disk.unsyncedSectors().length;
         const choosers: (CrashChooser | SeededRandom)[] = [loseAll, keepAll];
-        const step = Math.max(1, Math.ceil(sectors / 8));
+        const step = Math.max(1, Math.ceil(sectors / byRound({ short: 1, long: 8 })));
         for (let torn = 0; torn <= sectors; torn += step) choosers.push(keepFirst(torn, 100));
-        for (let seed = 0; seed < 12; seed++) choosers.push(new SeededRandom(n * 100 + seed));
+        for (let seed = 0; seed < byRound({ short: 1, long: 12 }); seed++)
+          choosers.push(new SeededRandom(n * 100 + seed));
         for (const [i, chooser] of choosers.entries()) {
           const crashed = crashedClone({ clock: cut.clock, disk }, chooser);
           const allowed = acknowledged ? [after] : [before, after];
@@ -153,7 +155,7 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
       const opened = await openStore(cut);
       const found = `${JSON.stringify(opened.store.state)} ${textOf(await loadRows(cut, opened.store))}`;
       await opened.store.close();
-      for (let seed = 0; seed < 8; seed++) {
+      for (let seed = 0; seed < byRound({ short: 2, long: 8 }); seed++) {
         const crashed = crashedClone(cut, new SeededRandom(seed));
         // What a process has found when it started stays: it has trimmed its log by it.
         await recovers(crashed, [found], `killed at ${n}, power lost with seed ${seed}`);
@@ -256,7 +258,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
 
 /** The power goes right after the error, in several ways. */
 async function crashesWell(world: World, n: number, what: string, allowed: readonly string[]) {
-  for (let seed = 0; seed < 6; seed++) {
+  for (let seed = 0; seed < byRound({ short: 1, long: 6 }); seed++) {
     const crashed = crashedClone(world, new SeededRandom(n * 10 + seed));
     const found = await restartedOn(crashed);
     // A merge and a delta together have four outcomes; the delta alone decides what is found.
@@ -266,7 +268,8 @@ async function crashesWell(world: World, n: number, what: string, allowed: reado
 
 suite("P1, P7: random lives of a store", () => {
   test("what was acknowledged last, or a later attempt, is there after any crash", async () => {
-    for (let seed = 1; seed <= 12; seed++) await labelled(`seed ${seed}`, randomLife(seed));
+    for (let seed = 1; seed <= byRound({ short: 1, long: 12 }); seed++)
+      await labelled(`seed ${seed}`, randomLife(seed));
   });
 });
 

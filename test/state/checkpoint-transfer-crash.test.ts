@@ -16,6 +16,7 @@ import {
 } from "./run-rows.ts";
 import type { Rows, World } from "./run-rows.ts";
 import { adoptedText, copyWith, first, found, second, sentOf, take } from "./transfer-world.ts";
+import { byRound } from "../round.ts";
 
 suite(
   "P1, P7: a crash or an error during a transfer leaves the old checkpoint or the new one",
@@ -47,7 +48,8 @@ suite(
           const choosers: (CrashChooser | SeededRandom)[] = [loseAll, keepAll];
           for (let torn = 0; torn <= sectors; torn += Math.max(1, sectors >> 3))
             choosers.push(keepFirst(torn, 100));
-          for (let seed = 0; seed < 12; seed++) choosers.push(new SeededRandom(n * 100 + seed));
+          for (let seed = 0; seed < byRound({ short: 2, long: 12 }); seed++)
+            choosers.push(new SeededRandom(n * 100 + seed));
           for (const [i, chooser] of choosers.entries()) {
             const crashed = crashedClone(cut, chooser);
             await recovers(crashed, done ? [taken] : [old, taken], `operation ${n}, way ${i}`);

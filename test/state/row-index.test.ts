@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { RowIndex } from "../../src/state/row-index.ts";
 import { type Draws, forSeeds } from "./draws.ts";
+import { byRound } from "../round.ts";
 
 /** The slot of the row with this hash and address; -1 if there is none. */
 function slotOf(index: RowIndex, hash: number, address: number): number {
@@ -149,7 +150,7 @@ suite("row index", () => {
   });
 
   test("random histories equal a map, for hashes that crowd as for hashes that do not", () => {
-    forSeeds(1, 150, (draws) => {
+    forSeeds(1, byRound({ short: 15, long: 150 }), (draws) => {
       const pair = new Pair(draws.pick([4, 5, 12]));
       const crowd = draws.seed % crowds.length;
       const most = draws.pick([10, 60, 300]);
@@ -168,7 +169,7 @@ suite("row index", () => {
   });
 
   test("a scan meets what is there all the time exactly once, whatever comes, goes and resizes between its calls", () => {
-    forSeeds(1_000, 400, (draws) => {
+    forSeeds(1_000, byRound({ short: 40, long: 400 }), (draws) => {
       const pair = new Pair(draws.pick([4, 5, 12]));
       const crowd = draws.seed % crowds.length;
       for (let i = draws.below(200); i >= 0; i--) pair.insert(drawHash(draws, crowd));

@@ -13,6 +13,7 @@ import {
   newStore,
 } from "./run-rows.ts";
 import type { Rows } from "./run-rows.ts";
+import { byRound } from "../round.ts";
 
 const KB = 1_000;
 const MB = 1_000 * KB;
@@ -175,27 +176,33 @@ suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
   const constant = 1.5 * limits.mergeMinBytes + 64 * KB;
 
   test("one immortal row beside endless overwrites", async () => {
-    const { over, final, runBytes } = await mostOnDisk(300, (round) => {
-      const changes = new Map<string, string>();
-      if (round === 0) changes.set("1/immortal", body(0, 1_000));
-      for (let i = 0; i < 10; i++) changes.set(`1/${i}`, body(round, 10 * KB));
-      return changes;
-    });
+    const { over, final, runBytes } = await mostOnDisk(
+      byRound({ short: 60, long: 300 }),
+      (round) => {
+        const changes = new Map<string, string>();
+        if (round === 0) changes.set("1/immortal", body(0, 1_000));
+        for (let i = 0; i < 10; i++) changes.set(`1/${i}`, body(round, 10 * KB));
+        return changes;
+      },
+    );
     assert.equal(final.get("1/immortal"), body(0, 1_000));
     assert.ok(over <= constant, `${over} bytes over three times the live bytes`);
     assert.ok(runBytes < 1.4 * MB, `${runBytes} bytes for 100 KB that live`);
   });
 
   test("overwrites all over a state of 3 MB, and few bytes written for each given", async () => {
-    const { over, written, given } = await mostOnDisk(200, (round) => {
-      const changes = new Map<string, string>();
-      if (round === 0) {
-        for (let i = 0; i < 300; i++) changes.set(`1/${i}`, body(0, 10 * KB));
-      }
-      for (let i = 0; i < 10; i++)
-        changes.set(`1/${(round * 7 + i * 31) % 300}`, body(round, 10 * KB));
-      return changes;
-    });
+    const { over, written, given } = await mostOnDisk(
+      byRound({ short: 100, long: 200 }),
+      (round) => {
+        const changes = new Map<string, string>();
+        if (round === 0) {
+          for (let i = 0; i < 300; i++) changes.set(`1/${i}`, body(0, 10 * KB));
+        }
+        for (let i = 0; i < 10; i++)
+          changes.set(`1/${(round * 7 + i * 31) % 300}`, body(round, 10 * KB));
+        return changes;
+      },
+    );
     assert.ok(over <= constant, `${over} bytes over three times the live bytes`);
     assert.ok(written < 5 * given, `${written} bytes written for ${given}`);
   });

@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { AssertionError, must } from "../../src/base/assert.ts";
 import { Slab } from "../../src/state/slab.ts";
 import { type Draws, forSeeds } from "./draws.ts";
+import { byRound } from "../round.ts";
 
 const chunkBytes = 65_536;
 
@@ -57,7 +58,11 @@ suite("slab", () => {
   });
 
   test("rounding loses at most 16 bytes below 257 bytes and 6.25 % above", () => {
-    for (let bytes = 1; bytes <= 8_192; bytes++) {
+    for (
+      let bytes = 1;
+      bytes <= 8_192;
+      bytes += bytes < 300 ? 1 : byRound({ short: 37, long: 1 })
+    ) {
       const slab = new Slab();
       const first = slab.allocate(bytes);
       const taken = slab.offset(slab.allocate(bytes)) - slab.offset(first);
@@ -138,7 +143,7 @@ suite("slab", () => {
   });
 
   test("random histories: no block touches another, and nothing leaks", () => {
-    forSeeds(1, 30, (draws) => {
+    forSeeds(1, byRound({ short: 3, long: 30 }), (draws) => {
       const slab = new Slab();
       // Every other history has one size class, whose many chunks come and go in any order.
       const oneClass = draws.seed % 2 === 0;

@@ -7,6 +7,7 @@ import { CheckedSlab } from "./checked-slab.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { type World, newWorld, openStore } from "./run-rows.ts";
+import { byRound } from "../round.ts";
 
 function put(table: Table, name: string, text: string): void {
   const key = Buffer.from(name);
@@ -103,7 +104,7 @@ async function randomLife(draws: Draws): Promise<void> {
 
 suite("state", () => {
   test("what a checkpoint wrote loads to the rows and digest of the moment of the freeze, whatever changed meanwhile", async () => {
-    await forSeedsAsync(1, 3, randomLife);
+    await forSeedsAsync(1, byRound({ short: 1, long: 3 }), randomLife);
   });
 
   test("live bytes are keys, bodies and ten bytes for each row of all tables", () => {

@@ -6,6 +6,7 @@ import { orderHash } from "../../src/state/run-format.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
+import { byRound } from "../round.ts";
 
 /** Every world has this seed, so that {@link collidingKeys} collide in its indexes too. */
 const indexSeed = 12_345;
@@ -200,10 +201,14 @@ suite("tables, random histories", () => {
   });
 
   test("rows, digest, hooks, changes and memory equal the model, through groups, checkpoints, failures and restarts", async () => {
-    await forSeedsAsync(1, 500, async (draws) => new History(draws).run(60));
+    await forSeedsAsync(1, byRound({ short: 20, long: 500 }), async (draws) =>
+      new History(draws).run(60),
+    );
   });
 
   test("the same over long lives", async () => {
-    await forSeedsAsync(100_000, 3, async (draws) => new History(draws).run(2_000));
+    await forSeedsAsync(100_000, byRound({ short: 1, long: 3 }), async (draws) =>
+      new History(draws).run(byRound({ short: 500, long: 2_000 })),
+    );
   });
 });

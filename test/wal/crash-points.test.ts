@@ -10,6 +10,10 @@ import type { WalDisk } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
 import { labelled } from "../labelled.ts";
+import { byRound } from "../round.ts";
+
+/** Operations of the disk from one cut to the next. */
+const stride = byRound({ short: 11, long: 1 });
 
 function entry(group: number, index: number, term: number, bytes: number): Operation {
   return { kind: "entry", group, index, term, body: bodyOf(group, index, term, bytes) };
@@ -120,7 +124,7 @@ suite("P1, P7: power loss at every operation", () => {
   for (const directWrites of [true, false])
     test(`what was confirmed is there, whole batches only, and the log goes on: ${directWrites ? "direct" : "buffered"} writes`, async () => {
       let cuts = 0;
-      for (let operations = 0; ; operations++) {
+      for (let operations = 0; ; operations += stride) {
         const { disk, allowed, finished } = await play(
           operations,
           undefined,
@@ -136,16 +140,16 @@ suite("P1, P7: power loss at every operation", () => {
           else await run.close();
         }
       }
-      assert.ok(cuts > 100, `the story has only ${cuts} operations`);
+      assert.ok(cuts * stride > 100, `the story has only ${cuts * stride} operations`);
     });
 
   test("the same on a disk that fills up within writes again and again, and has room later", async () => {
-    for (let first = 0; first < 3; first++) {
+    for (let first = 0; first < byRound({ short: 1, long: 3 }); first++) {
       const plant = ({ files }: WalDisk): void => {
         for (let i = 1; i < 20; i++)
           files.fail({ on: "write", code: "ENOSPC", path: /\.wal$|-[0-9]+$/, skip: first + 3 * i });
       };
-      for (let operations = 10 + first; ; operations += 7) {
+      for (let operations = 10 + first; ; operations += byRound({ short: 21, long: 7 })) {
         const { disk, allowed, finished } = await play(operations, plant);
         if (finished) break;
         for (const [name, chooser] of choosers) {
@@ -162,7 +166,7 @@ suite("P1, P7: power loss at every operation", () => {
   test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
     const { disk, allowed } = await play(60);
     for (const [name, chooser] of choosers) {
-      for (let operations = 0; operations < 30; operations++) {
+      for (let operations = 0; operations < 30; operations += byRound({ short: 4, long: 1 })) {
         const copy = crashed(disk, chooser);
         copy.files.failAfter(operations);
         const first = new WalRun(copy);

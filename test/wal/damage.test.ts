@@ -8,6 +8,10 @@ import { readLog } from "../../src/wal/recovery.ts";
 import { batchesOf, pathOfSegment, zero } from "./damage.ts";
 import { copyOf, directory, nodeId, openRun, segmentBytes } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
+import { byRound } from "../round.ts";
+
+/** Bits of a log from one flip to the next. */
+const stride = byRound({ short: 13, long: 1 });
 
 /** All groups of a log at rest, with their entries, as text; or the code of the refusal. */
 function outcome(disk: WalDisk): string {
@@ -52,7 +56,7 @@ async function smallLog(): Promise<WalDisk> {
 }
 
 suite("P7: damage at rest", () => {
-  test("every bit of a small sealed log: refused, or not used", async () => {
+  test(`${byRound({ short: "sampled bits", long: "every bit" })} of a small sealed log: refused, or not used`, async () => {
     const disk = await smallLog();
     const whole = outcome(disk);
     const batches = batchesOf(disk);
@@ -62,6 +66,7 @@ suite("P7: damage at rest", () => {
     let refused = 0;
     for (let offset = 0; offset < used + 64; offset++) {
       for (let bit = 0; bit < 8; bit++) {
+        if ((offset * 8 + bit) % stride !== 0) continue;
         disk.files.flipBit(pathOfSegment(1), offset, bit);
         const found = outcome(disk);
         if (found === "DATADAMAGED") refused += 1;
@@ -72,7 +77,7 @@ suite("P7: damage at rest", () => {
         disk.files.flipBit(pathOfSegment(1), offset, bit);
       }
     }
-    assert.ok(refused > 7_000, `only ${refused} flips were refused`);
+    assert.ok(refused > 7_000 / stride, `only ${refused} flips were refused`);
     // Padding behind bodies, the seal itself, and what stands behind it: all else is guarded.
     const padding = batches.flatMap(({ records }) =>
       records.flatMap(({ offset, bodyBytes }) => {
@@ -97,7 +102,7 @@ suite("P7: damage at rest", () => {
     const { disk } = run;
     const whole = outcome(disk);
     for (const segment of [1, 2, 3]) {
-      for (let offset = segment; offset < segmentBytes; offset += 5) {
+      for (let offset = segment; offset < segmentBytes; offset += 5 * stride) {
         disk.files.flipBit(pathOfSegment(segment), offset, offset % 8);
         const found = outcome(disk);
         if (found !== "DATADAMAGED") assert.equal(found, whole, `segment ${segment}, ${offset}`);

@@ -13,9 +13,11 @@ import { copyOf, directory, nodeId, openRun, segmentBytes, WalRun } from "./wal-
 import type { WalDisk } from "./wal-disk.ts";
 import { groupLines } from "./wal-model.ts";
 import { labelled } from "../labelled.ts";
+import { byRound } from "../round.ts";
 
 const retire = { onDamage: "retire" } as const;
-const seeds = Number(process.env["SEEDS"] ?? 100);
+const defaultSeeds = byRound({ short: 10, long: 100 });
+const seeds = Number(process.env["SEEDS"] ?? defaultSeeds);
 const firstSeed = Number(process.env["SEED"] ?? 1);
 
 /** One small segment with a record of each kind; sealed. */
@@ -123,7 +125,7 @@ function readAtRest(disk: WalDisk): { healthy: Map<number, string>; damaged: num
 }
 
 suite("P7: damage that retires", () => {
-  test("every bit of a small sealed log: the group concerned is damaged, or nobody, or the log refused", async () => {
+  test(`${byRound({ short: "sampled bits", long: "every bit" })} of a small sealed log: the group concerned is damaged, or nobody, or the log refused`, async () => {
     const disk = await smallLog();
     const first = await openRun(copyOf(disk));
     const whole = groupLines(first.wal);
@@ -143,9 +145,10 @@ suite("P7: damage that retires", () => {
               (record.kind === kinds.reset && offset >= record.offset + 56)),
         )?.group;
     const counts = { none: 0, one: 0, refused: 0 };
-    for (let offset = 0; offset < seal.offset + seal.bytes; offset++) {
+    const stride = byRound({ short: 11, long: 1 });
+    for (let offset = 0; offset < seal.offset + seal.bytes; offset += stride) {
       for (let bit = 0; bit < 8; bit++) {
-        // The short round flips two bits of each byte.
+        // Two bits of each byte that is tried; `TRUBA_TEST_WHOLE=1` flips all eight.
         if (bit % 4 !== offset % 4 && process.env["TRUBA_TEST_WHOLE"] !== "1") continue;
         const damaged = copyOf(disk);
         damaged.files.flipBit(pathOfSegment(1), offset, bit);
@@ -161,7 +164,10 @@ suite("P7: damage that retires", () => {
         counts[owner === undefined ? "none" : "one"] += 1;
       }
     }
-    assert.ok(counts.none > 500 && counts.one > 200 && counts.refused > 50, JSON.stringify(counts));
+    assert.ok(
+      counts.none > 500 / stride && counts.one > 200 / stride && counts.refused > 50 / stride,
+      JSON.stringify(counts),
+    );
   });
 
   test(`${seeds} seeds from ${firstSeed} on: several damages, starts that are cut off, new copies, restarts`, async () => {
@@ -172,7 +178,7 @@ suite("P7: damage that retires", () => {
       if (found === undefined) refused += 1;
       else if (found.length > 0) some += 1;
     }
-    if (seeds < 100) return;
+    if (seeds < defaultSeeds) return;
     assert.ok(some > seeds / 3, `${some} logs had damaged groups`);
     assert.ok(refused < seeds / 2, `${refused} logs were refused`);
   });

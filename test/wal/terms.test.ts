@@ -8,6 +8,7 @@ import type { WalRun } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
 import { labelled } from "../labelled.ts";
+import { byRound } from "../round.ts";
 
 /** Another group fills the log until it goes on in a new segment. */
 async function rotate(run: WalRun): Promise<void> {
@@ -90,8 +91,9 @@ suite("P1: terms of the log", () => {
     assert.deepEqual(run.wal.group(1).terms.runs, [{ first: 0, term: 0 }]);
   });
 
-  test("60 seeds: replaced, trimmed, rotated and restarted at random", async () => {
-    for (let seed = 1; seed <= 60; seed++) {
+  const seeds = byRound({ short: 6, long: 60 });
+  test(`${seeds} seeds: replaced, trimmed, rotated and restarted at random`, async () => {
+    for (let seed = 1; seed <= seeds; seed++) {
       await labelled(`seed ${seed}`, runSeed(seed));
     }
   });

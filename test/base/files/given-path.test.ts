@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { meantPath, readPath } from "../../../src/base/files/given-path.ts";
 import type { PathSurroundings } from "../../../src/base/files/given-path.ts";
+import { byRound } from "../../round.ts";
 
 function machine(changes: Partial<PathSurroundings> = {}): PathSurroundings {
   return { platform: "linux", home: () => "/home/ada", exists: () => false, ...changes };
@@ -167,7 +168,7 @@ suite("paths as they are given", () => {
         if ("path" in reading) assert.deepEqual(meantPath(reading.path, machine()), reading);
         else assert.notEqual(reading.problem, "");
       }),
-      { numRuns: 3_000 },
+      { numRuns: byRound({ short: 300, long: 3_000 }) },
     );
   });
 });

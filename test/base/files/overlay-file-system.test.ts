@@ -6,6 +6,7 @@ import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts"
 import { OverlayFileSystem } from "../../../src/base/files/overlay-file-system.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { byRound } from "../../round.ts";
 
 function filled(): FileSystem {
   const files = new MemoryFileSystem();
@@ -33,7 +34,7 @@ function outcomeOf(act: () => void): unknown {
 
 suite("an overlay of files", () => {
   test("equals a copy under random writes, renames and removals", () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= byRound({ short: 4, long: 20 }); seed++) {
       const random = new SeededRandom(seed);
       const lower = filled();
       const [overlay, copy] = [new OverlayFileSystem(lower), filled()];

@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { checkKinds } from "../../../src/machines/sessions/kinds.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
+import { byRound } from "../../round.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const otherHash = "fedcba9876543210".repeat(4);
@@ -240,7 +241,7 @@ suite("kinds of sessions in the file", () => {
         assert.equal(sections.sessions?.length, all.length);
         assert.deepEqual(checkKinds(sections.sessions ?? []), []);
       }),
-      { numRuns: 500 },
+      { numRuns: byRound({ short: 50, long: 500 }) },
     );
   });
 });

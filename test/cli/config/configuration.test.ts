@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { problemsText } from "../../../src/cli/config/configuration-problem.ts";
 import { environmentNameOf, keyOf, optionNames, options } from "../../../src/cli/config/options.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
+import { byRound } from "../../round.ts";
 
 suite("configuration", () => {
   test("nothing given: the defaults of the design", () => {
@@ -368,7 +369,7 @@ suite("configuration under junk", () => {
           assert.ok(["127.", "::", "lo"].some((start) => host.startsWith(start)));
         }
       }),
-      { numRuns: 500 },
+      { numRuns: byRound({ short: 100, long: 500 }) },
     );
   });
 

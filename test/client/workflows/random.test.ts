@@ -16,8 +16,9 @@ import {
 } from "./random-play.ts";
 import { type Program, randomProgram } from "./random-program.ts";
 import { playRound } from "./random-round.ts";
+import { byRound } from "../../round.ts";
 
-const seedsCount = Number(process.env["SEEDS"] ?? 3);
+const seedsCount = Number(process.env["SEEDS"] ?? byRound({ short: 1, long: 3 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);
 
 test("random workflows end as their histories imply, wherever a worker is interrupted", async (t) => {

@@ -12,6 +12,7 @@ import {
 import { isDocumentName } from "../../../src/documents/document-name.ts";
 import { isSource } from "../../../src/documents/source-name.ts";
 import { countIn } from "../../../src/documents/vector-clock.ts";
+import { byRound } from "../../round.ts";
 
 const source = fc.oneof(
   fc.constantFrom("a", "__proto__", "constructor", "узел 7", "😀"),
@@ -126,7 +127,7 @@ suite("messages as text", () => {
           if (transactions.length === 0 && text !== "[]") assert.notEqual(problem, undefined);
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 
@@ -136,10 +137,10 @@ suite("messages as text", () => {
     assert.equal(decodePlain('{"Source":"\\ud800","Id":1,"Payload":""}').transactions.length, 0);
   });
 
-  test("nesting as deep as a message allows does not exhaust the stack (P8)", () => {
-    const deep = "[".repeat(4_000_000);
+  test(`${byRound({ short: "deep nesting", long: "nesting as deep as a message allows" })} does not exhaust the stack (P8)`, () => {
+    const deep = "[".repeat(byRound({ short: 200_000, long: 4_000_000 }));
     assert.equal(decodeMessage(deep).kind, "broken");
-    assert.equal(decodeMessage(deep + "]".repeat(4_000_000)).kind, "broken");
+    assert.equal(decodeMessage(deep + "]".repeat(deep.length)).kind, "broken");
   });
 
   test("names: of sources 128 bytes without control characters, of documents 128 safe characters", () => {

@@ -7,10 +7,11 @@ import { suite, test } from "node:test";
 import { expected, World } from "./replica-world.ts";
 import type { WorldOptions } from "./replica-world.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
+import { byRound } from "../../round.ts";
 
 /** `SEED=n` runs one history only, `HISTORIES=n` so many of each kind. */
 const seedGiven = process.env["SEED"];
-const histories = Number(process.env["HISTORIES"] ?? 25);
+const histories = Number(process.env["HISTORIES"] ?? byRound({ short: 2, long: 25 }));
 const defaults = { nodes: 3, plain: 1, steps: 60, lenient: false, known: false };
 
 suite("random histories of replicas (P6)", () => {

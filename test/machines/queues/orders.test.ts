@@ -22,6 +22,7 @@ import { OperationReader, OperationWriter } from "../../../src/machines/operatio
 import type { Int64, QueueOrder } from "../../../src/protocol/requests.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { edges } from "./queue-world.ts";
+import { byRound } from "../../round.ts";
 
 /** In the order in which they go. */
 function sorted(standing: ReadonlyMap<number, Int64>, order: QueueOrder): number[] {
@@ -95,18 +96,20 @@ suite("orders of a queue", () => {
   ];
 
   test("fifo", () => {
-    forSeeds(1, 8, (draws) => life(draws, new SingleOrder(), "lowest", [0]));
+    forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
+      life(draws, new SingleOrder(), "lowest", [0]),
+    );
   });
 
   for (const order of ["lowest", "highest"] as const) {
     test(`priority, ${order} first`, () => {
-      forSeeds(1, 8, (draws) =>
+      forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
         life(draws, new PriorityOrder(order), order, draws.oneIn(2) ? few : many),
       );
     });
 
     test(`range, ${order} first`, () => {
-      forSeeds(1, 8, (draws) => {
+      forSeeds(1, byRound({ short: 2, long: 8 }), (draws) => {
         const wide = draws.oneIn(2);
         const [min, max] = wide ? [-450, 60_000] : [-3, 3];
         const priorities = wide ? [...many.filter((p) => Math.abs(Number(p)) < 451), 60_000] : few;
@@ -119,7 +122,7 @@ suite("orders of a queue", () => {
 suite("a tree of bits", () => {
   for (const limit of [1, 2, 31, 32, 33, 1_024, 1_025, 65_536]) {
     test(`finds the next number either way: ${limit}`, () => {
-      forSeeds(1, 5, (draws) => {
+      forSeeds(1, byRound({ short: 1, long: 5 }), (draws) => {
         const tree = new BitTree(limit);
         const numbers = new Set<number>();
         for (let i = 0; i < 200; i++) {

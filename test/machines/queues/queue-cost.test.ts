@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import type { Owner } from "../../../src/machines/owner.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import { newWorld, QueueWorld } from "./queue-world.ts";
+import { byRound } from "../../round.ts";
 
 class CountingSlab extends Slab {
   looks = 0;
@@ -60,7 +61,7 @@ suite("many tasks at once (P8)", () => {
   for (const [name, steps, slice] of cases) {
     for (const priorities of [1, 1_000]) {
       test(`${name}, of ${priorities === 1 ? "one priority" : "many priorities"}`, () => {
-        const looks = [2_048, 16_384].map((count) => {
+        const looks = byRound({ short: [1_024, 3_072], long: [2_048, 16_384] }).map((count) => {
           const slab = new CountingSlab();
           const world = new QueueWorld(slab);
           world.create({ queue, implementation: priorities === 1 ? "fifo" : "priority" });

@@ -13,6 +13,7 @@ import {
   pictureOf,
   textOf,
 } from "./queue-world.ts";
+import { byRound } from "../../round.ts";
 
 const empty = Buffer.alloc(0);
 /** Aborts whatever group it ends. */
@@ -97,7 +98,7 @@ suite("atomic groups", () => {
   });
 
   test("a failed group leaves no trace, whatever it did: state, indexes, digest, deadlines, and the order of delivery", () => {
-    forSeeds(1, 150, (draws) => {
+    forSeeds(1, byRound({ short: 20, long: 150 }), (draws) => {
       const world = withTasks();
       const leases = [...world.pop("jobs", 4, { node: 1, run: 1, connection: 1 })];
       const twin = withTasks();

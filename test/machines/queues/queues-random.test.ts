@@ -28,6 +28,7 @@ import {
   start,
   textOf,
 } from "./queue-world.ts";
+import { byRound } from "../../round.ts";
 
 const names = ["default", "jobs", "{jobs}.dead", "mail", "{mail}.dead"] as const;
 /** Where most traffic goes. */
@@ -322,6 +323,6 @@ async function life(draws: Draws): Promise<void> {
 
 suite("queues at random (P3, P4, P5)", () => {
   test("a replica that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, 80, life);
+    await forSeedsAsync(1, byRound({ short: 5, long: 80 }), life);
   });
 });

@@ -16,6 +16,7 @@ import {
   pictureOf,
   textOf,
 } from "./queue-world.ts";
+import { byRound } from "../../round.ts";
 
 const queue = "jobs";
 
@@ -205,7 +206,7 @@ function deliverable(world: QueueWorld, name: string): number[] {
 }
 
 test("P5: random requests, undone groups and restarts keep the rules, and leave no row behind", () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= byRound({ short: 1, long: 8 }); seed++) {
     const random = new SeededRandom(seed);
     const [steady, restarted] = [new QueueWorld(), new QueueWorld()];
     const leases = new Map<number, Lease>();

@@ -27,6 +27,7 @@ import {
   restarted,
   start,
 } from "./session-replica.ts";
+import { byRound } from "../../round.ts";
 
 interface Step {
   readonly timestamp: number;
@@ -348,7 +349,7 @@ async function life(draws: Draws): Promise<void> {
 
 suite("replicas of one log of sessions (P4, P5)", () => {
   test("one that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, 40, life);
+    await forSeedsAsync(1, byRound({ short: 6, long: 40 }), life);
   });
 
   test("and these runs met every status and every error", () => {
@@ -357,6 +358,10 @@ suite("replicas of one log of sessions (P4, P5)", () => {
     const others = ["sessions", "nothing due", "group", "count", "done"];
     const all = [...statuses.split(" "), ...errors.split(" "), ...others];
     assert.ok(met.has("SIGNALLED"));
-    for (const each of all) assert.ok((met.get(each) ?? 0) >= 10, `${each}: ${met.get(each)}`);
+    for (const each of all)
+      assert.ok(
+        (met.get(each) ?? 0) >= byRound({ short: 1, long: 10 }),
+        `${each}: ${met.get(each)}`,
+      );
   });
 });

@@ -11,6 +11,7 @@ import type { Moment } from "../../../src/machines/machine.ts";
 import { dueAfter, kindDelayMs } from "../../../src/machines/sessions/repeat-time.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { SessionReplica, alice, bob, disconnected, due, kind, start } from "./session-replica.ts";
+import { byRound } from "../../round.ts";
 
 const closed = { closed: false } as const;
 const longest = limits.delayMaxMs;
@@ -75,7 +76,7 @@ suite("repeat times (P4: never early)", () => {
   });
 
   test("random lives: nothing is handed out before its time, and all of it once its time has come", () => {
-    forSeeds(1, 60, (draws: Draws) => {
+    forSeeds(1, byRound({ short: 6, long: 60 }), (draws: Draws) => {
       const delayMs = draws.pick([0, 1, 999, 1_000, 5_000]);
       const spreadMs = draws.pick([0, 1, 1_000, 20_000]);
       const silenceMs = draws.pick([1_000, 1_001, 30_000]);
@@ -140,7 +141,7 @@ suite("repeat times (P4: never early)", () => {
 
 suite("the order of stored sessions", () => {
   test("those due in one second come in the order in which they were stored, over all kinds, whenever they were opened", () => {
-    forSeeds(1, 30, (draws: Draws) => {
+    forSeeds(1, byRound({ short: 5, long: 30 }), (draws: Draws) => {
       const replica = new SessionReplica({
         kinds: [kind("mail"), kind("bill", { number: 2 }), kind("post", { number: 3 })],
       });

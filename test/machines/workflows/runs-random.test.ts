@@ -9,6 +9,7 @@ import { runTurnEnds } from "../../../src/protocol/workflow-verbs.ts";
 import { disconnected } from "../base-replica.ts";
 import { alice } from "../sessions/session-replica.ts";
 import { type Held, RunReplica, declined, named, operation, record } from "./run-replica.ts";
+import { byRound } from "../../round.ts";
 
 const settings = { keepMs: 5_000, keepBytes: 100, maxBytes: 1_024, silenceMs: 20_000 };
 const refused = operation("workflow.retry", named("missing"));
@@ -87,5 +88,5 @@ function play(seed: number): void {
   assert.deepEqual(replica.view(), empty, "removed runs leave no row");
 }
 
-for (const seed of [1, 2, 3])
+for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
   test(`random operations keep runs, sessions and indexes in step, seed ${seed}`, () => play(seed));

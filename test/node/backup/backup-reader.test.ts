@@ -19,6 +19,7 @@ import {
   forged,
   restored,
 } from "./backup-world.ts";
+import { byRound } from "../../round.ts";
 
 async function sample(): Promise<Buffer> {
   await using world = await filledWorld();
@@ -141,10 +142,11 @@ suite("the reader of backups", () => {
     assert.match((await refusal(unpack(inCheckpoint))).message, /files that are not its own/);
   });
 
-  test("restores nothing wrong from 600 random changes whose checksums were made to fit", async () => {
+  const seeds = byRound({ short: 60, long: 600 });
+  test(`restores nothing wrong from ${seeds} random changes whose checksums were made to fit`, async () => {
     const backup = await sample();
     await unpack(backup);
-    for (let seed = 1; seed <= 600; seed++) {
+    for (let seed = 1; seed <= seeds; seed++) {
       const random = new SeededRandom(seed);
       const bad = forged(backup, (records) => {
         // Not the header, which may be changed into another valid one.

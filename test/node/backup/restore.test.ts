@@ -20,6 +20,7 @@ import {
   filledWorld,
   restored,
 } from "./backup-world.ts";
+import { byRound } from "../../round.ts";
 
 const backupOf = (world: RequestsWorld) => bytesOf(world.node.backups.stream());
 
@@ -140,7 +141,7 @@ suite("a restored node", () => {
     await using world = await filledWorld();
     const options = { chunks: [await backupOf(world)], directory: "/data" };
     const outcomes = new Set<string>();
-    for (let allowed = 0, isCut = true; isCut; allowed++) {
+    for (let allowed = 0, isCut = true; isCut; allowed += byRound({ short: 7, long: 1 })) {
       const clock = new SimulatedClock();
       const files = new SimulatedFileSystem({ clock, directories: ["/data"] });
       files.failAfter(allowed);

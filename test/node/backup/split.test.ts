@@ -14,6 +14,7 @@ import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests
 import { BaseReplica } from "../../machines/base-replica.ts";
 import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
+import { byRound } from "../../round.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
 /** Request ids of three forms, kinds, the feature level, and workflows. */
@@ -230,11 +231,13 @@ suite("a restore into more partitions", () => {
     }
   });
 
-  for (const [seed, from, to] of [
-    [1, 1, 5],
-    [2, 3, 6],
-    [3, 4, 16],
-  ] as const) {
+  for (const [seed, from, to] of (
+    [
+      [2, 3, 6],
+      [1, 1, 5],
+      [3, 4, 16],
+    ] as const
+  ).slice(0, byRound({ short: 1, long: 3 }))) {
     test(`${from} to ${to}, seed ${seed}: keeps each row once, and serves as before`, async () => {
       await using world = await RequestsWorld.open({ partitions: from });
       const sample = new Sample(world, seed);

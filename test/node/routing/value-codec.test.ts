@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
 import { isLaterId, nextId } from "../../../src/node/routing/forward-link.ts";
 import { readValue, writeValue } from "../../../src/node/routing/value-codec.ts";
+import { byRound } from "../../round.ts";
 
 function encode(value: unknown): Buffer {
   const writer = new OperationWriter();
@@ -37,7 +38,7 @@ describe("values between a gateway and a host", () => {
     const property = fc.property(anyValue, (value) =>
       assert.deepEqual(decode(encode(value)), value),
     );
-    fc.assert(property, { seed: 25, numRuns: 300 });
+    fc.assert(property, { seed: 25, numRuns: byRound({ short: 50, long: 300 }) });
   });
 
   it("has fixed bytes", () => {

@@ -10,6 +10,7 @@ import { operationOf } from "../../../src/node/request-operation.ts";
 import { claimsOf } from "../../../src/node/store/inbox-entries.ts";
 import { inboxPushOf, operationOfPush } from "../../../src/node/store/inbox-row.ts";
 import type { AnyRequest } from "../../../src/protocol/requests.ts";
+import { byRound } from "../../round.ts";
 
 const id = "0123abcd-0000-4000-8000-000000000000";
 const plain = inboxPushOf(
@@ -79,7 +80,7 @@ function sameOperation(asked: AnyRequest): void {
 
 suite("a row of the inbox", () => {
   test("gives the same operation as its request", () => {
-    fc.assert(fc.property(requests, sameOperation), { numRuns: 300 });
+    fc.assert(fc.property(requests, sameOperation), { numRuns: byRound({ short: 50, long: 300 }) });
   });
 
   test("that is malformed is refused with its reason, and the others are claimed", () => {
@@ -120,6 +121,6 @@ suite("a row of the inbox", () => {
       const { claims, invalid } = claimed([{ ...plain, ...each }]);
       assert.equal(claims.length + invalid.length, 1);
     };
-    fc.assert(fc.property(part, isHandled), { numRuns: 2_000 });
+    fc.assert(fc.property(part, isHandled), { numRuns: byRound({ short: 200, long: 2_000 }) });
   });
 });

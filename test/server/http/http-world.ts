@@ -80,7 +80,10 @@ export class HttpWorld implements AsyncDisposable {
       bounds: options.bounds ?? {},
       processMetrics: false,
     });
-    this.routes = this.port.routes();
+    // The table is expensive to build, so the server and the checks share one.
+    const routes = this.port.routes();
+    this.port.routes = () => routes;
+    this.routes = routes;
     this.#app = this.port.injectable({ host: options.host ?? "127.0.0.1", port: 8080 });
   }
 
