@@ -13,6 +13,7 @@ import { open } from "../engine.ts";
 import { request, TestServer } from "../server/test-server.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";
+import { ticksDuring } from "../durations.ts";
 
 type Bytes = Queue<Uint8Array | string, Uint8Array>;
 
@@ -224,12 +225,9 @@ suite("TaskFlux: defects that are not ours", () => {
     await using node = await TestNode.start();
     await using client = await connect(node.address, { timeout: "300ms" });
     await node.cut();
-    const started = Date.now();
-    assert.match(
-      await codeOf(client.queue("default").push("x")),
-      /^(NOCONNECTION|UNKNOWNOUTCOME)$/,
-    );
-    assert.ok(Date.now() - started < 5_000);
+    const code = codeOf(client.queue("default").push("x"));
+    assert.ok((await ticksDuring(() => code)) < 500);
+    assert.match(await code, /^(NOCONNECTION|UNKNOWNOUTCOME)$/);
   });
 
   test("13: a task is acknowledged when the application says so, not when it is fetched", async () => {

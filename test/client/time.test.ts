@@ -12,16 +12,18 @@ import { LossyProxy } from "../acceptance/lossy-proxy.ts";
 import { pluck, refusal } from "../checks.ts";
 import { listenLocally } from "../resources.ts";
 import { TestNode } from "./test-node.ts";
+import { ticksDuring } from "../durations.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { byRound } from "../round.ts";
 
 const timeout = "1s";
 
 /** The code that a call rejects with, in time. */
 async function codeOf(call: () => Promise<unknown>): Promise<string> {
-  const beganMs = performance.now();
-  const error = await refusal(call());
-  const tookMs = performance.now() - beganMs;
-  assert.ok(tookMs < 5_000, `${call.toString()} took ${tookMs} ms`);
-  return error.code;
+  const refused = refusal(call());
+  const ticks = await ticksDuring(() => refused);
+  assert.ok(ticks < 500, `${call.toString()} took ${ticks} ticks`);
+  return (await refused).code;
 }
 
 suite("a node that takes connections and does not answer", () => {
@@ -60,18 +62,21 @@ suite("a node that takes connections and does not answer", () => {
     });
   }
 
-  test("writes that wait for their turn behind writes without an answer end with them, unsent", async () => {
-    await using relay = await LossyProxy.before(node.address);
-    // The last are asked for long before half of it is over, on a busy machine too.
-    await using db = await connect(relay.address, { timeout: "4s" });
-    relay.hangs = true;
-    const all = Array.from({ length: limits.clientWritesMaxCount + 100 }, () =>
-      refusal(db.queue("default").push("x")),
-    );
-    const codes = pluck(await Promise.all(all), "code");
-    assert.equal(codes[0], "UNKNOWNOUTCOME");
-    assert.equal(codes.at(-1), "NOCONNECTION");
-  });
+  test("writes that wait for their turn behind writes without an answer end with them, unsent", () =>
+    withLimits(byRound({ short: { clientWritesMaxCount: 64 }, long: {} }), async () => {
+      await using relay = await LossyProxy.before(node.address);
+      // The last are asked for long before half of it is over, on a busy machine too.
+      await using db = await connect(relay.address, {
+        timeout: byRound({ short: "1s", long: "4s" }),
+      });
+      relay.hangs = true;
+      const all = Array.from({ length: limits.clientWritesMaxCount + 100 }, () =>
+        refusal(db.queue("default").push("x")),
+      );
+      const codes = pluck(await Promise.all(all), "code");
+      assert.equal(codes[0], "UNKNOWNOUTCOME");
+      assert.equal(codes.at(-1), "NOCONNECTION");
+    }));
 });
 
 suite("connect", () => {

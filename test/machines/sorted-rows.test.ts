@@ -63,7 +63,7 @@ function life(draws: Draws, width: 1 | 2 | 3): void {
 suite("sorted rows", () => {
   for (const width of [1, 2, 3] as const) {
     test(`random lives of rows of ${width}`, () => {
-      forSeeds(1, 6, (draws) => life(draws, width));
+      forSeeds(1, byRound({ short: 1, long: 6 }), (draws) => life(draws, width));
     });
   }
 

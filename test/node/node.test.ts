@@ -4,6 +4,8 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { dataDirectory, NodeSimulation } from "../../simulator/node-simulation.ts";
 import { codeOf, fill, keyOf, openDirectly, set, startNode } from "./node-world.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { byRound } from "../round.ts";
 
 suite("one turn serves all partitions", () => {
   test("an idle node confirms a batch of one at once, with one sync", async () => {
@@ -70,16 +72,17 @@ suite("the emergency stop is for a log that does not confirm", () => {
     assert.equal(simulation.fatal, undefined);
   });
 
-  test("a node that is never idle goes on", async () => {
-    await using simulation = await startNode({ partitions: 1, syncMs: 30 });
-    for (let i = 0; i < 9_000; i++) {
-      simulation.issue(0, set(i % 10));
-      await simulation.clock.advanceSettled(10);
-    }
-    assert.equal(simulation.fatal, undefined);
-    await simulation.clock.advanceSettled(100);
-    simulation.verify();
-  });
+  test("a node that is never idle goes on", () =>
+    withLimits(byRound({ short: { confirmSilenceMaxMs: 6_000 }, long: {} }), async () => {
+      await using simulation = await startNode({ partitions: 1, syncMs: 30 });
+      for (let i = 0; i < byRound({ short: 900, long: 9_000 }); i++) {
+        simulation.issue(0, set(i % 10));
+        await simulation.clock.advanceSettled(10);
+      }
+      assert.equal(simulation.fatal, undefined);
+      await simulation.clock.advanceSettled(100);
+      simulation.verify();
+    }));
 
   test("P7: one whose disk answers no more stops, and says so", async () => {
     const latency = { syncMs: 20 };

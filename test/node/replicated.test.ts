@@ -6,6 +6,8 @@ import { limits } from "../../src/base/limits.ts";
 import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { type Asked, type Machine, emptyCluster } from "../cluster/machines.ts";
 import { codeOf as codeOfOutcome, set } from "./node-world.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { byRound } from "../round.ts";
 
 function codeOf({ answers }: Asked): string {
   assert.ok(answers.length <= 1, `answered ${answers.length} times`);
@@ -117,20 +119,21 @@ suite("the leader is lost", () => {
     assert.deepEqual([first.node.load.bytes, first.node.load.operations], [0, 0]);
   });
 
-  test("the emergency stop does not count the time without a majority", async () => {
-    await using cluster = await emptyCluster();
-    const first = await cluster.leader();
-    first.cutOff = true;
-    for (let i = 0; i < 50; i++) {
-      first.ask(set(i));
-      await cluster.pass(10);
-    }
-    await cluster.pass(5 * limits.confirmSilenceMaxMs);
-    assert.equal(first.fatal, undefined);
-    first.cutOff = false;
-    await cluster.pass(3_000);
-    await cluster.ask(set(1));
-  });
+  test("the emergency stop does not count the time without a majority", () =>
+    withLimits(byRound({ short: { confirmSilenceMaxMs: 5_000 }, long: {} }), async () => {
+      await using cluster = await emptyCluster();
+      const first = await cluster.leader();
+      first.cutOff = true;
+      for (let i = 0; i < 50; i++) {
+        first.ask(set(i));
+        await cluster.pass(10);
+      }
+      await cluster.pass(5 * limits.confirmSilenceMaxMs);
+      assert.equal(first.fatal, undefined);
+      first.cutOff = false;
+      await cluster.pass(3_000);
+      await cluster.ask(set(1));
+    }));
 });
 
 suite("all nodes stop and start", () => {

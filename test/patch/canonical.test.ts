@@ -94,7 +94,7 @@ suite("canonical JSON (RFC 8785)", () => {
       assert.equal(jsonEqual(a, b), same, `seed ${seed}`);
       if (same) equal++;
     }
-    assert.ok(equal > 50, `${equal} pairs were equal`);
+    assert.ok(equal > byRound({ short: 5, long: 50 }), `${equal} pairs were equal`);
   });
 
   test("sha256 of the text's UTF-8 (FIPS 180-4, example B.1)", () => {

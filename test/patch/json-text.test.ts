@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { inexactNumber, parseJson, repeatedName } from "../../src/patch/json-text.ts";
+import { cpuMsOf } from "../durations.ts";
 
 suite("JSON as text", () => {
   test("an own member __proto__ stays one, and duplicate names count once, with the last value", () => {
@@ -126,13 +127,14 @@ suite("numbers that a double does not hold (RFC 8259 §6)", () => {
   });
 
   test("long texts take no long time: digits, zeros, escapes, quotes (P8)", () => {
-    const started = performance.now();
-    const zeros = `1${"0".repeat(1_000_000)}1`;
-    assert.equal(inexactNumber(zeros), zeros);
-    assert.equal(inexactNumber(`0.${"0".repeat(300)}${"10".repeat(300_000)}`)?.length, 600_302);
-    assert.equal(inexactNumber(`["${'\\"'.repeat(1_000_000)}",1]`), undefined);
-    assert.equal(inexactNumber(`["${"x".repeat(4_000_000)}",1]`), undefined);
-    assert.ok(performance.now() - started < 10_000);
+    const spentMs = cpuMsOf(() => {
+      const zeros = `1${"0".repeat(1_000_000)}1`;
+      assert.equal(inexactNumber(zeros), zeros);
+      assert.equal(inexactNumber(`0.${"0".repeat(300)}${"10".repeat(300_000)}`)?.length, 600_302);
+      assert.equal(inexactNumber(`["${'\\"'.repeat(1_000_000)}",1]`), undefined);
+      assert.equal(inexactNumber(`["${"x".repeat(4_000_000)}",1]`), undefined);
+    });
+    assert.ok(spentMs < 10_000, `${spentMs} ms`);
   });
 });
 

@@ -16,11 +16,14 @@ suite("hostile patches: limits (P8)", () => {
       from: "",
       path: `/c${at}`,
     }));
-    const started = performance.now();
     const failure = applyTo(tree, patch);
     assert.equal(failure?.reason, "too-large");
     assert.equal(canonicalText(tree.value), '{"a":"0123456789"}');
-    assert.ok(performance.now() - started < 5_000);
+    // Each copy doubles the document, and the first one over the limit ends the patch.
+    assert.ok(
+      failure.operation < Math.log2(limits.documentMaxBytes),
+      `${failure.operation} copies`,
+    );
   });
 
   test("thousands of copies over one and the same place fail, though the document stays small", () => {

@@ -14,6 +14,9 @@ import { weightOf } from "../../src/patch/weight.ts";
 import { plainNames, randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
 import { byRound } from "../round.ts";
 
+/** The short round plays a tenth of the seeds. */
+const share = byRound({ short: 0.1, long: 1 });
+
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 
 /** With a small limit, so that it is met. */
@@ -22,7 +25,7 @@ const tight = { upsert: true, maxWeight: 400 };
 suite("patches on random documents (RFC 6902, P6)", () => {
   test("a patch that fails changes nothing, and says which of its operations cannot be done", () => {
     let failed = 0;
-    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
+    forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const before = canonicalText(tree.value);
       const { weight } = tree;
@@ -41,11 +44,11 @@ suite("patches on random documents (RFC 6902, P6)", () => {
       );
       assert.deepEqual({ ...alone, operation: failure.operation }, failure);
     });
-    assert.ok(failed > 150 && failed < 1_350, `${failed} of 1,500 failed`);
+    assert.ok(failed > 150 * share && failed < 1_350 * share, `${failed} failed`);
   });
 
   test("undo leads back to the same text and weight, over many patches, in the reverse order", () => {
-    forSeeds(byRound({ short: 40, long: 400 }), (random) => {
+    forSeeds(400 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const done: { undo: Undo; text: string; weight: number }[] = [];
       for (let patches = 0; patches < 12; patches++) {
@@ -62,7 +65,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("what was undone can be done again, any number of times, with the same outcome", () => {
-    forSeeds(byRound({ short: 40, long: 400 }), (random) => {
+    forSeeds(400 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const patches: Patch[] = [];
       const first = run();
@@ -86,7 +89,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
 
   test("the inverse is a strict patch that leads back, and asking for it changes nothing", () => {
     let operations = 0;
-    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
+    forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const before = canonicalText(tree.value);
       const { weight } = tree;
@@ -111,11 +114,11 @@ suite("patches on random documents (RFC 6902, P6)", () => {
       tree.apply(randomPatch(random, tree.value), undefined, strict);
       assert.equal(JSON.stringify(inverse), inverseText, "it shares nothing with the document");
     });
-    assert.ok(operations > 1_000, `${operations} operations`);
+    assert.ok(operations > 1_000 * share, `${operations} operations`);
   });
 
   test("weight is a function of the value alone", () => {
-    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
+    forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
       for (let patches = 0; patches < 4; patches++) {
         tree.apply(randomPatch(random, tree.value), undefined, strict);
@@ -126,7 +129,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("the outcome does not depend on the order of members, nor on what was undone before", () => {
-    forSeeds(byRound({ short: 150, long: 1_500 }), (random) => {
+    forSeeds(1_500 * share, (random) => {
       const value = randomJson(random);
       const worn = new Tree(structuredCloneOf(value));
       for (let patches = 0; patches < 3; patches++) {
@@ -147,7 +150,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 
   test("a patch is not changed by being done, nor by what is done to the document later", () => {
-    forSeeds(byRound({ short: 100, long: 1_000 }), (random) => {
+    forSeeds(1_000 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const patch = randomPatch(random, tree.value);
       const text = JSON.stringify(patch);
@@ -173,7 +176,7 @@ suite("patches as another library does them (RFC 6902)", () => {
   test("rfc6902 makes the same documents, and fails at the same missing members and tests", () => {
     let done = 0;
     let failed = 0;
-    forSeeds(byRound({ short: 250, long: 2_500 }), (random) => {
+    forSeeds(2_500 * share, (random) => {
       const value = randomJson(random, 3, shape);
       const patch = randomPatch(random, value, 5, shape);
       const tree = new Tree(structuredCloneOf(value));
@@ -197,7 +200,7 @@ suite("patches as another library does them (RFC 6902)", () => {
         assert.equal(first, failure.operation, `${failure.text} ${JSON.stringify(operations)}`);
       }
     });
-    assert.ok(done > 600 && failed > 100, `${done} done, ${failed} failed`);
+    assert.ok(done > 600 * share && failed > 100 * share, `${done} done, ${failed} failed`);
   });
 });
 

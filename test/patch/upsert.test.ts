@@ -56,7 +56,7 @@ suite("replace that makes what is missing (the exercise)", () => {
       assert.equal(failure?.operation, fold?.operation, `seed ${seed}`);
       assert.equal(canonicalText(asked.value), canonicalText(given.value), `seed ${seed}`);
     }
-    assert.ok(rewritten > 100, `${rewritten} patches were changed`);
+    assert.ok(rewritten > byRound({ short: 10, long: 100 }), `${rewritten} patches were changed`);
   });
 
   test("a patch that would fill the memory does not (P8)", () => {

@@ -137,14 +137,23 @@ suite("request ids on every surface (P3)", () => {
       assert.equal(textOf(count.get("waiting") as never), "2");
     }));
 
-  test("when the room for ids is full, new ones are refused on every surface after one wait for all, known ones answered (P8)", () =>
+  test("when the room for ids is full, new ones are refused on every surface after one wait for all, known ones answered (P8)", (t) =>
     withLimits({ requestIdWaitMaxMs: 100 }, () =>
       withNode(async ({ node, client, port, http }) => {
         const first = textOf(await client.call(...push("order-0")));
         let count = 1;
         const { idRoom } = node.host.requests;
         for (; !idRoom.isFull("new"); count++) await client.call(...push(`order-${count}`));
-        const began = performance.now();
+        const wait = idRoom.wait.bind(idRoom);
+        const waits = { hasEnded: false, laterCount: 0 };
+        t.mock.method(idRoom, "wait", async () => {
+          const waiting = wait();
+          const isPending = await Promise.race([waiting, Promise.resolve(true)]);
+          if (isPending !== true) return;
+          if (waits.hasEnded) waits.laterCount++;
+          await waiting;
+          waits.hasEnded = true;
+        });
         const replies = await Promise.all(
           client.pipeline([
             ...Array.from({ length: 50 }, (_, i) => push(`new-${i}`)),
@@ -152,7 +161,7 @@ suite("request ids on every surface (P3)", () => {
             ["QUEUE.PUSH", "default", "x"],
           ]),
         );
-        assert.ok(performance.now() - began < 5_000, "they do not wait one after the other");
+        assert.equal(waits.laterCount, 0, "they do not wait one after the other");
         const texts = replies.map((reply) => textOf(reply));
         for (const text of texts.slice(0, 50)) assert.match(text, /^-OVERLOADED .*Nothing of/);
         assert.equal(texts[50], first);

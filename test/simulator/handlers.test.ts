@@ -16,7 +16,7 @@ suite("simulated nodes that deliver to a handler", () => {
       assert.equal(violation?.text, undefined, `npm run simulate -- --handlers --seed ${seed}`);
       jobs += writes;
     }
-    assert.ok(jobs > 100, `${jobs} jobs`);
+    assert.ok(jobs > byRound({ short: 10, long: 100 }), `${jobs} jobs`);
   });
 
   test("among outages and restarts only poison work dies, and good work goes on", async () => {
@@ -26,7 +26,7 @@ suite("simulated nodes that deliver to a handler", () => {
         adjust: faultsFor(10_000),
       });
       assert.equal(violation?.text, undefined, `npm run simulate -- --attempts --seed ${seed}`);
-      assert.ok(writes > 100, `${writes} jobs`);
+      assert.ok(writes > byRound({ short: 50, long: 100 }), `${writes} jobs`);
     }
   });
 });

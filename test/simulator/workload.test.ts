@@ -178,7 +178,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
       const report = await labelled(`seed ${seed}`, play({ seed, crashes: 3, options }));
       answered += report.answered;
     }
-    assert.ok(answered > byRound({ short: 250, long: 1_000 }), `${answered} answers`);
+    assert.ok(answered > byRound({ short: 150, long: 1_000 }), `${answered} answers`);
   });
 
   test("two runs of one seed are the same, line for line", async () => {

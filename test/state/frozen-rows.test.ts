@@ -41,12 +41,20 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     assert.equal(new Set(keys.map((key) => orderHash(key, 0, key.length))).size, 1);
     const world = new World(1);
     for (const key of keys) must(world.tables[0]).put(key, Buffer.from("body"));
-    const started = process.cpuUsage().user;
+    const compare = Buffer.compare.bind(Buffer);
+    let comparisons = 0;
+    using _ = { [Symbol.dispose]: () => void (Buffer.compare = compare) };
+    Buffer.compare = (a, b) => {
+      comparisons++;
+      return compare(a, b);
+    };
     const run = await writeRun(world.freeze().rows, new RestlessClock(0.01));
-    const spentMs = (process.cpuUsage().user - started) / 1_000;
     assert.equal(run.length, keys.length);
-    // Insertion sort takes 25 million comparisons of keys here, seconds.
-    assert.ok(spentMs < 1_500, `sorting took ${spentMs} ms`);
+    // Insertion sort takes 25 million comparisons of keys here.
+    assert.ok(
+      comparisons >= keys.length - 1 && comparisons < 250_000,
+      `${comparisons} comparisons`,
+    );
   });
 
   test("tables come in the order of their ids, deletions among their rows", async () => {

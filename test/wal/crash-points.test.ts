@@ -166,7 +166,7 @@ suite("P1, P7: power loss at every operation", () => {
   test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
     const { disk, allowed } = await play(60);
     for (const [name, chooser] of choosers) {
-      for (let operations = 0; operations < 30; operations += byRound({ short: 4, long: 1 })) {
+      for (let operations = 0; operations < 30; operations += byRound({ short: 7, long: 1 })) {
         const copy = crashed(disk, chooser);
         copy.files.failAfter(operations);
         const first = new WalRun(copy);

@@ -213,10 +213,15 @@ suite("the page of a document, without a browser", () => {
   });
 
   test("what is shown of a large value is cut without writing all of it", () => {
-    const value = Array.from({ length: 1_000_000 }, () => "x".repeat(100));
-    const startedAt = performance.now();
+    let readsCount = 0;
+    const value = new Proxy(Array<string>(100_000).fill("x".repeat(100)), {
+      get(target, key): unknown {
+        readsCount++;
+        return Reflect.get(target, key);
+      },
+    });
     assert.equal(briefJson(value, 60).length, 60);
-    assert.ok(performance.now() - startedAt < 50);
+    assert.ok(readsCount < 10, `${readsCount} reads`);
     assert.equal(briefJson({ a: [1, null, "b"] }, 60), `{"a": [1, null, "b"]}`);
   });
 });

@@ -76,12 +76,14 @@ suite("completion", () => {
     assert.deepEqual(asked, ["QUEUE.LIST COUNT 1000"]);
   });
 
-  test("a node that is slow or gone costs half a second at most, and no names", async () => {
+  test("a node that is slow or gone costs half a second at most, and no names", async (t) => {
     const gone = new Completer(() => Promise.reject(new Error("gone")));
     assert.equal(await offered("queue push ", gone), ": ");
     const silent = new Completer(() => new Promise(() => {}));
-    const started = performance.now();
-    assert.equal(await offered("queue push ", silent), ": ");
-    assert.ok(performance.now() - started < 2_000);
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const offer = offered("queue push ", silent);
+    await new Promise(setImmediate);
+    t.mock.timers.tick(500);
+    assert.equal(await Promise.race([offer, new Promise(setImmediate)]), ": ");
   });
 });

@@ -47,6 +47,7 @@ for (const way of ways) {
     test("hands tasks out in order, with what is known of them; ack takes them away", async () => {
       const jobs = here.db.queue(queue("ordered", { schema: z.string(), priorities: "any" }));
       await jobs.create();
+      const beforeMs = Date.now();
       const first = await jobs.push("later", { priority: 9_223_372_036_854_775_807n });
       const second = await jobs.push("sooner", { priority: -9_223_372_036_854_775_808n });
       assert.ok(second.task > first.task);
@@ -55,8 +56,8 @@ for (const way of ways) {
         [task.value, task.task, task.priority, task.deliveries],
         ["sooner", second.task, -9_223_372_036_854_775_808n, 1],
       );
-      const age = Date.now() - task.pushedAt.getTime();
-      assert.ok(age >= -50 && age < 5_000, `pushed ${age} ms ago`);
+      const pushedMs = task.pushedAt.getTime();
+      assert.ok(pushedMs >= beforeMs - 50 && pushedMs <= Date.now() + 50, `pushed at ${pushedMs}`);
       assert.ok(task.leaseEndsAt.getTime() > task.pushedAt.getTime());
       assert.deepEqual(await jobs.count(), { waiting: 1, delayed: 0, leased: 1, dead: 0 });
       await task.ack();

@@ -5,6 +5,8 @@ import { limits } from "../../../src/base/limits.ts";
 import { workflow, type WorkflowContext } from "../../../src/index.ts";
 import { refusal } from "../../checks.ts";
 import { workshop } from "./workshop.ts";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
+import { byRound } from "../../round.ts";
 
 type Mistake = (ctx: WorkflowContext, pause: (ms: number) => Promise<void>) => Promise<unknown>;
 
@@ -102,18 +104,21 @@ describe("a full history", () => {
     assert.match(w.warnings[0] ?? "", /run "r" of workflow "w" is half full.*ctx\.restart/);
   });
 
-  test("starts no step without a place for its record, and has capacity to undo all", async () => {
-    await using w = await workshop();
-    const counts = { done: 0, undone: 0 };
-    await w.deploy(async (ctx) => {
-      for (;;) await ctx.step("a", () => counts.done++, { undo: () => counts.undone++ });
-    });
-    await w.runs.start(undefined, { id: "r" });
-    assert.match((await refusal(w.runs.result("r"))).message, /4097 records; the limit is 4096/);
-    await w.runs.cancel("r");
-    assert.match((await refusal(w.runs.result("r"))).message, /was cancelled$/);
-    assert.deepEqual(counts, { done: 4_095, undone: 4_095 });
-  });
+  const recordsMax = byRound({ short: 128, long: 4_096 });
+  test("starts no step without a place for its record, and has capacity to undo all", () =>
+    withLimits({ historyRecordsMaxCount: recordsMax }, async () => {
+      await using w = await workshop();
+      const counts = { done: 0, undone: 0 };
+      await w.deploy(async (ctx) => {
+        for (;;) await ctx.step("a", () => counts.done++, { undo: () => counts.undone++ });
+      });
+      await w.runs.start(undefined, { id: "r" });
+      const text = new RegExp(`${recordsMax + 1} records; the limit is ${recordsMax}`);
+      assert.match((await refusal(w.runs.result("r"))).message, text);
+      await w.runs.cancel("r");
+      assert.match((await refusal(w.runs.result("r"))).message, /was cancelled$/);
+      assert.deepEqual(counts, { done: recordsMax - 1, undone: recordsMax - 1 });
+    }));
 
   test("fails a parent whose children's results cannot fit", async () => {
     await using w = await workshop(workflow("w", { maxBytes: 10_000 }));

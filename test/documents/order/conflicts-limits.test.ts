@@ -8,6 +8,7 @@ import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import type { PlacedTransaction } from "../../../src/documents/vocabulary.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { brief, conflicts, placed, type Step, by } from "./conflicts-world.ts";
+import { cpuMsOf } from "../../durations.ts";
 
 suite("conflicts: limits (P8)", () => {
   test("large values are left out, and the last 1,000 conflicts count", () => {
@@ -44,10 +45,11 @@ suite("conflicts: limits (P8)", () => {
         { s0: at / 2 },
       ),
     );
-    const started = performance.now();
-    const found = findConflicts(transactions, { l: [] });
-    assert.equal(found.length, limits.documentHistoryMaxCount);
-    assert.ok(performance.now() - started < 10_000);
+    const spentMs = cpuMsOf(() => {
+      const found = findConflicts(transactions, { l: [] });
+      assert.equal(found.length, limits.documentHistoryMaxCount);
+    });
+    assert.ok(spentMs < 10_000, `${spentMs} ms`);
   });
 
   test("on objects it is what going through all pairs gives", () => {

@@ -7,6 +7,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { codeOf, newWorld, QueueReplica, QueueWorld, start, textOf } from "./queue-world.ts";
+import { cpuMsOf } from "../../durations.ts";
 
 /** Makes a range, or says why not. */
 function create(priorityMin: number | bigint, priorityMax: number | bigint): void {
@@ -96,14 +97,15 @@ suite("defects of TaskFlux", () => {
     const world = new QueueWorld();
     const priorityMax = limits.priorityRangeMaxCount - 1;
     world.create({ queue: "wide", implementation: "range", priorityMin: 0, priorityMax });
-    const from = performance.now();
-    for (let i = 0; i < 500; i++) {
-      world.push({ queue: "wide", priority: priorityMax - (i % 2) });
-      world.ack("wide", world.popOne("wide"));
-      world.counts("wide");
-    }
+    const spentMs = cpuMsOf(() => {
+      for (let i = 0; i < 500; i++) {
+        world.push({ queue: "wide", priority: priorityMax - (i % 2) });
+        world.ack("wide", world.popOne("wide"));
+        world.counts("wide");
+      }
+    });
     // Going through 65,536 lists 1,000 times would take longer.
-    assert.ok(performance.now() - from < 2_000);
+    assert.ok(spentMs < 2_000, `${spentMs} ms`);
   });
 
   test("15: what a queue took in memory is given back when its tasks are gone", () => {

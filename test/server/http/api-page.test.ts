@@ -13,10 +13,12 @@ suite("the page at /api", () => {
     );
     assert.equal(lines.length, page.match(/<details /g)?.length);
     const refused: string[] = [];
-    for (const line of lines) {
-      // The shell says what the words are; the request is then made here, as curl would make it.
-      const { stdout } = spawnSync("sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" });
-      const words = stdout.split("\0").slice(1, -1);
+    // The shell says what the words are; the request is then made here, as curl would make it.
+    const input = lines.map((line) => `printf '%s\\0' ${line}\nprintf '\\1'\n`).join("");
+    const commands = spawnSync("sh", { input, encoding: "utf8" }).stdout.split("\u0001");
+    assert.equal(commands.length, lines.length + 1);
+    for (const [at, line] of lines.entries()) {
+      const words = (commands[at] ?? "").split("\0").slice(1, -1);
       if (words.includes("-N")) continue;
       const after = (flag: string): string | undefined =>
         words.includes(flag) ? words[words.indexOf(flag) + 1] : undefined;

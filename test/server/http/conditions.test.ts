@@ -7,6 +7,7 @@ import { Conditions } from "../../../src/server/http/document-conditions.ts";
 import { changeIf } from "../../../src/server/http/document-forms.ts";
 import { type Headers, del, get, patch, put, suiteNode } from "./exchanges.ts";
 import { type Asked } from "./http-world.ts";
+import { cpuMsOf } from "../../durations.ts";
 
 const match = (field: string) => ({ "if-match": field });
 const noneMatch = (field: string) => ({ "if-none-match": field });
@@ -97,11 +98,12 @@ suite("HTTP: conditions", () => {
   });
 
   test("a field of 16 KiB is read in no time", () => {
-    const started = performance.now();
-    assert.doesNotThrow(() => new Conditions(match('"a",'.repeat(4_096))));
-    for (const field of [" \t".repeat(8_192), `${'"'.repeat(16_384)}\n`])
-      assert.throws(() => new Conditions(match(field)), { code: "BADVALUE" });
-    assert.ok(performance.now() - started < 200);
+    const spentMs = cpuMsOf(() => {
+      assert.doesNotThrow(() => new Conditions(match('"a",'.repeat(4_096))));
+      for (const field of [" \t".repeat(8_192), `${'"'.repeat(16_384)}\n`])
+        assert.throws(() => new Conditions(match(field)), { code: "BADVALUE" });
+    });
+    assert.ok(spentMs < 200, `${spentMs} ms`);
   });
 
   test("a document that changes between comparison and change is compared again", async () => {

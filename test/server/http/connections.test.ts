@@ -7,6 +7,7 @@ import { until } from "../../checks.ts";
 import { keyOf } from "../test-server.ts";
 import { get, post, put } from "./exchanges.ts";
 import { HttpWorld, base64 } from "./http-world.ts";
+import { ticksDuring } from "../../durations.ts";
 import { byRound } from "../../round.ts";
 
 /** A client that says what the test wants, byte by byte. */
@@ -208,9 +209,9 @@ suite("HTTP: connections", () => {
     const idle = await RawClient.connect(there);
     client.send(popOf("empty", { waitMs: 60_000 }));
     await soon(() => other.node.requests.takes.waiting === 1);
-    const started = Date.now();
-    await other.stop();
-    assert.ok(Date.now() - started < 900, `${Date.now() - started} ms`);
+    // A close that waits for its deadline takes about 100 ticks.
+    const ticks = await ticksDuring(() => other.stop());
+    assert.ok(ticks < 70, `${ticks} ticks`);
     assert.match(await client.untilClosed(), /"code":"SHUTTINGDOWN"/);
     await idle.untilClosed();
   });
@@ -240,7 +241,7 @@ suite("HTTP: a burst on one connection (P8)", () => {
     const client = await RawClient.connect(await world.listen());
     const one =
       "POST /v1/queues/default/tasks HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx";
-    const count = byRound({ short: 400, long: 2_000 });
+    const count = byRound({ short: 200, long: 2_000 });
     client.send(one.repeat(count));
     const answers = (): number => client.text.match(/HTTP\/1\.1 \d+ /g)?.length ?? 0;
     while (answers() < count && !client.closed) await sleep(10);

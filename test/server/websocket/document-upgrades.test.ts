@@ -10,6 +10,7 @@ import { until } from "../../checks.ts";
 import { idsOf } from "../../documents/links/linked-nodes.ts";
 import { tokenOf } from "../ports.ts";
 import { type Client, SocketWorld } from "./socket-world.ts";
+import { ticksDuring } from "../../durations.ts";
 
 const show = (secret: string) => ({ authorization: `Bearer ${secret}` });
 
@@ -187,9 +188,8 @@ suite("the end of the port", () => {
     const polite = await world.connect("/ws");
     const deaf = await world.connect("/ws");
     deaf.socket.pause();
-    const started = performance.now();
-    await world[Symbol.asyncDispose]();
-    assert.ok(performance.now() - started < 2_500);
+    const ticks = await ticksDuring(() => world[Symbol.asyncDispose]());
+    assert.ok(ticks < 250, `${ticks} ticks`);
     assert.equal(await polite.closed, 1001);
     deaf.socket.terminate();
     await once(deaf.socket, "close").catch(() => {});

@@ -132,17 +132,20 @@ suite("dialing a peer", () => {
     silent.close();
   });
 
-  test("one that never answers a close is let go after two seconds", async () => {
+  test("one that never answers a close is let go after two seconds", async (t) => {
     await using plain = await others((server) =>
       server.on("connection", (socket) => socket.pause()),
     );
     const dialed = await dialPort(plain.port);
     const told = listenTo(dialed);
-    const started = performance.now();
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     dialed.link.close(1000, "done");
+    t.mock.timers.tick(1_999);
+    for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+    assert.equal(told.closed, undefined);
+    t.mock.timers.tick(1);
+    t.mock.timers.reset();
     await until(() => told.closed !== undefined);
-    const tookMs = performance.now() - started;
-    assert.ok(tookMs > 1_000 && tookMs < 4_000, `${tookMs} ms`);
   });
 
   test("a message that is longer than the limit closes the link (P8)", async () => {
