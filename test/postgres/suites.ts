@@ -7,18 +7,19 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { PostgresServer, noPostgres } from "./postgres-server.ts";
+import { byRound } from "../round.ts";
 
 const library = [
   "atomic",
   "attempts",
-  "session-turns",
+  "sessions/session-turns",
   "placement",
-  "queues",
+  "queues/queues",
   "refusals",
-  "sessions",
-  "session-signals",
-  "tasks",
-  "workers",
+  "sessions/sessions",
+  "sessions/session-signals",
+  "queues/tasks",
+  "queues/workers",
   "schedules",
 ];
 const given = process.argv.slice(2);
@@ -26,8 +27,7 @@ const words =
   given.length > 0
     ? given
     : [
-        "acceptance/",
-        "delivery/attempts",
+        ...byRound({ short: ["acceptance/warehouse"], long: ["acceptance/", "delivery/attempts"] }),
         "client/workflows/ways.",
         "client/workflows/schedules.",
         ...library.map((name) => `client/${name}.`),
