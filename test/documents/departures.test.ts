@@ -144,14 +144,23 @@ suite("a removed member (D16)", () => {
     await edge.writeFinal("new", "one");
   });
 
-  const roundsCount = byRound({ short: 2, long: 12 });
-  test(`all three machines are replaced ${roundsCount} times over, and the final order only grows`, async () => {
+  const { turnsCount, title } = byRound({
+    short: {
+      turnsCount: 6,
+      title: "all three machines are replaced twice over, and the final order only grows",
+    },
+    long: {
+      turnsCount: 36,
+      title: "all three machines are replaced twelve times over, and the final order only grows",
+    },
+  });
+  test(title, async () => {
     await using world = new MemberWorld();
     const machines: Machine[] = await world.three();
     await must(machines[0]).writeFinal("idle", "first");
     const keys: string[] = [];
     let final: readonly string[] = [];
-    for (let turn = 0; turn < 3 * roundsCount; turn++) {
+    for (let turn = 0; turn < turnsCount; turn++) {
       const old = must(machines.shift());
       keys.push(`last${turn}`, `first${turn}`);
       await old.write("notes", `last${turn}`);

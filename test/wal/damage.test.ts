@@ -56,7 +56,11 @@ async function smallLog(): Promise<WalDisk> {
 }
 
 suite("P7: damage at rest", () => {
-  test(`${byRound({ short: "sampled bits", long: "every bit" })} of a small sealed log: refused, or not used`, async () => {
+  const flipped = byRound({
+    short: "sampled bits of a small sealed log",
+    long: "every bit of a small sealed log",
+  });
+  test(`${flipped}: refused, or not used`, async () => {
     const disk = await smallLog();
     const whole = outcome(disk);
     const batches = batchesOf(disk);
