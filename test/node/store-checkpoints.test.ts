@@ -13,7 +13,6 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { openNode, stopNode } from "../node-builder.ts";
-import { byRound } from "../round.ts";
 
 const taskBytes = 10_000;
 /** Ten tasks make a checkpoint, and its hundred pieces take about ten seconds. */
@@ -96,15 +95,14 @@ function scenario(title: string, play: (world: World) => Promise<void>): void {
 }
 
 scenario("short-lived nodes store checkpoints, trim the log and leave no pieces", async (world) => {
-  const runsCount = byRound({ short: 4, long: 8 });
-  for (let run = 0; run < runsCount; run++) {
+  for (let run = 0; run < 8; run++) {
     const node = await world.start();
     await node.push(4);
     await node.close();
     assert.deepEqual(world.orphans, []);
   }
   assert.ok(world.database.tables(0).first > 1, "the log is trimmed");
-  assert.equal(await (await world.start()).count(), 4 * runsCount);
+  assert.equal(await (await world.start()).count(), 32);
   assert.deepEqual(world.warnings, []);
 });
 
