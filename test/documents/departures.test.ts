@@ -5,6 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
+import { byRound } from "../round.ts";
 
 /** A message without the transactions of `c`. */
 function withoutC(text: string): readonly string[] {
@@ -143,13 +144,23 @@ suite("a removed member (D16)", () => {
     await edge.writeFinal("new", "one");
   });
 
-  test("all three machines are replaced twelve times over, and the final order only grows", async () => {
+  const { turnsCount, title } = byRound({
+    short: {
+      turnsCount: 6,
+      title: "all three machines are replaced twice over, and the final order only grows",
+    },
+    long: {
+      turnsCount: 36,
+      title: "all three machines are replaced twelve times over, and the final order only grows",
+    },
+  });
+  test(title, async () => {
     await using world = new MemberWorld();
     const machines: Machine[] = await world.three();
     await must(machines[0]).writeFinal("idle", "first");
     const keys: string[] = [];
     let final: readonly string[] = [];
-    for (let turn = 0; turn < 36; turn++) {
+    for (let turn = 0; turn < turnsCount; turn++) {
       const old = must(machines.shift());
       keys.push(`last${turn}`, `first${turn}`);
       await old.write("notes", `last${turn}`);

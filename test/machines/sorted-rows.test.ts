@@ -5,6 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { NumberSet } from "../../src/machines/number-set.ts";
 import { SortedRows } from "../../src/machines/sorted-rows.ts";
 import { type Draws, forSeeds } from "../state/draws.ts";
+import { byRound } from "../round.ts";
 
 type Row = readonly [number, number, number];
 
@@ -62,7 +63,7 @@ function life(draws: Draws, width: 1 | 2 | 3): void {
 suite("sorted rows", () => {
   for (const width of [1, 2, 3] as const) {
     test(`random lives of rows of ${width}`, () => {
-      forSeeds(1, 6, (draws) => life(draws, width));
+      forSeeds(1, byRound({ short: 1, long: 6 }), (draws) => life(draws, width));
     });
   }
 
@@ -86,7 +87,7 @@ suite("sorted rows", () => {
 
 suite("a set of numbers", () => {
   test("random lives, also with one number or none", () => {
-    forSeeds(1, 30, (draws) => {
+    forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
       const set = new NumberSet();
       const there = new Set<number>();
       for (let i = 0; i < 300; i++) {
