@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { byRound, longRoundOnly } from "../round.ts";
 import { attemptRounds } from "./fixtures/attempt-rounds.ts";
 import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
 
@@ -26,7 +27,7 @@ const program = `
   await db.close();`;
 
 suite("what counts as an attempt, with real processes", { skip: notBuilt }, () => {
-  for (const taker of ["worker", "consumer"]) {
+  for (const taker of byRound({ short: ["worker"], long: ["worker", "consumer"] })) {
     test(`a crash of a ${taker} kills the task that ran, and none that was prefetched`, async () => {
       using folder = new TemporaryDirectory();
       const library = pathToFileURL(join(dirname(main), "..", "index.js")).href;
@@ -39,8 +40,12 @@ suite("what counts as an attempt, with real processes", { skip: notBuilt }, () =
     });
   }
 
-  test("under throttling and a rolling restart, exactly the poison tasks die", async () => {
-    const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });
-    assert.match(summary, /396 tasks done/);
-  });
+  test(
+    "under throttling and a rolling restart, exactly the poison tasks die",
+    { skip: longRoundOnly },
+    async () => {
+      const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });
+      assert.match(summary, /396 tasks done/);
+    },
+  );
 });

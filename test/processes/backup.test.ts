@@ -9,6 +9,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open } from "../../src/index.ts";
 import { freshLog } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+import { longRoundOnly } from "../round.ts";
 import { sameDigests } from "./fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -118,7 +119,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     await assertFilled(copy);
   });
 
-  test("over HTTP and from the library's stream", async () => {
+  test("over HTTP and from the library's stream", { skip: longRoundOnly }, async () => {
     await using db = await open(place());
     await fill(db);
     const { url } = await db.listen({ port: 0 });
@@ -129,49 +130,58 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     }
   });
 
-  test("of a killed node's folder, which stays as it is; not of a running one's", async () => {
-    await using server = await ServerProcess.start();
-    await fillNode(server);
-    const file = place();
-    await fails(["backup", file, "--data", server.data], /back it up with --address/);
-    await server.kill();
-    const files = fingerprint(server.data);
-    await succeeds(["backup", file, "--data", server.data]);
-    assert.equal(fingerprint(server.data), files);
-    await assertRestores(file);
-  });
+  test(
+    "of a killed node's folder, which stays as it is; not of a running one's",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start();
+      await fillNode(server);
+      const file = place();
+      await fails(["backup", file, "--data", server.data], /back it up with --address/);
+      await server.kill();
+      const files = fingerprint(server.data);
+      await succeeds(["backup", file, "--data", server.data]);
+      assert.equal(fingerprint(server.data), files);
+      await assertRestores(file);
+    },
+  );
 
-  test("of a cluster, through a follower, restore a cluster under the old names", async () => {
-    const file = place();
-    {
-      await using cluster = await ProcessCluster.start();
-      const leader = await cluster.leader();
-      const { address } = cluster.nodes.find((node) => node !== leader) ?? leader;
-      await using db = await connect(address, { discover: false });
-      await fill(db);
-      await succeeds(["backup", file, "--address", address]);
-    }
-    await using cluster = new ProcessCluster();
-    await succeeds(["restore", file, "--data", join(cluster.directory.path, "data-1")]);
-    for (const name of ["n1", "n2", "n3"]) await cluster.add({ flags: ["--name", name] });
-    await cluster.whole();
-    for (const [at, { address }] of cluster.nodes.entries()) {
-      await using db = await connect(address, { discover: false });
-      const notes = db.document("notes");
-      const isCurrent = async () => Object.keys((await notes.get()).value ?? {}).length === at + 1;
-      await eventually(
-        () => isCurrent().catch(() => false),
-        () => `the document does not reach ${address}`,
-      );
-      await assertFilled(db, { documents: false });
-      await notes.patch(add(`/n${at}`, at), { until: "final" });
-    }
-    await sameDigests(cluster);
-  });
+  test(
+    "of a cluster, through a follower, restore a cluster under the old names",
+    { skip: longRoundOnly },
+    async () => {
+      const file = place();
+      {
+        await using cluster = await ProcessCluster.start();
+        const leader = await cluster.leader();
+        const { address } = cluster.nodes.find((node) => node !== leader) ?? leader;
+        await using db = await connect(address, { discover: false });
+        await fill(db);
+        await succeeds(["backup", file, "--address", address]);
+      }
+      await using cluster = new ProcessCluster();
+      await succeeds(["restore", file, "--data", join(cluster.directory.path, "data-1")]);
+      for (const name of ["n1", "n2", "n3"]) await cluster.add({ flags: ["--name", name] });
+      await cluster.whole();
+      for (const [at, { address }] of cluster.nodes.entries()) {
+        await using db = await connect(address, { discover: false });
+        const notes = db.document("notes");
+        const isCurrent = async () =>
+          Object.keys((await notes.get()).value ?? {}).length === at + 1;
+        await eventually(
+          () => isCurrent().catch(() => false),
+          () => `the document does not reach ${address}`,
+        );
+        await assertFilled(db, { documents: false });
+        await notes.patch(add(`/n${at}`, at), { until: "final" });
+      }
+      await sameDigests(cluster);
+    },
+  );
 
   test(
     "show their progress on a terminal, and are not written to one",
-    { skip: noTerminal },
+    { skip: longRoundOnly || noTerminal },
     async () => {
       await using server = await ServerProcess.start();
       await using toFile = new PseudoTerminal(["backup", place(), "--address", server.address]);
@@ -182,128 +192,144 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     },
   );
 
-  test("that are truncated, damaged or newer are refused, as is a target in use", async () => {
-    const good = await filledBackup();
-    const bytes = fs.readFileSync(good);
-    const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 2, at, at + 1);
-    for (const [bad, message] of [
-      [bytes.subarray(0, -1), /is truncated/],
-      [changed(bytes.length >> 1), /is damaged at byte \d+/],
-      [changed(8), /format 3.*install a newer version/],
-    ] as const) {
-      const [file, parent] = [place(), place()];
-      fs.writeFileSync(file, bad);
-      await fails(["backup", "verify", file], message);
-      await fails(["restore", file, "--data", join(parent, "data")], message);
-      assert.ok(!fs.existsSync(parent));
-    }
-    await fails(["restore", good, "--data", dirname(good)], /is not empty: it holds "x"/);
-    assert.deepEqual(fs.readdirSync(dirname(good)), ["x"]);
-  });
-
-  test("kill -9 of a backup or of its node leaves nothing that passes for complete", async () => {
-    await using server = await ServerProcess.start();
-    await fillNode(server, 1_000);
-    for (const victims = ["command", "node"]; victims.length > 0;) {
-      const [victim, file] = [victims[0], place()];
-      fs.writeFileSync(file, "yesterday");
-      await using backup = begin(["backup", file, "--address", server.address]);
-      const others = () =>
-        fs
-          .readdirSync(dirname(file))
-          .flatMap((name) => (name === "x" ? [] : join(dirname(file), name)));
-      while (backup.child.exitCode === null && !others().some(hasBegun)) await sleep(1);
-      await (victim === "node" ? server.kill() : backup.end("SIGKILL"));
-      await backup.ended;
-      if (fs.statSync(file).size !== "yesterday".length) {
-        // The kill came too late.
-        await succeeds(["backup", "verify", file]);
-        if (!server.isRunning) await server.start();
-        continue;
+  test(
+    "that are truncated, damaged or newer are refused, as is a target in use",
+    { skip: longRoundOnly },
+    async () => {
+      const good = await filledBackup();
+      const bytes = fs.readFileSync(good);
+      const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 2, at, at + 1);
+      for (const [bad, message] of [
+        [bytes.subarray(0, -1), /is truncated/],
+        [changed(bytes.length >> 1), /is damaged at byte \d+/],
+        [changed(8), /format 3.*install a newer version/],
+      ] as const) {
+        const [file, parent] = [place(), place()];
+        fs.writeFileSync(file, bad);
+        await fails(["backup", "verify", file], message);
+        await fails(["restore", file, "--data", join(parent, "data")], message);
+        assert.ok(!fs.existsSync(parent));
       }
-      victims.shift();
-      assert.notEqual((await backup.ended).code, 0);
-      assert.equal(others().length, victim === "node" ? 0 : 1);
-      for (const partial of others()) await fails(["backup", "verify", partial], /is truncated/);
-    }
-  });
+      await fails(["restore", good, "--data", dirname(good)], /is not empty: it holds "x"/);
+      assert.deepEqual(fs.readdirSync(dirname(good)), ["x"]);
+    },
+  );
 
-  test("kill -9 of a restore leaves a folder that no node starts on, until it is run again", async () => {
-    const file = await filledBackup(100);
-    const bytes = fs.readFileSync(file);
-    const data = place();
-    // The input stays open, so that the restore waits there.
-    for (const sent of [bytes.length >> 1, bytes.length]) {
-      await using restore = begin(["restore", "-", "--data", data]);
-      await new Promise((resolve) => restore.child.stdin.write(bytes.subarray(0, sent), resolve));
-      await restore.end("SIGKILL");
-      const { code, stderr } = await runServe({ data });
-      assert.match(stderr, /restore/);
-      assert.notEqual(code, 0);
-    }
-    await succeeds(["restore", file, "--data", data]);
-    await using db = await open(data);
-    await assertFilled(db, { tasks: 100 });
-  });
+  test(
+    "kill -9 of a backup or of its node leaves nothing that passes for complete",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start();
+      await fillNode(server, 1_000);
+      for (const victims = ["command", "node"]; victims.length > 0;) {
+        const [victim, file] = [victims[0], place()];
+        fs.writeFileSync(file, "yesterday");
+        await using backup = begin(["backup", file, "--address", server.address]);
+        const others = () =>
+          fs
+            .readdirSync(dirname(file))
+            .flatMap((name) => (name === "x" ? [] : join(dirname(file), name)));
+        while (backup.child.exitCode === null && !others().some(hasBegun)) await sleep(1);
+        await (victim === "node" ? server.kill() : backup.end("SIGKILL"));
+        await backup.ended;
+        if (fs.statSync(file).size !== "yesterday".length) {
+          // The kill came too late.
+          await succeeds(["backup", "verify", file]);
+          if (!server.isRunning) await server.start();
+          continue;
+        }
+        victims.shift();
+        assert.notEqual((await backup.ended).code, 0);
+        assert.equal(others().length, victim === "node" ? 0 : 1);
+        for (const partial of others()) await fails(["backup", "verify", partial], /is truncated/);
+      }
+    },
+  );
+
+  test(
+    "kill -9 of a restore leaves a folder that no node starts on, until it is run again",
+    { skip: longRoundOnly },
+    async () => {
+      const file = await filledBackup(100);
+      const bytes = fs.readFileSync(file);
+      const data = place();
+      // The input stays open, so that the restore waits there.
+      for (const sent of [bytes.length >> 1, bytes.length]) {
+        await using restore = begin(["restore", "-", "--data", data]);
+        await new Promise((resolve) => restore.child.stdin.write(bytes.subarray(0, sent), resolve));
+        await restore.end("SIGKILL");
+        const { code, stderr } = await runServe({ data });
+        assert.match(stderr, /restore/);
+        assert.notEqual(code, 0);
+      }
+      await succeeds(["restore", file, "--data", data]);
+      await using db = await open(data);
+      await assertFilled(db, { tasks: 100 });
+    },
+  );
 });
 
-suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }, () => {
-  let server: PostgresServer;
-  before(async () => (server = await PostgresServer.create()));
-  after(() => server[Symbol.asyncDispose]());
-  const flagsOf = (schema: string) => ["--log", server.url, "--log-schema", schema];
+suite(
+  "backups and PostgreSQL",
+  { skip: longRoundOnly || noPostgres || notBuilt, concurrency: 2 },
+  () => {
+    let server: PostgresServer;
+    before(async () => (server = await PostgresServer.create()));
+    after(() => server[Symbol.asyncDispose]());
+    const flagsOf = (schema: string) => ["--log", server.url, "--log-schema", schema];
 
-  test("data moves from a folder to the database, and back in three ways", async () => {
-    const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
-    const log = flagsOf(schema);
-    await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
-    await fails(["restore", first, "--data", place(), ...log], /holds a cluster/, 2);
-    const files = [place(), place(), place()] as const;
-    {
-      await using node = await ServerProcess.start({ data, flags: log, http: anyPort });
-      await using db = await connect(node.address);
-      await assertFilled(db);
-      await db.queue("default").push(large);
-      await succeeds(["backup", files[0], "--address", node.address]);
-      const { stderr } = await succeeds(["backup", files[1], ...log]);
-      assert.match(stderr, /warning: documents are not in the database/);
-    }
-    await succeeds(["backup", files[2], "--data", data, ...log]);
-    for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
-    const other = place();
-    const { stdout } = await succeeds(["restore", files[1], "--data", other]);
-    assert.match(stdout, /: 8 partitions/);
-    await using folder = await open(other);
-    await assertFilled(folder, { documents: false, tasks: 4 });
-    // An instance with an empty folder finds everything in the database.
-    await using db = await open(place(), {
-      log: server.url,
-      logSchema: schema,
-      logger: silentLogger,
+    test("data moves from a folder to the database, and back in three ways", async () => {
+      const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
+      const log = flagsOf(schema);
+      await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
+      await fails(["restore", first, "--data", place(), ...log], /holds a cluster/, 2);
+      const files = [place(), place(), place()] as const;
+      {
+        await using node = await ServerProcess.start({ data, flags: log, http: anyPort });
+        await using db = await connect(node.address);
+        await assertFilled(db);
+        await db.queue("default").push(large);
+        await succeeds(["backup", files[0], "--address", node.address]);
+        const { stderr } = await succeeds(["backup", files[1], ...log]);
+        assert.match(stderr, /warning: documents are not in the database/);
+      }
+      await succeeds(["backup", files[2], "--data", data, ...log]);
+      for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
+      const other = place();
+      const { stdout } = await succeeds(["restore", files[1], "--data", other]);
+      assert.match(stdout, /: 8 partitions/);
+      await using folder = await open(other);
+      await assertFilled(folder, { documents: false, tasks: 4 });
+      // An instance with an empty folder finds everything in the database.
+      await using db = await open(place(), {
+        log: server.url,
+        logSchema: schema,
+        logger: silentLogger,
+      });
+      await assertFilled(db, { documents: false, tasks: 4 });
     });
-    await assertFilled(db, { documents: false, tasks: 4 });
-  });
 
-  test("a refused or killed restore leaves the database as it was", async () => {
-    const bytes = fs.readFileSync(await filledBackup(100));
-    const [file, data, { schema }] = [place(), place(), freshLog(server)];
-    const words = ["--data", data, ...flagsOf(schema)];
-    const tables = `SELECT count(*) FROM pg_tables WHERE schemaname = '${schema}'`;
-    fs.writeFileSync(file, bytes.subarray(0, -1));
-    await fails(["restore", file, ...words], /is truncated/);
-    await fails(["backup", place(), ...flagsOf(schema)], /holds no log/);
-    fs.writeFileSync(file, bytes);
-    // Counts locks on schemas that other transactions cannot see yet.
-    const uncommitted =
-      "SELECT count(*) FROM pg_locks WHERE classid = 'pg_namespace'::regclass AND objid NOT IN (SELECT oid FROM pg_namespace)";
-    await using restore = begin(["restore", file, ...words]);
-    while (restore.child.exitCode === null && (await server.sql(uncommitted)) === "0");
-    await restore.end("SIGKILL");
-    const isCommitted = (await server.sql(tables)) !== "0";
-    if (!fs.existsSync(join(data, "node.json"))) await succeeds(["restore", file, ...words]);
-    else assert.ok(isCommitted);
-    await using node = await ServerProcess.start({ data, flags: flagsOf(schema) });
-    await using db = await connect(node.address);
-    await assertFilled(db, { tasks: 100 });
-  });
-});
+    test("a refused or killed restore leaves the database as it was", async () => {
+      const bytes = fs.readFileSync(await filledBackup(100));
+      const [file, data, { schema }] = [place(), place(), freshLog(server)];
+      const words = ["--data", data, ...flagsOf(schema)];
+      const tables = `SELECT count(*) FROM pg_tables WHERE schemaname = '${schema}'`;
+      fs.writeFileSync(file, bytes.subarray(0, -1));
+      await fails(["restore", file, ...words], /is truncated/);
+      await fails(["backup", place(), ...flagsOf(schema)], /holds no log/);
+      fs.writeFileSync(file, bytes);
+      // Counts locks on schemas that other transactions cannot see yet.
+      const uncommitted =
+        "SELECT count(*) FROM pg_locks WHERE classid = 'pg_namespace'::regclass AND objid NOT IN (SELECT oid FROM pg_namespace)";
+      await using restore = begin(["restore", file, ...words]);
+      while (restore.child.exitCode === null && (await server.sql(uncommitted)) === "0");
+      await restore.end("SIGKILL");
+      const isCommitted = (await server.sql(tables)) !== "0";
+      if (!fs.existsSync(join(data, "node.json"))) await succeeds(["restore", file, ...words]);
+      else assert.ok(isCommitted);
+      await using node = await ServerProcess.start({ data, flags: flagsOf(schema) });
+      await using db = await connect(node.address);
+      await assertFilled(db, { tasks: 100 });
+    });
+  },
+);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { byRound } from "../round.ts";
 import { keyOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import {
@@ -55,7 +56,7 @@ suite("tools", { skip: notBuilt }, () => {
     });
 
     test("runs a pipe of commands (--pipe) and a group", async () => {
-      const count = 20_000;
+      const count = byRound({ short: 2_000, long: 20_000 });
       const input = Array.from({ length: count }, (_, i) => setRequest(i)).join("");
       const piped = await runTool("redis-cli", ["-p", String(server.port), "--pipe"], input);
       assert.match(piped.stdout, new RegExp(`errors: 0, replies: ${count}`));
@@ -100,8 +101,9 @@ suite("tools", { skip: notBuilt }, () => {
     "redis-benchmark sets and gets, alone and in pipelines",
     { skip: missing("redis-benchmark") },
     async () => {
+      const count = byRound({ short: 500, long: 5_000 });
       for (const pipeline of ["1", "16"]) {
-        const args = `-p ${server.port} -n 5000 -c 20 -P ${pipeline} -r 1000`.split(" ");
+        const args = `-p ${server.port} -n ${count} -c 20 -P ${pipeline} -r 1000`.split(" ");
         const set = ["SET", "00000000-0000-4000-8000-__rand_int__", "x".repeat(128)];
         const get = ["GET", "00000000-0000-4000-8000-__rand_int__"];
         for (const command of [set, get]) {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { Redis as Redis6 } from "ioredis6";
+import { byRound } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { notBuilt, ServerProcess } from "./fixtures/program.ts";
 import { clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
@@ -23,7 +24,10 @@ suite("clients of Redis", { skip: notBuilt }, () => {
       assert.equal(await client.get(key), "wörld \r\n $6");
       assert.equal(await client.get(keyOf(999_999)), null);
       assert.deepEqual(await client.group([first, second]), ["OK", "OK", "1"]);
-      const many = Array.from({ length: 500 }, (_, i) => `{${i}}${key}`);
+      const many = Array.from(
+        { length: byRound({ short: 50, long: 500 }) },
+        (_, i) => `{${i}}${key}`,
+      );
       await Promise.all(many.map((each, i) => client.set(each, String(i))));
       const values = await Promise.all(many.map((each) => client.get(each)));
       assert.deepEqual(

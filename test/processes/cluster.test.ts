@@ -10,6 +10,7 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
+import { longRoundOnly } from "../round.ts";
 import { Client, keyOf, textOf } from "./fixtures/client.ts";
 import { openLines } from "./fixtures/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
@@ -140,7 +141,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
   });
 });
 
-suite("a cluster", { skip: notBuilt }, () => {
+suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
   test("P1 P2 P3 under load on every surface, leaders die and pause, and a follower dies", async () => {
     const { operations, tasks } = await runClusterRounds({
       rounds: [

@@ -7,6 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
+import { longRoundOnly } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { commitOffset, fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
 import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
@@ -26,6 +27,8 @@ interface DamageCase {
   readonly damage: (node: StoppedNode) => void;
   /** The text of the refusal; `undefined`: the start is accepted. */
   readonly refused?: RegExp;
+  /** The short round plays it too. It has only the base `clean`. */
+  readonly isShort?: true;
 }
 
 const rows: readonly DamageCase[] = [
@@ -52,6 +55,7 @@ const rows: readonly DamageCase[] = [
     title: "row 4: the last batch has no valid commit: dropped, nothing acknowledged is in a seal",
     base: "clean",
     damage: (node) => node.flipLog(node.last, commitOffset(node.last) + 20),
+    isShort: true,
   },
   {
     title: "row 5: a record of the last batch is damaged, its commit is valid: dropped",
@@ -70,6 +74,7 @@ const rows: readonly DamageCase[] = [
     base: "clean",
     damage: (node) => node.flipLog(node.middle, must(node.middle.records[0]).offset + 80),
     refused: /entry of group \d, index \d+, term 1.*row 7\)/,
+    isShort: true,
   },
   {
     title: "row 8: a batch with a sequence out of turn: refused",
@@ -205,7 +210,7 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
   const bases = new TemporaryDirectory();
   before(async () => {
     await makeClean(join(bases.path, "clean"));
-    await makeKilled(join(bases.path, "killed"));
+    if (longRoundOnly === false) await makeKilled(join(bases.path, "killed"));
   });
   after(() => bases[Symbol.dispose]());
 
@@ -219,9 +224,10 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
     else await mustRefuse(data, refused);
   }
 
-  for (const damaged of rows) test(damaged.title, () => tryStart(damaged));
+  for (const damaged of rows)
+    test(damaged.title, { skip: !damaged.isShort && longRoundOnly }, () => tryStart(damaged));
   for (const damaged of others)
-    test(`${damaged.title}: refused, naming it`, () => tryStart(damaged));
+    test(`${damaged.title}: refused, naming it`, { skip: longRoundOnly }, () => tryStart(damaged));
 });
 
 /** Exit code 1, the file named, nothing changed; `truba log verify` says the same. */

@@ -6,6 +6,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
@@ -56,41 +57,45 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     for (const pid of pids) assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
   });
 
-  test("--demo finishes orders, has failures that a retry mends, and stops quietly", async () => {
-    using directory = new TemporaryDirectory();
-    const port = await freePorts();
-    const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
-    await using terminal = new PseudoTerminal(line.split(" "));
-    await eventually(
-      () => terminal.output.includes("Stop it with Ctrl-C."),
-      () => terminal.output,
-    );
-    assert.ok(terminal.output.startsWith(`The console is at http://127.0.0.1:${port + 3}/`));
-    {
-      await using db = await connect(`127.0.0.1:${port}`);
-      const [emails, orders] = [db.queue("emails"), db.workflows("order")];
-      const patience = { signal: AbortSignal.timeout(30_000) };
-      await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
-      const { id } = must((await orders.list({ state: "failed" }))[0]);
-      await orders.retry(id);
+  test(
+    "--demo finishes orders, has failures that a retry mends, and stops quietly",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const port = await freePorts();
+      const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
+      await using terminal = new PseudoTerminal(line.split(" "));
+      await eventually(
+        () => terminal.output.includes("Stop it with Ctrl-C."),
+        () => terminal.output,
+      );
+      assert.ok(terminal.output.startsWith(`The console is at http://127.0.0.1:${port + 3}/`));
+      {
+        await using db = await connect(`127.0.0.1:${port}`);
+        const [emails, orders] = [db.queue("emails"), db.workflows("order")];
+        const patience = { signal: AbortSignal.timeout(30_000) };
+        await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
+        const { id } = must((await orders.list({ state: "failed" }))[0]);
+        await orders.retry(id);
 
-      await eventually(async () => (await emails.count()).dead > 0);
-      const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
-      assert.match(failures?.[0]?.reason ?? "", /mail/);
-      await emails.revive({ task });
-      await emails.result(task, patience);
+        await eventually(async () => (await emails.count()).dead > 0);
+        const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
+        assert.match(failures?.[0]?.reason ?? "", /mail/);
+        await emails.revive({ task });
+        await emails.result(task, patience);
 
-      await db.queue("reminders").delete();
-      assert.equal(await orders.result(id, patience), "shipped");
-    }
-    terminal.type("\u0003");
-    assert.equal(await terminal.ended(), 0, terminal.output);
-    assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
-    const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
-    assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
-  });
+        await db.queue("reminders").delete();
+        assert.equal(await orders.result(id, patience), "shipped");
+      }
+      terminal.type("\u0003");
+      assert.equal(await terminal.ended(), 0, terminal.output);
+      assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
+      const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
+      assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
+    },
+  );
 
-  test("--demo says which token it needs", async () => {
+  test("--demo says which token it needs", { skip: longRoundOnly }, async () => {
     using directory = new TemporaryDirectory();
     const port = await freePorts();
     const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
@@ -102,7 +107,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
   });
 
-  test("refuses wrong flags by name, with exit code 2", async () => {
+  test("refuses wrong flags by name, with exit code 2", { skip: longRoundOnly }, async () => {
     for (const [flag, text] of [
       ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
       ["--name=a", /"--name=a" differs from node to node/],

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { closedPort } from "../resources.ts";
+import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, run, begin, type RunningProcess, ServerProcess } from "./fixtures/program.ts";
 
@@ -40,7 +42,7 @@ suite("truba doc", { skip: notBuilt }, () => {
     assert.deepEqual((await good("list")).split("\n").slice(0, -1), ["course", "default"]);
   });
 
-  test("put, conditions and dry runs", async () => {
+  test("put, conditions and dry runs", { skip: longRoundOnly }, async () => {
     await good("put", "cond", '{"n":1}', "--if-hash", "none");
     const again = await doc("put", "cond", "2", "--if-hash", "none");
     assert.deepEqual([again.code, again.stdout], [1, ""]);
@@ -59,52 +61,64 @@ suite("truba doc", { skip: notBuilt }, () => {
     return run(["doc", "put", "files", "-a", server.address], { input: bytes });
   };
 
-  test("files and standard input are UTF-8, with or without a mark; all else is refused by its cause", async () => {
-    const text = '{"city":"Zürich"}';
-    for (const way of ["file", "pipe"] as const) {
-      assert.equal((await putBytes(Buffer.from(`\ufeff${text}`), way)).code, 0);
-      assert.equal(await good("get", "files"), `${text}\n`);
-      for (const [bytes, cause] of [
-        [Buffer.from(text, "latin1"), /is not UTF-8 from line 1/],
-        [Buffer.from(text, "utf16le"), /is in UTF-16/],
-        [Buffer.from('{"stock":5,"stock":7}'), /has the name "stock" twice/],
-        [Buffer.from(`// 2015-07-08\n${text}`), /not JSON: .*begins with a comment/],
-      ] as const) {
-        const { code, stderr } = await putBytes(bytes, way);
-        assert.equal(code, 2);
-        assert.match(stderr, cause);
+  test(
+    "files and standard input are UTF-8, with or without a mark; all else is refused by its cause",
+    { skip: longRoundOnly },
+    async () => {
+      const text = '{"city":"Zürich"}';
+      for (const way of ["file", "pipe"] as const) {
+        assert.equal((await putBytes(Buffer.from(`\ufeff${text}`), way)).code, 0);
+        assert.equal(await good("get", "files"), `${text}\n`);
+        for (const [bytes, cause] of [
+          [Buffer.from(text, "latin1"), /is not UTF-8 from line 1/],
+          [Buffer.from(text, "utf16le"), /is in UTF-16/],
+          [Buffer.from('{"stock":5,"stock":7}'), /has the name "stock" twice/],
+          [Buffer.from(`// 2015-07-08\n${text}`), /not JSON: .*begins with a comment/],
+        ] as const) {
+          const { code, stderr } = await putBytes(bytes, way);
+          assert.equal(code, 2);
+          assert.match(stderr, cause);
+        }
       }
-    }
-    assert.equal(await good("get", "files"), `${text}\n`);
-  });
+      assert.equal(await good("get", "files"), `${text}\n`);
+    },
+  );
 
-  test("a hash is taken as it was copied: with quotes, or in capitals", async () => {
-    const hash = JSON.parse(await good("put", "copied", "1", "--json")).hash as string;
-    await good("put", "copied", "2", "--if-hash", `"${hash}"`);
-    await good("put", "copied", "1", "--dry-run");
-    const next = JSON.parse(await good("get", "copied", "--json")).hash as string;
-    await good("put", "copied", "3", "--if-hash", next.toUpperCase());
-  });
+  test(
+    "a hash is taken as it was copied: with quotes, or in capitals",
+    { skip: longRoundOnly },
+    async () => {
+      const hash = JSON.parse(await good("put", "copied", "1", "--json")).hash as string;
+      await good("put", "copied", "2", "--if-hash", `"${hash}"`);
+      await good("put", "copied", "1", "--dry-run");
+      const next = JSON.parse(await good("get", "copied", "--json")).hash as string;
+      await good("put", "copied", "3", "--if-hash", next.toUpperCase());
+    },
+  );
 
-  test("history, conflicts and status, for people and for programs", async () => {
-    await good("put", "told", '{"n":1}');
-    await good("patch", "told", '[{"op":"replace","path":"/n","value":2}]');
-    const history = (await good("history", "told")).split("\n");
-    assert.match(history[0] ?? "", /^Place  Transaction  Time +State  Verdict  Operations$/);
-    assert.match(history[2] ?? "", /^ +2  n1:2 .*final  ok .*"replace"/);
-    assert.equal(history[3], "2 in all, 2 final");
-    const lines = (await good("history", "told", "--json", "--from", "-1")).trimEnd().split("\n");
-    assert.equal(lines.length, 1);
-    assert.equal(JSON.parse(lines[0] ?? "").position, 2);
-    assert.equal(await good("conflicts", "told"), "No conflicts\n");
-    assert.equal(await good("conflicts", "told", "--json"), "");
-    const status = await good("status", "told");
-    assert.match(status, /^Document +told, written here as n1$/m);
-    assert.match(status, /^n1 +self +\{"n1":2\}/m);
-    assert.equal(JSON.parse(await good("status", "told", "--json")).agreement, "converged");
-  });
+  test(
+    "history, conflicts and status, for people and for programs",
+    { skip: longRoundOnly },
+    async () => {
+      await good("put", "told", '{"n":1}');
+      await good("patch", "told", '[{"op":"replace","path":"/n","value":2}]');
+      const history = (await good("history", "told")).split("\n");
+      assert.match(history[0] ?? "", /^Place  Transaction  Time +State  Verdict  Operations$/);
+      assert.match(history[2] ?? "", /^ +2  n1:2 .*final  ok .*"replace"/);
+      assert.equal(history[3], "2 in all, 2 final");
+      const lines = (await good("history", "told", "--json", "--from", "-1")).trimEnd().split("\n");
+      assert.equal(lines.length, 1);
+      assert.equal(JSON.parse(lines[0] ?? "").position, 2);
+      assert.equal(await good("conflicts", "told"), "No conflicts\n");
+      assert.equal(await good("conflicts", "told", "--json"), "");
+      const status = await good("status", "told");
+      assert.match(status, /^Document +told, written here as n1$/m);
+      assert.match(status, /^n1 +self +\{"n1":2\}/m);
+      assert.equal(JSON.parse(await good("status", "told", "--json")).agreement, "converged");
+    },
+  );
 
-  test("exit codes: 1 refused, 2 wrong usage, 3 no node", async () => {
+  test("exit codes: 1 refused, 2 wrong usage, 3 no node", { skip: longRoundOnly }, async () => {
     for (const [args, code, text] of [
       [["get", "absent"], 1, /^truba: NODOCUMENT there is no document absent$/m],
       [["patch", "told", '[{"op":"remove","path":"/x"}]'], 1, /^truba: PATCHFAILED /],
@@ -121,9 +135,10 @@ suite("truba doc", { skip: notBuilt }, () => {
       assert.match(stderr, text, args.join(" "));
       assert.equal(ended, code, args.join(" "));
     }
-    const nobody = await run(["doc", "get", "default", "-a", "127.0.0.1:1"]);
+    const address = `127.0.0.1:${await closedPort()}`;
+    const nobody = await run(["doc", "get", "default", "-a", address]);
     assert.equal(nobody.code, 3);
-    assert.match(nobody.stderr, /^truba: no node answers at 127\.0\.0\.1:1: /);
+    assert.ok(nobody.stderr.startsWith(`truba: no node answers at ${address}: `), nobody.stderr);
     const wrong = await run(["doc", "get", "default", "-a", "nowhere"]);
     assert.equal(wrong.code, 2);
   });

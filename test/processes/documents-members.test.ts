@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
+import { byRound, longRoundOnly } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
@@ -25,12 +26,17 @@ async function converged(cluster: ProcessCluster, keys: readonly string[]): Prom
   }
 }
 
+const wiped = byRound({
+  short: { count: 1, words: "a machine is stopped, wiped and started" },
+  long: { count: 3, words: "each machine is stopped, wiped and started in turn" },
+});
+
 suite("the documents of a cluster", { skip: notBuilt }, () => {
-  test("lose nothing when each machine is stopped, wiped and started in turn (D15, D16)", async () => {
+  test(`lose nothing when ${wiped.words} (D15, D16)`, async () => {
     await using cluster = await ProcessCluster.start();
     const join = ["--join", cluster.nodes.map(({ address }) => address).join()];
     const keys: string[] = [];
-    for (const [at, node] of cluster.nodes.entries()) {
+    for (const [at, node] of cluster.nodes.slice(0, wiped.count).entries()) {
       keys.push(`last${at}`);
       await add(node, `last${at}`);
       assert.equal((await node.end("SIGTERM")).code, 0);
@@ -46,29 +52,33 @@ suite("the documents of a cluster", { skip: notBuilt }, () => {
     await converged(cluster, keys);
   });
 
-  test("keep both what a restored member forgot and what it writes while alone (D18)", async () => {
-    await using cluster = await ProcessCluster.start();
-    const [one, two, node] = [cluster.node(0), cluster.node(1), cluster.node(2)];
-    const copy = `${node.data}-copy`;
-    await add(node, "copied", { until: "final" });
-    await node.end("SIGTERM");
-    cpSync(node.data, copy, { recursive: true });
-    await node.start();
-    await add(node, "forgotten", { until: "final" });
-    for (const each of cluster.nodes) await each.kill();
-    rmSync(node.data, { recursive: true });
-    renameSync(copy, node.data);
-    await node.start();
-    const body = JSON.stringify([{ op: "add", path: "/alone", value: true }]);
-    const headers = { "content-type": "application/json-patch+json" };
-    const answer = await fetch(`${node.url}/v1/documents/notes`, {
-      method: "PATCH",
-      headers,
-      body,
-    });
-    assert.equal(answer.status, 200);
-    await Promise.all([one.start(), two.start()]);
-    await add(one, "later", { until: "final" });
-    await converged(cluster, ["copied", "forgotten", "alone", "later"]);
-  });
+  test(
+    "keep both what a restored member forgot and what it writes while alone (D18)",
+    { skip: longRoundOnly },
+    async () => {
+      await using cluster = await ProcessCluster.start();
+      const [one, two, node] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+      const copy = `${node.data}-copy`;
+      await add(node, "copied", { until: "final" });
+      await node.end("SIGTERM");
+      cpSync(node.data, copy, { recursive: true });
+      await node.start();
+      await add(node, "forgotten", { until: "final" });
+      for (const each of cluster.nodes) await each.kill();
+      rmSync(node.data, { recursive: true });
+      renameSync(copy, node.data);
+      await node.start();
+      const body = JSON.stringify([{ op: "add", path: "/alone", value: true }]);
+      const headers = { "content-type": "application/json-patch+json" };
+      const answer = await fetch(`${node.url}/v1/documents/notes`, {
+        method: "PATCH",
+        headers,
+        body,
+      });
+      assert.equal(answer.status, 200);
+      await Promise.all([one.start(), two.start()]);
+      await add(one, "later", { until: "final" });
+      await converged(cluster, ["copied", "forgotten", "alone", "later"]);
+    },
+  );
 });

@@ -5,11 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { converged, add } from "./fixtures/document-node.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { TwoMachines, noNamespaces } from "./fixtures/namespaces.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { missing, notBuilt } from "./fixtures/program.ts";
 
 const isUp = ({ state }: { state: string }): boolean => state === "up";
 
-suite("a partition by network namespaces (P6)", { skip: notBuilt || noNamespaces }, () => {
+const skip = notBuilt || noNamespaces || missing("curl");
+
+suite("a partition by network namespaces (P6)", { skip }, () => {
   test("writes on both sides while the cable is out: found out by both, healed, equal hash, equal verdicts", async () => {
     using machines = new TwoMachines();
     await using a = await machines.node(0);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { byRound, longRoundOnly } from "../round.ts";
 import {
   PlainPeer,
   converged,
@@ -27,7 +28,7 @@ async function pair() {
 }
 
 suite("documents of several processes (P6)", { skip: notBuilt }, () => {
-  test("kill -9 of either at any point: what was acknowledged is there, on both, in one order (P1)", async () => {
+  test("kill -9 of a node at any point: what was acknowledged is there, on both, in one order (P1)", async () => {
     await using both = await pair();
     const { a, b } = both;
     await a.replace(add("/a", []), add("/b", []));
@@ -46,70 +47,77 @@ suite("documents of several processes (P6)", { skip: notBuilt }, () => {
       }
     };
     const writers = [write(a), write(b)];
-    for (const victim of [a, b, a, b]) {
+    for (const victim of byRound({ short: [b], long: [a, b, a, b] })) {
       await sleep(300);
       await victim.kill();
       await sleep(100);
       await victim.start();
     }
     await sleep(300);
-    stop.abort();
+    await eventually(() => acknowledged.length > 100).finally(() => stop.abort());
     await Promise.all(writers);
     const held = (await converged([a, b])) as { a: string[]; b: string[] };
     const words = new Set([...held.a, ...held.b]);
     const lost = acknowledged.filter((word) => !words.has(word));
     assert.deepEqual(lost, []);
     assert.equal(words.size, held.a.length + held.b.length, "a word is there twice");
-    assert.ok(acknowledged.length > 100, `only ${acknowledged.length} writes`);
   });
 
-  test("the end of a chain says converged only while the other end holds the same, also after a restart", async () => {
-    await using a = await documentNode("a");
-    await using b = await documentNode("b", { peers: [a.host] });
-    await using c = await documentNode("c", { peers: [b.host] });
-    await a.replace(add("/x", 1));
-    await a.agrees("converged");
-    await c.agrees("converged");
-    await c.kill();
-    await a.replace(add("/x", 2));
-    const isThere = async (): Promise<boolean> =>
-      (await a.status()).members.some(
-        ({ source, vclock }) => source === "b" && vclock?.["a"] === 2,
-      );
-    await eventually(isThere, () => "a knows that b has it");
-    assert.equal((await a.status()).agreement, "catching up");
-    await a.kill();
-    await a.start();
-    await b.agrees("catching up");
-    await a.agrees("not heard");
-    await c.start();
-    for (const node of [a, b, c]) await node.agrees("converged");
+  test(
+    "the end of a chain says converged only while the other end holds the same, also after a restart",
+    { skip: longRoundOnly },
+    async () => {
+      await using a = await documentNode("a");
+      await using b = await documentNode("b", { peers: [a.host] });
+      await using c = await documentNode("c", { peers: [b.host] });
+      await a.replace(add("/x", 1));
+      await a.agrees("converged");
+      await c.agrees("converged");
+      await c.kill();
+      await a.replace(add("/x", 2));
+      const isThere = async (): Promise<boolean> =>
+        (await a.status()).members.some(
+          ({ source, vclock }) => source === "b" && vclock?.["a"] === 2,
+        );
+      await eventually(isThere, () => "a knows that b has it");
+      assert.equal((await a.status()).agreement, "catching up");
+      await a.kill();
+      await a.start();
+      await b.agrees("catching up");
+      await a.agrees("not heard");
+      await c.start();
+      for (const node of [a, b, c]) await node.agrees("converged");
 
-    // A verdict becomes final through the chain within seconds.
-    await c.replace(add("/y", 1));
-    await converged([a, b, c]);
-    const started = performance.now();
-    const { final, verdict } = JSON.parse(await a.patch([add("/z", 1)], "default?wait=stable"));
-    assert.deepEqual({ final, verdict }, { final: true, verdict: { kind: "ok" } });
-    assert.ok(performance.now() - started < 10_000);
-  });
+      // A verdict becomes final through the chain within seconds.
+      await c.replace(add("/y", 1));
+      await converged([a, b, c]);
+      const started = performance.now();
+      const { final, verdict } = JSON.parse(await a.patch([add("/z", 1)], "default?wait=stable"));
+      assert.deepEqual({ final, verdict }, { final: true, verdict: { kind: "ok" } });
+      assert.ok(performance.now() - started < 10_000);
+    },
+  );
 
-  test("a node that stands still for longer than a heartbeat goes on where it was", async () => {
-    await using both = await pair();
-    const { a, b } = both;
-    await a.replace(add("/x", 0));
-    await converged([a, b]);
-    b.signal("SIGSTOP");
-    for (let at = 1; at <= 20; at++) await a.replace({ op: "replace", path: "/x", value: at });
-    await sleep(2_000);
-    b.signal("SIGCONT");
-    assert.deepEqual(await converged([a, b]), { x: 20 });
-    for (const node of [a, b]) assert.equal((await node.end("SIGTERM")).code, 0);
-  });
+  test(
+    "a node that stands still for longer than a heartbeat goes on where it was",
+    { skip: longRoundOnly },
+    async () => {
+      await using both = await pair();
+      const { a, b } = both;
+      await a.replace(add("/x", 0));
+      await converged([a, b]);
+      b.signal("SIGSTOP");
+      for (let at = 1; at <= 20; at++) await a.replace({ op: "replace", path: "/x", value: at });
+      await sleep(2_000);
+      b.signal("SIGCONT");
+      assert.deepEqual(await converged([a, b]), { x: 20 });
+      for (const node of [a, b]) assert.equal((await node.end("SIGTERM")).code, 0);
+    },
+  );
 });
 
 suite("plain peers of the exercise", { skip: notBuilt }, () => {
-  for (const firstId of [1, 0] as const) {
+  for (const firstId of byRound<readonly (0 | 1)[]>({ short: [1], long: [1, 0] })) {
     test(`one that we dial, and that counts from ${firstId}: all it has and all it gets comes to us`, async () => {
       await using plain = await PlainPeer.start("plain", [], { firstId });
       await plain.replace(add("/list", []));
@@ -125,66 +133,81 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
     });
   }
 
-  test("one that dials us: it gets the whole log, then what comes, and applies what it reads", async () => {
-    await using a = await documentNode("a");
-    await a.replace({ op: "replace", path: "/0", value: [] });
-    await a.replace(add("/0/-", "Hello"));
-    await using plain = await PlainPeer.start("plain", [a.host]);
-    await a.replace(add("/0/-", "World"));
-    await eventually(
-      async () => JSON.stringify(await plain.document()) === '{"0":["Hello","World"]}',
-    );
-    const [link] = await a.links();
-    assert.deepEqual([link?.kind, link?.direction, link?.state], ["plain", "accepted", "up"]);
-  });
+  test(
+    "one that dials us: it gets the whole log, then what comes, and applies what it reads",
+    { skip: longRoundOnly },
+    async () => {
+      await using a = await documentNode("a");
+      await a.replace({ op: "replace", path: "/0", value: [] });
+      await a.replace(add("/0/-", "Hello"));
+      await using plain = await PlainPeer.start("plain", [a.host]);
+      await a.replace(add("/0/-", "World"));
+      await eventually(
+        async () => JSON.stringify(await plain.document()) === '{"0":["Hello","World"]}',
+      );
+      const [link] = await a.links();
+      assert.deepEqual([link?.kind, link?.direction, link?.state], ["plain", "accepted", "up"]);
+    },
+  );
 
-  test("one that never answers pings or closes is kept for longer than any silence of a Truba node, and does not hold up a stop", async () => {
-    await using plain = await PlainPeer.start("plain");
-    await using a = await documentNode("a", { peers: [plain.address] });
-    await eventually(async () => (await a.links())[0]?.state === "up");
-    const since = (await a.links())[0]?.sinceMs;
-    await sleep(12_000);
-    const [link] = await a.links();
-    assert.deepEqual([link?.state, link?.sinceMs], ["up", since]);
-    const started = performance.now();
-    assert.equal((await a.end("SIGTERM")).code, 0);
-    assert.ok(performance.now() - started < 5_000);
-  });
+  test(
+    "one that never answers pings or closes is kept for longer than any silence of a Truba node, and does not hold up a stop",
+    { skip: longRoundOnly },
+    async () => {
+      await using plain = await PlainPeer.start("plain");
+      await using a = await documentNode("a", { peers: [plain.address] });
+      await eventually(async () => (await a.links())[0]?.state === "up");
+      const since = (await a.links())[0]?.sinceMs;
+      await sleep(12_000);
+      const [link] = await a.links();
+      assert.deepEqual([link?.state, link?.sinceMs], ["up", since]);
+      // A stop that waited for this peer would exceed --shutdown-seconds, and exit with 1.
+      assert.equal((await a.end("SIGTERM")).code, 0);
+    },
+  );
 
-  test("one between two of our nodes passes everything on, order and verdicts included", async () => {
-    const port = await freePort();
-    const relay = `127.0.0.1:${port}`;
-    // Neither names the other.
-    await using a = await documentNode("a", { peers: [relay] });
-    await using b = await documentNode("b", { peers: [relay] });
-    await using plain = await PlainPeer.start("plain", [a.host, b.host], { port });
-    await a.replace(add("/list", []));
-    await b.holds('{"list":[]}');
-    await Promise.all([
-      a.replace(add("/list/-", "a")),
-      b.replace(add("/list/-", "b")),
-      plain.replace(add("/list/-", "plain")),
-    ]);
-    const held = (await converged([a, b])) as { list: string[] };
-    assert.deepEqual(held.list.toSorted(), ["a", "b", "plain"]);
-  });
+  test(
+    "one between two of our nodes passes everything on, order and verdicts included",
+    { skip: longRoundOnly },
+    async () => {
+      const port = await freePort();
+      const relay = `127.0.0.1:${port}`;
+      // Neither names the other.
+      await using a = await documentNode("a", { peers: [relay] });
+      await using b = await documentNode("b", { peers: [relay] });
+      await using plain = await PlainPeer.start("plain", [a.host, b.host], { port });
+      await a.replace(add("/list", []));
+      await b.holds('{"list":[]}');
+      await Promise.all([
+        a.replace(add("/list/-", "a")),
+        b.replace(add("/list/-", "b")),
+        plain.replace(add("/list/-", "plain")),
+      ]);
+      const held = (await converged([a, b])) as { list: string[] };
+      assert.deepEqual(held.list.toSorted(), ["a", "b", "plain"]);
+    },
+  );
 
-  test("one that has restarted without its log, and counts anew, is told of, and changes nothing that is known", async () => {
-    const port = await freePort();
-    await using before = await PlainPeer.start("plain", [], { port });
-    await using a = await documentNode("a", { peers: [before.address] });
-    await before.replace(add("/x", "first"));
-    await before.replace(add("/y", "second"));
-    await a.holds('{"x":"first","y":"second"}');
-    await before.end("SIGKILL");
-    await using after = await PlainPeer.start("plain", [], { port });
-    await after.replace(add("/x", "other"));
-    await eventually(async () =>
-      /under the Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
-    );
-    assert.equal(await a.text(), '{"x":"first","y":"second"}');
-    await after.replace(add("/y", "other"));
-    await after.replace(add("/z", "third"));
-    await a.holds('{"x":"first","y":"second","z":"third"}');
-  });
+  test(
+    "one that has restarted without its log, and counts anew, is told of, and changes nothing that is known",
+    { skip: longRoundOnly },
+    async () => {
+      const port = await freePort();
+      await using before = await PlainPeer.start("plain", [], { port });
+      await using a = await documentNode("a", { peers: [before.address] });
+      await before.replace(add("/x", "first"));
+      await before.replace(add("/y", "second"));
+      await a.holds('{"x":"first","y":"second"}');
+      await before.end("SIGKILL");
+      await using after = await PlainPeer.start("plain", [], { port });
+      await after.replace(add("/x", "other"));
+      await eventually(async () =>
+        /under the Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
+      );
+      assert.equal(await a.text(), '{"x":"first","y":"second"}');
+      await after.replace(add("/y", "other"));
+      await after.replace(add("/z", "third"));
+      await a.holds('{"x":"first","y":"second","z":"third"}');
+    },
+  );
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { byRound, longRoundOnly } from "../round.ts";
 import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -127,7 +128,7 @@ const fatal: readonly FatalCase[] = [
 ];
 
 suite("a disk that fails (P7)", { skip }, () => {
-  for (const { title, fault, bytes } of fatal) {
+  for (const { title, fault, bytes } of byRound({ short: fatal.slice(1, 2), long: fatal })) {
     test(`${title}: nothing is acknowledged any more, exit code 70, and a restart finds what was`, async () => {
       await using node = await faultyNode();
       const { shim, server, client } = node;
@@ -151,58 +152,72 @@ suite("a disk that fails (P7)", { skip }, () => {
     });
   }
 
-  test("with many clients in flight: no connection gets an OK behind its first error", async () => {
-    await using node = await faultyNode();
-    const { shim, server } = node;
-    const clients = await Promise.all(Array.from({ length: 8 }, () => server.connect()));
-    shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
-    const acknowledged: string[] = [];
-    await Promise.all(
-      clients.map(async (client, lane) => {
-        for (let i = 0, failed = false; !failed; i += 32) {
-          const keys = Array.from({ length: 32 }, (_, at) => keyOf(100_000 * (lane + 1) + i + at));
-          const commands = keys.map((key) => ["SET", key, value(key, 200)]);
-          const answers = await Promise.allSettled(client.pipeline(commands));
-          for (const [at, answer] of answers.entries()) {
-            const ok = answer.status === "fulfilled" && textOf(answer.value) === "OK";
-            assert.ok(!ok || !failed, "an OK behind an error");
-            if (ok) acknowledged.push(keys[at] ?? "");
-            else failed = true;
+  test(
+    "with many clients in flight: no connection gets an OK behind its first error",
+    { skip: longRoundOnly },
+    async () => {
+      await using node = await faultyNode();
+      const { shim, server } = node;
+      const clients = await Promise.all(Array.from({ length: 8 }, () => server.connect()));
+      shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
+      const acknowledged: string[] = [];
+      await Promise.all(
+        clients.map(async (client, lane) => {
+          for (let i = 0, failed = false; !failed; i += 32) {
+            const keys = Array.from({ length: 32 }, (_, at) =>
+              keyOf(100_000 * (lane + 1) + i + at),
+            );
+            const commands = keys.map((key) => ["SET", key, value(key, 200)]);
+            const answers = await Promise.allSettled(client.pipeline(commands));
+            for (const [at, answer] of answers.entries()) {
+              const ok = answer.status === "fulfilled" && textOf(answer.value) === "OK";
+              assert.ok(!ok || !failed, "an OK behind an error");
+              if (ok) acknowledged.push(keys[at] ?? "");
+              else failed = true;
+            }
           }
-        }
-      }),
-    );
-    assert.equal((await server.ended).code, 70);
-    using reader = await node.restart();
-    await mustHold(reader, acknowledged, 200);
-  });
+        }),
+      );
+      assert.equal((await server.ended).code, 70);
+      using reader = await node.restart();
+      await mustHold(reader, acknowledged, 200);
+    },
+  );
 
-  test("EIO while it starts: no node, no exit code 0, and the next start is as if nothing had been", async () => {
-    await using node = await faultyNode();
-    const { shim, server, client } = node;
-    const keys = await writeUntil(client, 20, 100);
-    await server.end("SIGKILL");
-    shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
-    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*EIO/);
-    using reader = await node.restart();
-    await mustHold(reader, keys, 100);
-  });
+  test(
+    "EIO while it starts: no node, no exit code 0, and the next start is as if nothing had been",
+    { skip: longRoundOnly },
+    async () => {
+      await using node = await faultyNode();
+      const { shim, server, client } = node;
+      const keys = await writeUntil(client, 20, 100);
+      await server.end("SIGKILL");
+      shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
+      await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*EIO/);
+      using reader = await node.restart();
+      await mustHold(reader, keys, 100);
+    },
+  );
 
-  test("EIO on what a checkpoint writes: the node goes on, the log keeps what the checkpoint lacks", async () => {
-    await using node = await faultyNode();
-    const { shim, server, client } = node;
-    shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
-    const { acknowledged, refused } = await writeMany(server, 2_400, 16_384);
-    assert.deepEqual([...refused], []);
-    assert.ok(
-      shim.done.length > 0,
-      "the log went on to another segment, so a checkpoint was tried",
-    );
-    assert.match(textOf(await client.call("SAVE")), /^-ERR /);
-    using reader = await node.restart();
-    await mustHold(reader, acknowledged, 16_384);
-    assert.equal(textOf(await reader.call("SAVE")), "OK");
-  });
+  test(
+    "EIO on what a checkpoint writes: the node goes on, the log keeps what the checkpoint lacks",
+    { skip: longRoundOnly },
+    async () => {
+      await using node = await faultyNode();
+      const { shim, server, client } = node;
+      shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
+      const { acknowledged, refused } = await writeMany(server, 2_400, 16_384);
+      assert.deepEqual([...refused], []);
+      assert.ok(
+        shim.done.length > 0,
+        "the log went on to another segment, so a checkpoint was tried",
+      );
+      assert.match(textOf(await client.call("SAVE")), /^-ERR /);
+      using reader = await node.restart();
+      await mustHold(reader, acknowledged, 16_384);
+      assert.equal(textOf(await reader.call("SAVE")), "OK");
+    },
+  );
 });
 
 async function writeUntil(client: Client, count: number, bytes: number): Promise<string[]> {
@@ -224,53 +239,61 @@ suite("a disk that is full (P8)", { skip }, () => {
     { title: "no space left by statfs", faults: [{ call: "statfs", fault: "full", part: "wal" }] },
   ];
   for (const { title, faults } of cases) {
-    test(`${title}: writes get DISKFULL and when to come back, reads go on, writes resume`, async () => {
-      await using node = await faultyNode();
-      const { shim, server, client } = node;
-      shim.set(faults);
-      const { acknowledged, answer } = await writeUntilRefused(client, 1_000, 16_384);
-      assert.match(answer, /^-DISKFULL .*retry after \d+ ms/);
-      await sleep(1_200);
-      assert.match(await answerOf(client, "SET", keyOf(1), "x"), /^-DISKFULL /);
-      await mustHold(client, acknowledged, 16_384);
-      const status = await run(["status", "--address", server.address]);
-      assert.match(status.stdout, /Condition +disk full/);
+    test(
+      `${title}: writes get DISKFULL and when to come back, reads go on, writes resume`,
+      { skip: longRoundOnly },
+      async () => {
+        await using node = await faultyNode();
+        const { shim, server, client } = node;
+        shim.set(faults);
+        const { acknowledged, answer } = await writeUntilRefused(client, 1_000, 16_384);
+        assert.match(answer, /^-DISKFULL .*retry after \d+ ms/);
+        await sleep(1_200);
+        assert.match(await answerOf(client, "SET", keyOf(1), "x"), /^-DISKFULL /);
+        await mustHold(client, acknowledged, 16_384);
+        const status = await run(["status", "--address", server.address]);
+        assert.match(status.stdout, /Condition +disk full/);
 
-      shim.set([]);
-      await eventually(
-        async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
-        () => "writes do not resume",
-        10_000,
-      );
-      await server.end("SIGTERM");
-      using reader = await node.restart();
-      await mustHold(reader, acknowledged, 16_384);
-      assert.equal(textOf(await reader.call("GET", keyOf(1))), "x");
-    });
+        shim.set([]);
+        await eventually(
+          async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
+          () => "writes do not resume",
+          10_000,
+        );
+        await server.end("SIGTERM");
+        using reader = await node.restart();
+        await mustHold(reader, acknowledged, 16_384);
+        assert.equal(textOf(await reader.call("GET", keyOf(1))), "x");
+      },
+    );
   }
 
-  test("within the log, as where old bytes are written to new blocks: the write waits, others get DISKFULL, and it is done when there is room", async () => {
-    await using node = await faultyNode();
-    const { shim, server, client } = node;
-    using other = await server.connect();
-    const before = await writeUntil(client, 10, 1_000);
-    shim.set([
-      { call: "pwrite", times: 1, fault: "short", part: ".wal" },
-      { call: "pwrite", skip: 1, fault: "ENOSPC", part: ".wal" },
-    ]);
-    const waiting = answerOf(client, "SET", keyOf(1), value(keyOf(1), 1_000));
-    await eventually(async () => shim.done.some((line) => line.includes("ENOSPC")));
-    assert.match(await answerOf(other, "SET", keyOf(2), "x"), /^-DISKFULL /);
-    assert.match(await answerOf(other, "DEL", keyOf(2)), /^-DISKFULL /);
-    await mustHold(other, before, 1_000);
-    shim.set([]);
-    assert.equal(await waiting, "OK");
-    await eventually(
-      async () => (await answerOf(other, "SET", keyOf(2), value(keyOf(2), 1_000))) === "OK",
-    );
-    using reader = await node.restart();
-    await mustHold(reader, [...before, keyOf(1), keyOf(2)], 1_000);
-  });
+  test(
+    "within the log, as where old bytes are written to new blocks: the write waits, others get DISKFULL, and it is done when there is room",
+    { skip: longRoundOnly },
+    async () => {
+      await using node = await faultyNode();
+      const { shim, server, client } = node;
+      using other = await server.connect();
+      const before = await writeUntil(client, 10, 1_000);
+      shim.set([
+        { call: "pwrite", times: 1, fault: "short", part: ".wal" },
+        { call: "pwrite", skip: 1, fault: "ENOSPC", part: ".wal" },
+      ]);
+      const waiting = answerOf(client, "SET", keyOf(1), value(keyOf(1), 1_000));
+      await eventually(async () => shim.done.some((line) => line.includes("ENOSPC")));
+      assert.match(await answerOf(other, "SET", keyOf(2), "x"), /^-DISKFULL /);
+      assert.match(await answerOf(other, "DEL", keyOf(2)), /^-DISKFULL /);
+      await mustHold(other, before, 1_000);
+      shim.set([]);
+      assert.equal(await waiting, "OK");
+      await eventually(
+        async () => (await answerOf(other, "SET", keyOf(2), value(keyOf(2), 1_000))) === "OK",
+      );
+      using reader = await node.restart();
+      await mustHold(reader, [...before, keyOf(1), keyOf(2)], 1_000);
+    },
+  );
 
   test("a backlog on a full disk is worked off, and new data is taken once there is room", async () => {
     await using node = await faultyNode();
@@ -289,22 +312,26 @@ suite("a disk that is full (P8)", { skip }, () => {
     await eventually(async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK");
   });
 
-  test("at the first start: refused with DISKFULL and exit code 1", async () => {
-    using directory = new TemporaryDirectory();
-    const shim = new FaultShim(directory.path);
-    await using server = new ServerProcess({
-      directory: directory.path,
-      environment: shim.environment,
-    });
-    shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
-    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
-    shim.set([]);
-    await server.start();
-    assert.equal((await server.end("SIGTERM")).code, 0);
-  });
+  test(
+    "at the first start: refused with DISKFULL and exit code 1",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const shim = new FaultShim(directory.path);
+      await using server = new ServerProcess({
+        directory: directory.path,
+        environment: shim.environment,
+      });
+      shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
+      await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
+      shim.set([]);
+      await server.start();
+      assert.equal((await server.end("SIGTERM")).code, 0);
+    },
+  );
 });
 
-suite("a system that writes less than it was asked to", { skip }, () => {
+suite("a system that writes less than it was asked to", { skip: longRoundOnly || skip }, () => {
   test("half of every write: all bytes get there all the same, in log, runs and manifests", async () => {
     await using node = await faultyNode();
     const { shim, server, client } = node;

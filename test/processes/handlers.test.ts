@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { longRoundOnly } from "../round.ts";
 import { handlerSecret } from "./fixtures/delivering-nodes.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { handlerRounds } from "./fixtures/handler-rounds.ts";
@@ -63,11 +64,19 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     assert.equal((await node.end("SIGTERM")).code, 0);
   });
 
-  test("one node under kill -9: each session is finished once in effect, none early", async (t) => {
-    t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
-  });
+  test(
+    "one node under kill -9: each session is finished once in effect, none early",
+    { skip: longRoundOnly },
+    async (t) => {
+      t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
+    },
+  );
 
-  test("three nodes, kill leader mid-session: the others finish each session once", async (t) => {
-    t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));
-  });
+  test(
+    "three nodes, kill leader mid-session: the others finish each session once",
+    { skip: longRoundOnly },
+    async (t) => {
+      t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));
+    },
+  );
 });

@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { longRoundOnly } from "../round.ts";
 import {
   Container,
   Handover,
@@ -68,7 +69,7 @@ function mustHold(tasks: readonly string[], acknowledged: readonly string[]): vo
 }
 
 suite("a data folder has one owner", { skip: notBuilt }, () => {
-  test("of two workers of a cluster the second is refused", async () => {
+  test("of two workers of a cluster the second is refused", { skip: longRoundOnly }, async () => {
     using directory = new TemporaryDirectory();
     const worker = pusherIn(directory);
     const app = join(directory.path, "app.mjs");
@@ -86,17 +87,21 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
     mustHold(await tasksIn(directory.path), cluster.said(/^done (.*)$/gm));
   });
 
-  test("two workers of a cluster are replaced one by one under load: one has it, the others wait", async () => {
-    using directory = new TemporaryDirectory();
-    const handover = new Handover(directory.path);
-    await replaceWorkers(handover, 1);
-    const { owners } = await handover.judge();
-    assert.ok(owners >= 2);
-  });
+  test(
+    "two workers of a cluster are replaced one by one under load: one has it, the others wait",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const handover = new Handover(directory.path);
+      await replaceWorkers(handover, 1);
+      const { owners } = await handover.judge();
+      assert.ok(owners >= 2);
+    },
+  );
 
   test(
     "containers on one volume hand it over under load, also by kill -9",
-    { skip: noContainers },
+    { skip: longRoundOnly || noContainers },
     async () => {
       using directory = new TemporaryDirectory();
       const handover = new Handover(directory.path);
@@ -125,15 +130,19 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
     },
   );
 
-  test("two volumes at one path are two folders", { skip: noContainers }, async () => {
-    using directory = new TemporaryDirectory();
-    const file = pusherIn(directory);
-    for (const name of ["a", "b", "data"]) mkdirSync(join(directory.path, name));
-    await using first = new Program([file, "a"], directory.path, withVolume("a"));
-    assert.ok(await first.says(/opened/), first.text);
-    await using second = new Program([file, "b"], directory.path, withVolume("b"));
-    assert.ok(await second.says(/opened/), second.text);
-  });
+  test(
+    "two volumes at one path are two folders",
+    { skip: longRoundOnly || noContainers },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const file = pusherIn(directory);
+      for (const name of ["a", "b", "data"]) mkdirSync(join(directory.path, name));
+      await using first = new Program([file, "a"], directory.path, withVolume("a"));
+      assert.ok(await first.says(/opened/), first.text);
+      await using second = new Program([file, "b"], directory.path, withVolume("b"));
+      assert.ok(await second.says(/opened/), second.text);
+    },
+  );
 
   test("after kill -9 the next process has it at once, also when a child lives on", async () => {
     using directory = new TemporaryDirectory();
@@ -159,12 +168,15 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
     }
   });
 
-  test("it can be copied while it is open, and each copy opens", async () => {
-    using directory = new TemporaryDirectory();
-    const file = join(directory.path, "idle.mjs");
-    writeFileSync(
-      file,
-      `import { existsSync } from "node:fs";
+  test(
+    "it can be copied while it is open, and each copy opens",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const file = join(directory.path, "idle.mjs");
+      writeFileSync(
+        file,
+        `import { existsSync } from "node:fs";
       import { setTimeout as wait } from "node:timers/promises";
       import { open } from ${library};
       const db = await open("data");
@@ -172,21 +184,22 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
       // It is idle once its spare segment is filled.
       while (!existsSync("data/wal/spare-2")) await wait(5);
       console.log("ready");`,
-    );
-    await using owner = new Program([file], directory.path);
-    await owner.says(/ready/);
-    const inFolder = { cwd: directory.path };
-    execFileSync("cp", ["-a", "data", "by-cp"], inFolder);
-    mkdirSync(join(directory.path, "by-tar"));
-    execFileSync("sh", ["-c", "tar c -C data . | tar x -C by-tar"], inFolder);
-    cpSync(join(directory.path, "data"), join(directory.path, "by-node"), { recursive: true });
-    for (const copy of ["by-cp", "by-tar", "by-node"])
-      assert.equal((await tasksIn(directory.path, copy)).length, 50, copy);
-  });
+      );
+      await using owner = new Program([file], directory.path);
+      await owner.says(/ready/);
+      const inFolder = { cwd: directory.path };
+      execFileSync("cp", ["-a", "data", "by-cp"], inFolder);
+      mkdirSync(join(directory.path, "by-tar"));
+      execFileSync("sh", ["-c", "tar c -C data . | tar x -C by-tar"], inFolder);
+      cpSync(join(directory.path, "data"), join(directory.path, "by-node"), { recursive: true });
+      for (const copy of ["by-cp", "by-tar", "by-node"])
+        assert.equal((await tasksIn(directory.path, copy)).length, 50, copy);
+    },
+  );
 });
 
 suite("truba serve and a folder that is in use", { skip: notBuilt }, () => {
-  test("waits as long as it is told, and is refused then", async () => {
+  test("waits as long as it is told, and is refused then", { skip: longRoundOnly }, async () => {
     using directory = new TemporaryDirectory();
     const data = join(directory.path, "data");
     await using first = await ServerProcess.start({ data });

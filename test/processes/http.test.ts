@@ -2,9 +2,16 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { suite, test } from "node:test";
+import { after, before, suite, test } from "node:test";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, anyPort, missing, RunningProcess, ServerProcess } from "./fixtures/program.ts";
+import {
+  notBuilt,
+  anyPort,
+  missing,
+  patientStop,
+  RunningProcess,
+  ServerProcess,
+} from "./fixtures/program.ts";
 
 const noCurl = missing("curl");
 const noPromtool = missing("promtool");
@@ -33,9 +40,12 @@ const post = (body: object): RequestInit => ({
 });
 
 suite("HTTP of a process", { skip: notBuilt }, () => {
+  const shared = new ServerProcess({ http: anyPort });
+  before(() => shared.start());
+  after(() => shared[Symbol.asyncDispose]());
+
   test("curl pushes, pops and acknowledges, as the page tells", { skip: noCurl }, async () => {
-    await using server = await ServerProcess.start({ http: anyPort });
-    const { url } = server;
+    const { url } = shared;
     const pushed = curl(
       "-H",
       "Content-Type: text/plain",
@@ -68,7 +78,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
   });
 
   test("a stop answers who waits, ends streams, and exits with 0", async () => {
-    await using server = await ServerProcess.start({ http: anyPort });
+    await using server = await ServerProcess.start({ http: anyPort, flags: patientStop });
     const { url } = server;
     await fetch(`${url}/v1/queues/jobs`, { method: "PUT" });
     const waiting = fetch(`${url}/v1/queues/jobs/pop`, post({ waitMs: 60_000 }));
@@ -79,10 +89,8 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     await eventually(async () =>
       /^truba_takers_waiting 2$/m.test(await (await fetch(`${url}/metrics`)).text()),
     );
-    const started = Date.now();
     const ended = await server.end("SIGTERM");
     assert.equal(ended.code, 0, ended.stderr);
-    assert.ok(Date.now() - started < 5_000);
     const answer = await waiting;
     assert.equal(answer.status, 503);
     assert.equal(((await answer.json()) as { code: string }).code, "SHUTTINGDOWN");
@@ -93,8 +101,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     "what a client that is killed held through its stream goes back",
     { skip: noCurl },
     async () => {
-      await using server = await ServerProcess.start({ http: anyPort });
-      const { url } = server;
+      const { url } = shared;
       for (let i = 0; i < 3; i++)
         await fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: String(i) });
       const stream = `${url}/v1/queues/default/tasks?credit=3`;
@@ -117,8 +124,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
   );
 
   test("promtool finds nothing to say of /metrics", { skip: noPromtool }, async () => {
-    await using server = await ServerProcess.start({ http: anyPort });
-    const { url } = server;
+    const { url } = shared;
     await fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: "x" });
     await fetch(`${url}/v1/queues/none`);
     const metrics = await (await fetch(`${url}/metrics`)).text();

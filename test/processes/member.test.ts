@@ -1,6 +1,7 @@
 /** `truba member` and its HTTP routes on a cluster of real processes, which shrinks test by test. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { byRound, longRoundOnly } from "../round.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -10,7 +11,8 @@ suite("truba member", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;
   before(async () => {
     // A stopped member's removal waits for it, which gives these tests a state that lasts.
-    cluster = await ProcessCluster.start({ nodes: 5, flags: ["--dead-after", "1h"] });
+    const nodes = byRound({ short: 4, long: 5 });
+    cluster = await ProcessCluster.start({ nodes, flags: ["--dead-after", "1h"] });
   });
   after(() => cluster[Symbol.asyncDispose]());
   const at = (node: number): string[] => ["--address", cluster.node(node).address];
@@ -22,7 +24,7 @@ suite("truba member", { skip: notBuilt }, () => {
     assert.equal((await cluster.node(0).ended).code, 0);
   });
 
-  test("Ctrl-C and --timeout end only the waiting", async () => {
+  test("Ctrl-C and --timeout end only the waiting", { skip: longRoundOnly }, async () => {
     await cluster.node(4).kill();
     const remove = ["member", "remove", "n5", ...at(1)];
     await using first = begin(remove);
@@ -44,7 +46,7 @@ suite("truba member", { skip: notBuilt }, () => {
     assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
   });
 
-  test("the console shows the leaving member", { skip: noChromium }, async () => {
+  test("the console shows the leaving member", { skip: longRoundOnly || noChromium }, async () => {
     await using browser = await launch();
     const page = await openPage(browser, `${cluster.node(1).url}/#/cluster`);
     await page.getByText("3 of 4 up").waitFor();
@@ -55,7 +57,7 @@ suite("truba member", { skip: notBuilt }, () => {
     await closePage(page);
   });
 
-  test("another run resumes the waiting", async () => {
+  test("another run resumes the waiting", { skip: longRoundOnly }, async () => {
     await using last = begin(["member", "remove", "n5", "--json", ...at(1)]);
     await eventually(() => last.stderr.includes("n5: "));
     // It may learn of its removal before it is ready.
@@ -70,7 +72,7 @@ suite("truba member", { skip: notBuilt }, () => {
     );
   });
 
-  test("HTTP begins a removal, and waits for its completion", async () => {
+  test("HTTP begins a removal, and waits for its completion", { skip: longRoundOnly }, async () => {
     const { url } = cluster.node(1);
     const remove = (query: string) => fetch(`${url}/v1/members/n4${query}`, { method: "DELETE" });
     assert.equal((await remove("")).status, 409);
@@ -81,15 +83,19 @@ suite("truba member", { skip: notBuilt }, () => {
     assert.deepEqual(await waited.json(), { id, complete: true });
   });
 
-  test("set warns of a factor of 1, and list works without a majority", async () => {
-    const { stdout, stderr } = await run(["set", "replication-factor", "1", ...at(1)]);
-    assert.equal(stdout, "replication-factor is 1 now\n");
-    assert.match(stderr, /^truba: warning: .* only one of 2 members votes/);
-    await eventually(() => cluster.node(1).stderr.includes("only one of 2 members votes"));
-    const { nodes } = await cluster.status(cluster.node(1));
-    const [voter, other] = nodes[0]?.votes === true ? [1, 2] : [2, 1];
-    await cluster.node(voter).kill();
-    const listed = await run(["member", "list", "--json", ...at(other)]);
-    assert.match(listed.stdout, /"up":false,"votes":true/);
-  });
+  test(
+    "set warns of a factor of 1, and list works without a majority",
+    { skip: longRoundOnly },
+    async () => {
+      const { stdout, stderr } = await run(["set", "replication-factor", "1", ...at(1)]);
+      assert.equal(stdout, "replication-factor is 1 now\n");
+      assert.match(stderr, /^truba: warning: .* only one of 2 members votes/);
+      await eventually(() => cluster.node(1).stderr.includes("only one of 2 members votes"));
+      const { nodes } = await cluster.status(cluster.node(1));
+      const [voter, other] = nodes[0]?.votes === true ? [1, 2] : [2, 1];
+      await cluster.node(voter).kill();
+      const listed = await run(["member", "list", "--json", ...at(other)]);
+      assert.match(listed.stdout, /"up":false,"votes":true/);
+    },
+  );
 });

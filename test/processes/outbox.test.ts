@@ -10,10 +10,13 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 
 const ordersCount = 400;
 const killsMaxCount = 8;
+/** From so many kills on, one that falls halfway is the last. */
+const killsMinCount = byRound({ short: 1, long: killsMaxCount });
 const example = join(import.meta.dirname, "..", "..", "examples", "outbox.ts");
 
 /** When it is killed: so long after its start, or after it has queued all orders. */
@@ -120,10 +123,12 @@ suite("the outbox: kill -9 at random points", () => {
       using place = new TemporaryDirectory();
       const directory = join(place.path, "data");
       const done: number[] = [];
-      while (done.length < killsMaxCount && !(await run(directory, drawKill(random))))
+      while (done.length < killsMaxCount && !(await run(directory, drawKill(random)))) {
         done.push(await check(directory));
+        halfway = done.some((count) => count > 0 && count < ordersCount);
+        if (halfway && done.length >= killsMinCount) break;
+      }
       t.diagnostic(`killed ${done.length} times; orders done at each: ${done.join(" ")}`);
-      halfway = done.some((count) => count > 0 && count < ordersCount);
       assert.ok(await run(directory, undefined), "it ends when it is not killed");
       assert.equal(await check(directory), ordersCount);
     }

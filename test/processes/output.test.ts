@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { byRound } from "../round.ts";
 import { Client, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { main, notBuilt, TemporaryDirectory, freePort, runTool } from "./fixtures/program.ts";
@@ -17,7 +18,11 @@ function shell(command: string) {
 }
 
 suite("output that goes nowhere", { skip }, () => {
-  for (const where of ["2>/dev/full", ">/dev/full 2>&1", ">&- 2>&-", "| head -n 1", "2>&1 | true"])
+  const places = byRound({
+    short: [">/dev/full 2>&1", "2>&1 | true"],
+    long: ["2>/dev/full", ">/dev/full 2>&1", ">&- 2>&-", "| head -n 1", "2>&1 | true"],
+  });
+  for (const where of places)
     test(`serve ${where}`, async () => {
       using directory = new TemporaryDirectory();
       const port = await freePort();

@@ -1,7 +1,7 @@
 /** A spread cluster of real processes, as an operator sees it. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { connect } from "../../src/index.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, run } from "./fixtures/program.ts";

@@ -9,6 +9,7 @@ import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../postgres/transactions.ts";
+import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
 
@@ -251,26 +252,30 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(done.sort((a, b) => a - b).map(String), numbers(12));
   });
 
-  test("works after connect, also while the server is down", { skip: notBuilt }, async () => {
-    const log = freshLog(server);
-    using folder = new TemporaryDirectory();
-    const flags = ["--log", log.url, "--log-schema", log.schema, "--partitions", "1"];
-    const node = await ServerProcess.start({ data: folder.path, flags });
-    await using db = await connect(node.address).finally(() => node.end("SIGKILL"));
-    const jobs = db.queue("default");
-    await committed(server, async (tx) => {
-      await assert.rejects(jobs.push("x", { tx, dedup: "" }), /dedup is 0 bytes/);
-      await jobs.push("connected", { tx });
-    });
-    await using next = await instance(log);
-    await untilRows(log, 0);
-    assert.deepEqual(await texts(next.db, "default"), ["connected"]);
-    await db.close();
-    await assert.rejects(
-      committed(server, (tx) => jobs.push("x", { tx })),
-      { code: "CLOSED" },
-    );
-  });
+  test(
+    "works after connect, also while the server is down",
+    { skip: longRoundOnly || notBuilt },
+    async () => {
+      const log = freshLog(server);
+      using folder = new TemporaryDirectory();
+      const flags = ["--log", log.url, "--log-schema", log.schema, "--partitions", "1"];
+      const node = await ServerProcess.start({ data: folder.path, flags });
+      await using db = await connect(node.address).finally(() => node.end("SIGKILL"));
+      const jobs = db.queue("default");
+      await committed(server, async (tx) => {
+        await assert.rejects(jobs.push("x", { tx, dedup: "" }), /dedup is 0 bytes/);
+        await jobs.push("connected", { tx });
+      });
+      await using next = await instance(log);
+      await untilRows(log, 0);
+      assert.deepEqual(await texts(next.db, "default"), ["connected"]);
+      await db.close();
+      await assert.rejects(
+        committed(server, (tx) => jobs.push("x", { tx })),
+        { code: "CLOSED" },
+      );
+    },
+  );
 
   test("works through a pooler, where no notification arrives", { skip: noPooler }, async () => {
     await using pooler = await server.pooler();
@@ -298,51 +303,60 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.pop({ wait: "30s" }))?.text(), "waits");
   });
 
-  test("the examples of docs/guides/transactions.md compile, run and print what they say", async () => {
-    const page = readFileSync(
-      new URL("../../docs/guides/transactions.md", import.meta.url),
-      "utf8",
-    );
-    const examples = examplesOf(page);
-    using folder = new TemporaryDirectory();
-    const url = { "postgres://app@127.0.0.1/appdb": server.url };
-    const ran = new ExampleFolder(folder.path, examples, url);
-    const [errors, [outcome]] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
-    assert.deepEqual([errors, outcome?.error], ["", undefined]);
-    assert.deepEqual(
-      outcome?.printed.filter((line) => !line.includes("synchronous standby")),
-      examples[0]?.expected,
-    );
-    for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
-  });
+  test(
+    "the examples of docs/guides/transactions.md compile, run and print what they say",
+    { skip: longRoundOnly },
+    async () => {
+      const page = readFileSync(
+        new URL("../../docs/guides/transactions.md", import.meta.url),
+        "utf8",
+      );
+      const examples = examplesOf(page);
+      using folder = new TemporaryDirectory();
+      const url = { "postgres://app@127.0.0.1/appdb": server.url };
+      const ran = new ExampleFolder(folder.path, examples, url);
+      const [errors, [outcome]] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+      assert.deepEqual([errors, outcome?.error], ["", undefined]);
+      assert.deepEqual(
+        outcome?.printed.filter((line) => !line.includes("synchronous standby")),
+        examples[0]?.expected,
+      );
+      for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm))
+        await server.sql(statement);
+    },
+  );
 
-  test("a lone worker gets tasks in the commit that claims them, and a second one gets tasks too", async () => {
-    await using a = await started();
-    const { log } = a;
-    const handledBy: Instance[] = [];
-    const work = (at: Instance) => at.db.queue("jobs").work(() => void handledBy.push(at));
-    const pushInTurn = async (count: number): Promise<void> => {
-      for (handledBy.length = 0; handledBy.length < count;) {
-        const wanted = handledBy.length + 1;
-        await server.sql(`SELECT ${log.schema}.push('jobs', 'marker')`);
-        await eventually(() => handledBy.length === wanted);
-        await untilRows(log, 0);
-      }
-    };
-    work(a);
-    await pushInTurn(12);
-    // The entries of one round trip have the same mark.
-    const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
+  test(
+    "a lone worker gets tasks in the commit that claims them, and a second one gets tasks too",
+    { skip: longRoundOnly },
+    async () => {
+      await using a = await started();
+      const { log } = a;
+      const handledBy: Instance[] = [];
+      const work = (at: Instance) => at.db.queue("jobs").work(() => void handledBy.push(at));
+      const pushInTurn = async (count: number): Promise<void> => {
+        for (handledBy.length = 0; handledBy.length < count;) {
+          const wanted = handledBy.length + 1;
+          await server.sql(`SELECT ${log.schema}.push('jobs', 'marker')`);
+          await eventually(() => handledBy.length === wanted);
+          await untilRows(log, 0);
+        }
+      };
+      work(a);
+      await pushInTurn(12);
+      // The entries of one round trip have the same mark.
+      const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
       JOIN ${log.schema}.entries next USING (mark)
       WHERE position('marker' IN claim.batch) > 0 AND next.position > claim.position`);
-    assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
-    await using b = await instance(log);
-    work(b);
-    for (let round = 0; !handledBy.includes(b); round++) {
-      assert.ok(round < 25, "the second worker gets no task");
-      await pushInTurn(8);
-    }
-  });
+      assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
+      await using b = await instance(log);
+      work(b);
+      for (let round = 0; !handledBy.includes(b); round++) {
+        assert.ok(round < 25, "the second worker gets no task");
+        await pushInTurn(8);
+      }
+    },
+  );
 
   test("a waiting row that an operator is deleting delays no other", async () => {
     const first = await started();

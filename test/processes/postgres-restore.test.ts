@@ -9,6 +9,7 @@ import { Client } from "pg";
 import { shop } from "../contract/log-store.ts";
 import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
 /** With a value in seconds, the instances get so long at every pause point of every way. */
@@ -76,7 +77,8 @@ suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => 
     ["with --clean in one transaction", "--clean", "-1X"],
     ["after DROP SCHEMA", "--no-comments", "-X"],
   ] as const) {
-    test(`${way} succeeds under load, and the instances take its state`, async () => {
+    const skip = way !== "with --clean" && longRoundOnly;
+    test(`${way} succeeds under load, and the instances take its state`, { skip }, async () => {
       const log = freshLog(server);
       await using a = await instance(log);
       await using b = await instance(log);
@@ -96,35 +98,39 @@ suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => 
     });
   }
 
-  test("is not disturbed by any call or start between two of its statements", async (t) => {
-    const log = freshLog(server);
-    {
-      await using a = await instance(log);
-      await dump(a, log);
-    }
-    const stores = Array.from({ length: 3 }, () => storeOf(log));
-    t.after(() => stores.forEach((store) => store.close()));
-    const statements = await statementsOf(log, "--clean");
-    const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
-    const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
-    const [first] = stores;
-    await Promise.all(stores.map((store) => store.open(shop)));
-    const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
-    const place = { log: 0, key, offset: 0 };
-    // These connections see nothing of the restore until its tables exist.
-    await psql(log, statements.slice(0, firstRows).join(""));
-    for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
-      const calls = stores.map(({ checkpoints }, n) => {
-        if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
-        return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
-      });
-      await Promise.all(calls.map((call) => assert.rejects(call, `before statement ${at}`)));
-      await assert.rejects(instance(log), { code: "NOQUORUM", message: /is incomplete/ });
-      await psql(log, text);
-    }
-    await using fresh = await instance(log);
-    await hasTheDump(fresh);
-  });
+  test(
+    "is not disturbed by any call or start between two of its statements",
+    { skip: longRoundOnly },
+    async (t) => {
+      const log = freshLog(server);
+      {
+        await using a = await instance(log);
+        await dump(a, log);
+      }
+      const stores = Array.from({ length: 3 }, () => storeOf(log));
+      t.after(() => stores.forEach((store) => store.close()));
+      const statements = await statementsOf(log, "--clean");
+      const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
+      const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
+      const [first] = stores;
+      await Promise.all(stores.map((store) => store.open(shop)));
+      const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
+      const place = { log: 0, key, offset: 0 };
+      // These connections see nothing of the restore until its tables exist.
+      await psql(log, statements.slice(0, firstRows).join(""));
+      for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
+        const calls = stores.map(({ checkpoints }, n) => {
+          if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
+          return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
+        });
+        await Promise.all(calls.map((call) => assert.rejects(call, `before statement ${at}`)));
+        await assert.rejects(instance(log), { code: "NOQUORUM", message: /is incomplete/ });
+        await psql(log, text);
+      }
+      await using fresh = await instance(log);
+      await hasTheDump(fresh);
+    },
+  );
 
   test("that holds its locks refuses a start, and no connection stays waiting", async () => {
     const log = freshLog(server);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { connect } from "../../src/index.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { ends } from "./fixtures/command-end.ts";
 import { fingerprint } from "./fixtures/log-damage.ts";

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { after, before, suite, test } from "node:test";
+import { closedPort } from "../resources.ts";
+import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { main, notBuilt, begin, runTool, ServerProcess } from "./fixtures/program.ts";
 
@@ -95,18 +97,22 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 0);
   });
 
-  test("a byte-order mark and comments are passed over; UTF-16 is refused by name, and nothing done", async () => {
-    const lines = `\ufeff# as an editor saves it\r\nSET ${key} first\r\nGET ${key}\r\n`;
-    const { code, stdout } = await piped(port(), lines);
-    assert.match(stdout.toString(), /^(Created|Updated) \(1 replicas\)\nfirst\n$/);
-    assert.equal(code, 0);
-    for (const mark of ["", "\ufeff"]) {
-      const wide = await piped(port(), Buffer.from(`${mark}DELETE ${key}\r\n`, "utf16le"));
-      assert.deepEqual([wide.code, wide.stdout.length], [2, 0]);
-      assert.match(wide.stderr, /UTF-16; save them as UTF-8/);
-    }
-    assert.equal((await piped(port(), `GET ${key}\n`)).stdout.toString(), "first\n");
-  });
+  test(
+    "a byte-order mark and comments are passed over; UTF-16 is refused by name, and nothing done",
+    { skip: longRoundOnly },
+    async () => {
+      const lines = `\ufeff# as an editor saves it\r\nSET ${key} first\r\nGET ${key}\r\n`;
+      const { code, stdout } = await piped(port(), lines);
+      assert.match(stdout.toString(), /^(Created|Updated) \(1 replicas\)\nfirst\n$/);
+      assert.equal(code, 0);
+      for (const mark of ["", "\ufeff"]) {
+        const wide = await piped(port(), Buffer.from(`${mark}DELETE ${key}\r\n`, "utf16le"));
+        assert.deepEqual([wide.code, wide.stdout.length], [2, 0]);
+        assert.match(wide.stderr, /UTF-16; save them as UTF-8/);
+      }
+      assert.equal((await piped(port(), `GET ${key}\n`)).stdout.toString(), "first\n");
+    },
+  );
 
   test("the longest value passes; a line that is longer than any is refused, and the next one done", async () => {
     const longest = "x".repeat(1_048_576);
@@ -120,34 +126,42 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 1);
   });
 
-  test("-c does one command, line breaks in its value included", async () => {
-    const set = await piped([...port(), "-c", `SET ${key} a\nb`], "");
-    assert.deepEqual([set.stdout.toString(), set.code], ["Created (1 replicas)\n", 0]);
-    const get = await piped([...port(), "-c", `GET ${key}`], "ignored\n");
-    assert.deepEqual([get.stdout.toString(), get.code], ["a\nb\n", 0]);
-    const bad = await piped([...port(), "-c", "FOO"], "");
-    assert.equal(bad.code, 1);
-    await piped([...port(), "-c", `DELETE ${key}`], "");
-  });
+  test(
+    "-c does one command, line breaks in its value included",
+    { skip: longRoundOnly },
+    async () => {
+      const set = await piped([...port(), "-c", `SET ${key} a\nb`], "");
+      assert.deepEqual([set.stdout.toString(), set.code], ["Created (1 replicas)\n", 0]);
+      const get = await piped([...port(), "-c", `GET ${key}`], "ignored\n");
+      assert.deepEqual([get.stdout.toString(), get.code], ["a\nb\n", 0]);
+      const bad = await piped([...port(), "-c", "FOO"], "");
+      assert.equal(bad.code, 1);
+      await piped([...port(), "-c", `DELETE ${key}`], "");
+    },
+  );
 
   test("exit stops, and what follows is not done", async () => {
     const { code, stdout } = await piped(port(), `GET ${key}\nexit\nFOO\n`);
     assert.deepEqual([stdout.toString(), code], ["Not found\n", 0]);
   });
 
-  test("exit code 2 for wrong usage, 3 when no node answers", async () => {
+  test("exit code 2 for wrong usage, 3 when no node answers", { skip: longRoundOnly }, async () => {
     for (const args of [["--none"], ["-P", "0"], ["-P", "x"], ["-H", "a b"], ["--cert", "a"]]) {
       const { code, stdout, stderr } = await piped(args, "");
       assert.equal(code, 2, stderr);
       assert.equal(stdout.length, 0);
     }
-    const { code, stdout, stderr } = await piped(["-P", "1"], `GET ${key}\n`);
+    const closed = await closedPort();
+    const { code, stdout, stderr } = await piped(["-P", String(closed)], `GET ${key}\n`);
     assert.equal(code, 3);
     assert.equal(stdout.length, 0);
-    assert.match(stderr, /^truba: no node answers at 127\.0\.0\.1:1: .*ECONNREFUSED/);
+    assert.match(
+      stderr,
+      new RegExp(`^truba: no node answers at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
+    );
   });
 
-  test("exit code 3 when the node is gone before a command", async () => {
+  test("exit code 3 when the node is gone before a command", { skip: longRoundOnly }, async () => {
     await using other = await ServerProcess.start();
     await using repl = begin(["repl", "-P", String(other.port)]);
     repl.child.stdin.write(`GET ${key}\n`);

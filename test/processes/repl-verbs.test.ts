@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";
+import { longRoundOnly } from "../round.ts";
 import { notBuilt, run } from "./fixtures/program.ts";
 import { noTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
@@ -32,21 +33,25 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     await terminal.ask("queue pop nowhere", /^Error: .*nowhere/);
   });
 
-  test("Ctrl-C gives up a pop that waits, and what was taken goes back", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = await place.terminalAtPrompt(server.port);
-    await terminal.ask("queue push default one", /task/);
-    await terminal.ask("queue pop default LEASE 600", /one$/);
-    terminal.type("queue pop default WAIT 60\r");
-    await terminal.showsBehind("queue pop default WAIT 60\n");
-    terminal.type("\u0003");
-    await terminal.answers("Error: interrupted");
-    const again = await terminal.ask("queue pop default WAIT 5", /one$/);
-    assert.match(again, / 2 +\d{4}-/, "its second delivery");
-  });
+  test(
+    "Ctrl-C gives up a pop that waits, and what was taken goes back",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = await place.terminalAtPrompt(server.port);
+      await terminal.ask("queue push default one", /task/);
+      await terminal.ask("queue pop default LEASE 600", /one$/);
+      terminal.type("queue pop default WAIT 60\r");
+      await terminal.showsBehind("queue pop default WAIT 60\n");
+      terminal.type("\u0003");
+      await terminal.answers("Error: interrupted");
+      const again = await terminal.ask("queue pop default WAIT 5", /one$/);
+      assert.match(again, / 2 +\d{4}-/, "its second delivery");
+    },
+  );
 
-  test("a pop that waits gets what another pushes", async () => {
+  test("a pop that waits gets what another pushes", { skip: longRoundOnly }, async () => {
     await using place = new Place();
     const server = await place.serve();
     const terminal = await place.terminalAtPrompt(server.port);
@@ -58,7 +63,7 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     await terminal.answers(/news$/);
   });
 
-  test("a session lives through its verbs", async () => {
+  test("a session lives through its verbs", { skip: longRoundOnly }, async () => {
     await using place = new Place();
     const server = await place.serve({ settings: "sessions:\n  order:\n    number: 1\n" });
     const terminal = await place.terminalAtPrompt(server.port);
@@ -101,7 +106,7 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
 
   test(
     "over TLS, with the authority to trust; without it there is no connection",
-    { skip: noOpenssl },
+    { skip: longRoundOnly || noOpenssl },
     async () => {
       await using place = new Place();
       using certificates = new Certificates();
@@ -121,21 +126,25 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
     },
   );
 
-  test("with a certificate of one's own, where nodes want one", { skip: noOpenssl }, async () => {
-    await using place = new Place();
-    using certificates = new Certificates();
-    const { certificateFile, keyFile } = certificates.server;
-    const authority = certificates.authority.certificateFile;
-    const files = { "tls-cert": certificateFile, "tls-key": keyFile, "tls-client-ca": authority };
-    const server = await place.serve({ settings: settingsOf(files) });
-    const words = ["repl", "-P", String(server.port), "-c", `GET ${key}`, "--ca", authority];
-    const { client, strangeClient } = certificates;
-    const own = ["--cert", client.certificateFile, "--key", client.keyFile];
-    const known = await run([...words, ...own]);
-    assert.equal(known.stdout, "Not found\n", known.stderr);
-    const strange = ["--cert", strangeClient.certificateFile, "--key", strangeClient.keyFile];
-    for (const args of [[], strange]) assert.equal((await run([...words, ...args])).code, 3);
-  });
+  test(
+    "with a certificate of one's own, where nodes want one",
+    { skip: longRoundOnly || noOpenssl },
+    async () => {
+      await using place = new Place();
+      using certificates = new Certificates();
+      const { certificateFile, keyFile } = certificates.server;
+      const authority = certificates.authority.certificateFile;
+      const files = { "tls-cert": certificateFile, "tls-key": keyFile, "tls-client-ca": authority };
+      const server = await place.serve({ settings: settingsOf(files) });
+      const words = ["repl", "-P", String(server.port), "-c", `GET ${key}`, "--ca", authority];
+      const { client, strangeClient } = certificates;
+      const own = ["--cert", client.certificateFile, "--key", client.keyFile];
+      const known = await run([...words, ...own]);
+      assert.equal(known.stdout, "Not found\n", known.stderr);
+      const strange = ["--cert", strangeClient.certificateFile, "--key", strangeClient.keyFile];
+      for (const args of [[], strange]) assert.equal((await run([...words, ...args])).code, 3);
+    },
+  );
 });
 
 /** The groups of a match that must be. */

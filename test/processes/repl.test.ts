@@ -4,6 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { longRoundOnly } from "../round.ts";
 import { textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -38,177 +39,212 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     assert.equal(terminal.screen.text, `${shown}\n`);
   });
 
-  test("options of Redis behind a value are part of it, and the prompt says so", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = place.terminal(server.port);
-    await terminal.prompted();
-    const note = `Note: "EX 60" is part of the value, which is the rest of the line; redis-cli sets a record that expires`;
-    terminal.type(`SET ${key} hello EX 60\r`);
-    await terminal.answers(`Created (1 replicas)\n${note}`);
-  });
-
-  test("Warehouse's transcript to the byte on three nodes, of which two die; then one returns", async () => {
-    await using place = new Place();
-    const flags = ["--cluster-name", "Warehouse 13", "--replication-factor", "2"];
-    await using cluster = await ProcessCluster.start({ flags });
-    const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
-    const terminal = await place.terminalAtPrompt(first.port);
-    const dialogue = [
-      `SET 12345 ${value}`,
-      `SET ${key} ${value}`,
-      `GET ${key}`,
-      `DELETE ${key}`,
-      `GET ${key}`,
-    ];
-    // The blanks behind prompts, which the page leaves out, are there.
-    const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
-    const at = (text: string): string =>
-      text
-        .replaceAll("127.0.0.1:8765", first.address)
-        .replaceAll("127.0.0.1:9876", second.address)
-        .replaceAll("127.0.0.1:8697", third.address);
-    const [opening = "", afterOne = "", afterTwo = ""] = told.map(at);
-    await terminal.shows(`${opening.split("\n").slice(0, 5).join("\n")}\n> `);
-    for (const line of dialogue) await terminal.ask(line, /./);
-    await terminal.shows(opening);
-    await first.kill();
-    const reconnected = behindComment(afterOne);
-    await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
-    using client = await second.connect();
-    assert.equal(await client.call("SET", key, "kept"), "OK");
-    await third.kill();
-    await terminal.shows(
-      `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
-    );
-    await terminal.prompted();
-    await eventually(async () =>
-      textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
-    );
-    await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
-    await first.start();
-    await cluster.whole();
-    await terminal.ask(`GET ${key}`, "kept");
-    await terminal.ask(`SET ${key} again`, "Updated (2 replicas)");
-    await terminal.ask(`where ${key}`, /^Slot \d+ of partition \d is on:\n.*, leader\)\n.*\)$/);
-  });
-
-  test("the warning stands below the nodes when the replication factor exceeds them", async () => {
-    await using place = new Place();
-    const server = await place.serve({ replicationFactor: 2 });
-    const terminal = place.terminal(server.port);
-    const address = `127.0.0.1:${server.port}`;
-    await terminal.shows(
-      `Connected to a database of Warehouse 13 at ${address}\nKnown nodes:\n${address}\n` +
-        "WARNING: cluster size (1) is smaller than a replication factor (2)!\n> ",
-    );
-  });
-
-  test("a node that is killed at the prompt and comes back: the line being typed is drawn again", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = place.terminal(server.port, 40);
-    const address = `127.0.0.1:${server.port}`;
-    const list = `Known nodes:\n${address}\n`;
-    const greeting = wrapped(`Connected to a database of Warehouse 13 at ${address}\n`, 40) + list;
-    await terminal.shows(`${greeting}> `);
-    const typed = `SET ${key} half`;
-    terminal.type(typed);
-    await terminal.shows(`${greeting}${wrapped(`> ${typed}`, 40)}`);
-    await server.end("SIGKILL");
-    await server.start();
-    const again = wrapped(`Reconnected to a database of Warehouse 13 at ${address}\n`, 40) + list;
-    await terminal.shows(`${greeting}${again}${wrapped(`> ${typed}`, 40)}`);
-    terminal.type(" done\r");
-    await terminal.shows(
-      `${greeting}${again}${wrapped(`> ${typed} done`, 40)}\nCreated (1 replicas)\n> `,
-    );
-  });
-
-  test("a write that is on its way when the node is killed is done once, and answered once (P3)", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = place.terminal(server.port);
-    const address = `127.0.0.1:${server.port}`;
-    await terminal.prompted();
-    // The first command opens the connection for commands, which needs a node that answers.
-    await terminal.ask(`GET ${key}`, "Not found");
-    const shown = terminal.screen.text;
-    server.signal("SIGSTOP");
-    terminal.type(`SET ${key} v\r`);
-    await terminal.shows(`${shown}SET ${key} v\n`);
-    // The echo comes before the write is sent. The write is longer than all heartbeats meanwhile.
-    await eventually(() => unreadBytes(server.port) > 100);
-    await server.end("SIGKILL");
-    await server.start();
-    await terminal.shows(
-      `${shown}SET ${key} v\nReconnected to a database of Warehouse 13 at ${address}\n` +
-        `Known nodes:\n${address}\nCreated (1 replicas)\n> `,
-    );
-  });
-
-  test("without any node a command fails, in Warehouse's words", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = await place.terminalAtPrompt(server.port);
-    let shown = terminal.screen.text;
-    await server.end("SIGKILL");
-    for (const [line, answer] of [
-      [`SET ${key} v`, "Failed to write an entry"],
-      [`GET ${key}`, "Failed to read an entry"],
-    ] as const) {
-      terminal.type(`${line}\r`);
-      shown += `${line}\n${answer}\n> `;
-      await terminal.shows(shown);
-    }
-  });
-
-  test("history lives on in a file of the user's own, without tokens", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    {
-      const terminal = await place.terminalAtPrompt(server.port);
-      terminal.type(`AUTH secret\rGET ${key}\rexit\r`);
-      assert.equal(await terminal.ended(), 0);
-    }
-    const path = join(place.directory.path, "truba", "repl_history");
-    assert.equal(readFileSync(path, "utf8"), `GET ${key}\nexit\n`);
-    assert.equal(statSync(path).mode & 0o777, 0o600);
-    const terminal = await place.terminalAtPrompt(server.port);
-    const shown = terminal.screen.text;
-    terminal.type("\u001b[A\u001b[A");
-    await terminal.shows(`${shown}GET ${key}`);
-    // Ctrl-U, a letter of both lines, then Ctrl-R twice.
-    terminal.type("\u0015t\u0012");
-    await terminal.shows(`${shown}exit`);
-    terminal.type("\u0012");
-    await terminal.shows(`${shown}GET ${key}`);
-    terminal.type("\u0015help\rhe\u0012");
-    await eventually(
-      () => /Records[^]*> help$/.test(terminal.screen.text),
-      () => terminal.screen.text,
-    );
-  });
-
-  test("colours are for terminals, and not for those who do not want them", async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    for (const noColor of ["", "1"]) {
-      const environment = { NO_COLOR: noColor, XDG_STATE_HOME: place.directory.path };
-      const words = ["repl", "-P", String(server.port)];
-      await using terminal = new PseudoTerminal(words, { environment });
+  test(
+    "options of Redis behind a value are part of it, and the prompt says so",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = place.terminal(server.port);
       await terminal.prompted();
-      terminal.type("help\rexit\r");
-      await terminal.ended();
-      assert.equal(terminal.output.includes("\u001b[1mRecords\u001b[0m"), noColor === "");
-    }
-  });
+      const note = `Note: "EX 60" is part of the value, which is the rest of the line; redis-cli sets a record that expires`;
+      terminal.type(`SET ${key} hello EX 60\r`);
+      await terminal.answers(`Created (1 replicas)\n${note}`);
+    },
+  );
+
+  test(
+    "Warehouse's transcript to the byte on three nodes, of which two die; then one returns",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const flags = ["--cluster-name", "Warehouse 13", "--replication-factor", "2"];
+      await using cluster = await ProcessCluster.start({ flags });
+      const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+      const terminal = await place.terminalAtPrompt(first.port);
+      const dialogue = [
+        `SET 12345 ${value}`,
+        `SET ${key} ${value}`,
+        `GET ${key}`,
+        `DELETE ${key}`,
+        `GET ${key}`,
+      ];
+      // The blanks behind prompts, which the page leaves out, are there.
+      const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
+      const at = (text: string): string =>
+        text
+          .replaceAll("127.0.0.1:8765", first.address)
+          .replaceAll("127.0.0.1:9876", second.address)
+          .replaceAll("127.0.0.1:8697", third.address);
+      const [opening = "", afterOne = "", afterTwo = ""] = told.map(at);
+      await terminal.shows(`${opening.split("\n").slice(0, 5).join("\n")}\n> `);
+      for (const line of dialogue) await terminal.ask(line, /./);
+      await terminal.shows(opening);
+      await first.kill();
+      const reconnected = behindComment(afterOne);
+      await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
+      using client = await second.connect();
+      assert.equal(await client.call("SET", key, "kept"), "OK");
+      await third.kill();
+      await terminal.shows(
+        `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
+      );
+      await terminal.prompted();
+      await eventually(async () =>
+        textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
+      );
+      await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
+      await first.start();
+      await cluster.whole();
+      await terminal.ask(`GET ${key}`, "kept");
+      await terminal.ask(`SET ${key} again`, "Updated (2 replicas)");
+      await terminal.ask(`where ${key}`, /^Slot \d+ of partition \d is on:\n.*, leader\)\n.*\)$/);
+    },
+  );
+
+  test(
+    "the warning stands below the nodes when the replication factor exceeds them",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve({ replicationFactor: 2 });
+      const terminal = place.terminal(server.port);
+      const address = `127.0.0.1:${server.port}`;
+      await terminal.shows(
+        `Connected to a database of Warehouse 13 at ${address}\nKnown nodes:\n${address}\n` +
+          "WARNING: cluster size (1) is smaller than a replication factor (2)!\n> ",
+      );
+    },
+  );
+
+  test(
+    "a node that is killed at the prompt and comes back: the line being typed is drawn again",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = place.terminal(server.port, 40);
+      const address = `127.0.0.1:${server.port}`;
+      const list = `Known nodes:\n${address}\n`;
+      const greeting =
+        wrapped(`Connected to a database of Warehouse 13 at ${address}\n`, 40) + list;
+      await terminal.shows(`${greeting}> `);
+      const typed = `SET ${key} half`;
+      terminal.type(typed);
+      await terminal.shows(`${greeting}${wrapped(`> ${typed}`, 40)}`);
+      await server.end("SIGKILL");
+      await server.start();
+      const again = wrapped(`Reconnected to a database of Warehouse 13 at ${address}\n`, 40) + list;
+      await terminal.shows(`${greeting}${again}${wrapped(`> ${typed}`, 40)}`);
+      terminal.type(" done\r");
+      await terminal.shows(
+        `${greeting}${again}${wrapped(`> ${typed} done`, 40)}\nCreated (1 replicas)\n> `,
+      );
+    },
+  );
+
+  test(
+    "a write that is on its way when the node is killed is done once, and answered once (P3)",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = place.terminal(server.port);
+      const address = `127.0.0.1:${server.port}`;
+      await terminal.prompted();
+      // The first command opens the connection for commands, which needs a node that answers.
+      await terminal.ask(`GET ${key}`, "Not found");
+      const shown = terminal.screen.text;
+      server.signal("SIGSTOP");
+      terminal.type(`SET ${key} v\r`);
+      await terminal.shows(`${shown}SET ${key} v\n`);
+      // The echo comes before the write is sent. The write is longer than all heartbeats meanwhile.
+      await eventually(() => unreadBytes(server.port) > 100);
+      await server.end("SIGKILL");
+      await server.start();
+      await terminal.shows(
+        `${shown}SET ${key} v\nReconnected to a database of Warehouse 13 at ${address}\n` +
+          `Known nodes:\n${address}\nCreated (1 replicas)\n> `,
+      );
+    },
+  );
+
+  test(
+    "without any node a command fails, in Warehouse's words",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = await place.terminalAtPrompt(server.port);
+      let shown = terminal.screen.text;
+      await server.end("SIGKILL");
+      for (const [line, answer] of [
+        [`SET ${key} v`, "Failed to write an entry"],
+        [`GET ${key}`, "Failed to read an entry"],
+      ] as const) {
+        terminal.type(`${line}\r`);
+        shown += `${line}\n${answer}\n> `;
+        await terminal.shows(shown);
+      }
+    },
+  );
+
+  test(
+    "history lives on in a file of the user's own, without tokens",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      {
+        const terminal = await place.terminalAtPrompt(server.port);
+        terminal.type(`AUTH secret\rGET ${key}\rexit\r`);
+        assert.equal(await terminal.ended(), 0);
+      }
+      const path = join(place.directory.path, "truba", "repl_history");
+      assert.equal(readFileSync(path, "utf8"), `GET ${key}\nexit\n`);
+      assert.equal(statSync(path).mode & 0o777, 0o600);
+      const terminal = await place.terminalAtPrompt(server.port);
+      const shown = terminal.screen.text;
+      terminal.type("\u001b[A\u001b[A");
+      await terminal.shows(`${shown}GET ${key}`);
+      // Ctrl-U, a letter of both lines, then Ctrl-R twice.
+      terminal.type("\u0015t\u0012");
+      await terminal.shows(`${shown}exit`);
+      terminal.type("\u0012");
+      await terminal.shows(`${shown}GET ${key}`);
+      terminal.type("\u0015help\rhe\u0012");
+      await eventually(
+        () => /Records[^]*> help$/.test(terminal.screen.text),
+        () => terminal.screen.text,
+      );
+    },
+  );
+
+  test(
+    "colours are for terminals, and not for those who do not want them",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      for (const noColor of ["", "1"]) {
+        const environment = { NO_COLOR: noColor, XDG_STATE_HOME: place.directory.path };
+        const words = ["repl", "-P", String(server.port)];
+        await using terminal = new PseudoTerminal(words, { environment });
+        await terminal.prompted();
+        terminal.type("help\rexit\r");
+        await terminal.ended();
+        assert.equal(terminal.output.includes("\u001b[1mRecords\u001b[0m"), noColor === "");
+      }
+    },
+  );
 });
 
-/** One node of three: it says within 5 s that a majority is missing, and reads locally. */
+/**
+ * One node of three: it says that a majority is missing, and reads locally. That it does so within
+ * 5 s is checked on a virtual clock, in test/cluster/failover.test.ts.
+ */
 async function isAlone(node: ServerProcess): Promise<void> {
   using client = await node.connect();
-  const startMs = performance.now();
   for (const reply of await Promise.all(
     client.pipeline([
       ["SET", "other", "v"],
@@ -216,7 +252,6 @@ async function isAlone(node: ServerProcess): Promise<void> {
     ]),
   ))
     assert.match(textOf(reply), /^-NOQUORUM .*majority/);
-  assert.ok(performance.now() - startMs < 5_000, "it took 5 s or more");
   await client.call("READONLY");
   assert.equal(textOf(await client.call("GET", key)), "kept");
   assert.equal((await fetch(`${node.url}/health/ready`)).status, 503);

@@ -1,11 +1,18 @@
 /** A rollout that replaces every machine, with real processes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { byRound } from "../round.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { replaceRounds } from "./fixtures/replace-rounds.ts";
 
+const { words, ...size } = byRound({
+  short: { words: "have one of them wiped", machines: 1, restMs: 100 },
+  long: { words: "are wiped in turn", machines: 3, restMs: 10 },
+});
+
 suite("three nodes with one configuration", { skip: notBuilt }, () => {
-  test("are wiped in turn under load, and nothing is lost, doubled or refused", async () => {
-    assert.match(await replaceRounds({ rounds: 1, signal: "SIGTERM" }), /^All held: 3 /);
+  test(`${words} under load, and nothing is lost, doubled or refused`, async () => {
+    const summary = await replaceRounds({ ...size, rounds: 1, signal: "SIGTERM" });
+    assert.match(summary, new RegExp(`^All held: ${size.machines} `));
   });
 });

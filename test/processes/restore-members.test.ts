@@ -1,7 +1,7 @@
 /** `truba restore --members` as an operator meets it. long/spread-backup.test.ts goes further. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { connect } from "../../src/index.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import type { PlacementStatus } from "../../src/protocol/cluster-status.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { notBuilt } from "./fixtures/program.ts";

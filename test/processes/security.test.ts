@@ -11,6 +11,7 @@ import { Redis as Redis5 } from "ioredis5";
 import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
+import { longRoundOnly } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { noNamespaces, onWildcard, pingInside } from "./fixtures/namespaces.ts";
 import {
@@ -84,11 +85,15 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
   });
 
-  test("with --insecure is allowed, and told in the log", { skip }, async () => {
-    await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
-    assert.match(server.stderr, /may read and write everything/);
-    assert.equal(await pingInside(server), "+PONG\r\n");
-  });
+  test(
+    "with --insecure is allowed, and told in the log",
+    { skip: longRoundOnly || skip },
+    async () => {
+      await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
+      assert.match(server.stderr, /may read and write everything/);
+      assert.equal(await pingInside(server), "+PONG\r\n");
+    },
+  );
 });
 
 suite("truba token and config check", { skip: notBuilt }, () => {
@@ -246,25 +251,29 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     assert.deepEqual([await get(), await get("wrong"), await get(reader.secret)], [401, 401, 200]);
   });
 
-  test("truba status and truba bench, with the token as a flag or in the environment", async () => {
-    const where = ["--address", server.address];
-    const refused = await run(["status", ...where]);
-    assert.equal(refused.code, 1);
-    assert.match(
-      refused.stderr,
-      /refuses: "NOAUTH .*\nThe node wants a token: set TRUBA_TOKEN, or give --token/,
-    );
-    const status = await run(["status", ...where, "--json"], {
-      environment: { TRUBA_TOKEN: reader.secret },
-    });
-    assert.equal(status.code, 0, status.stderr);
-    const load = ["--requests", "100", "--connections", "4", "--test", "set"];
-    const loaded = await run(["bench", ...where, ...load, "--token", app.secret, "--json"]);
-    assert.equal(loaded.code, 0, loaded.stderr);
-    const wrong = await run(["bench", ...where, ...load, "--token", "wrong"]);
-    assert.equal(wrong.code, 1);
-    assert.match(wrong.stderr, /WRONGPASS/);
-  });
+  test(
+    "truba status and truba bench, with the token as a flag or in the environment",
+    { skip: longRoundOnly },
+    async () => {
+      const where = ["--address", server.address];
+      const refused = await run(["status", ...where]);
+      assert.equal(refused.code, 1);
+      assert.match(
+        refused.stderr,
+        /refuses: "NOAUTH .*\nThe node wants a token: set TRUBA_TOKEN, or give --token/,
+      );
+      const status = await run(["status", ...where, "--json"], {
+        environment: { TRUBA_TOKEN: reader.secret },
+      });
+      assert.equal(status.code, 0, status.stderr);
+      const load = ["--requests", "100", "--connections", "4", "--test", "set"];
+      const loaded = await run(["bench", ...where, ...load, "--token", app.secret, "--json"]);
+      assert.equal(loaded.code, 0, loaded.stderr);
+      const wrong = await run(["bench", ...where, ...load, "--token", "wrong"]);
+      assert.equal(wrong.code, 1);
+      assert.match(wrong.stderr, /WRONGPASS/);
+    },
+  );
 
   test("kinds of sessions come from the file", async () => {
     const client = new Redis6({ port: server.port, password: app.secret });

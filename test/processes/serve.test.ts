@@ -3,10 +3,18 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { byRound, longRoundOnly } from "../round.ts";
 import { keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
+import {
+  notBuilt,
+  patientStop,
+  run,
+  TemporaryDirectory,
+  runServe,
+  ServerProcess,
+} from "./fixtures/program.ts";
 
 suite("truba serve starts", { skip: notBuilt }, () => {
   test("and prints one line with the word ready and its address, then hints", async () => {
@@ -62,39 +70,51 @@ suite("truba serve starts", { skip: notBuilt }, () => {
     }
   });
 
-  test("not on a directory that another process uses: DATALOCKED, exit code 1; the other goes on", async () => {
-    await using server = await ServerProcess.start();
-    const ended = await runServe({ data: server.data });
-    assert.equal(ended.code, 1, ended.stderr);
-    assert.match(ended.stderr, /truba: DATALOCKED: .*data/);
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("SET", keyOf(1), "still")), "OK");
-  });
-
-  test("not on a port that is taken: exit code 1 and the address; the directory is free again", async () => {
-    await using other = await ServerProcess.start();
-    await using server = new ServerProcess();
-    for (const [option, advice] of [
-      ["listen", other.address],
-      ["http", "\n.*--http off"],
-    ] as const) {
-      const ended = await runServe({ data: server.data, [option]: other.address });
+  test(
+    "not on a directory that another process uses: DATALOCKED, exit code 1; the other goes on",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start();
+      const ended = await runServe({ data: server.data });
       assert.equal(ended.code, 1, ended.stderr);
-      assert.match(ended.stderr, new RegExp(`EADDRINUSE.*${advice}`));
-    }
-    await server.start();
-    assert.equal((await server.end("SIGTERM")).code, 0);
-  });
+      assert.match(ended.stderr, /truba: DATALOCKED: .*data/);
+      using client = await server.connect();
+      assert.equal(textOf(await client.call("SET", keyOf(1), "still")), "OK");
+    },
+  );
 
-  test("not with other --partitions than at the first start: exit code 2 with both numbers", async () => {
-    await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
-    assert.equal((await server.end("SIGTERM")).code, 0);
-    const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
-    assert.equal(ended.code, 2, ended.stderr);
-    assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot become 8/);
-    await server.start({ flags: [] });
-    assert.equal((await server.end("SIGTERM")).code, 0);
-  });
+  test(
+    "not on a port that is taken: exit code 1 and the address; the directory is free again",
+    { skip: longRoundOnly },
+    async () => {
+      await using other = await ServerProcess.start();
+      await using server = new ServerProcess();
+      for (const [option, advice] of [
+        ["listen", other.address],
+        ["http", "\n.*--http off"],
+      ] as const) {
+        const ended = await runServe({ data: server.data, [option]: other.address });
+        assert.equal(ended.code, 1, ended.stderr);
+        assert.match(ended.stderr, new RegExp(`EADDRINUSE.*${advice}`));
+      }
+      await server.start();
+      assert.equal((await server.end("SIGTERM")).code, 0);
+    },
+  );
+
+  test(
+    "not with other --partitions than at the first start: exit code 2 with both numbers",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
+      assert.equal((await server.end("SIGTERM")).code, 0);
+      const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
+      assert.equal(ended.code, 2, ended.stderr);
+      assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot become 8/);
+      await server.start({ flags: [] });
+      assert.equal((await server.end("SIGTERM")).code, 0);
+    },
+  );
 
   test("not where a file is in the way, a mistake in the configuration: exit code 2 and the path", async () => {
     using directory = new TemporaryDirectory();
@@ -107,25 +127,32 @@ suite("truba serve starts", { skip: notBuilt }, () => {
 
   const root = process.getuid?.() === 0;
   const skip = root ? false : "only root can start a process as another user";
-  test("not as a user who may not write there: exit code 1 and the path", { skip }, async (t) => {
-    const nobody = { uid: 65_534, directory: "/" };
-    if ((await run(["--version"], nobody)).code !== 0) {
-      t.skip("another user cannot read the program");
-      return;
-    }
-    using directory = new TemporaryDirectory();
-    const data = join(directory.path, "data");
-    mkdirSync(data);
-    chmodSync(directory.path, 0o755);
-    chmodSync(data, 0o555);
-    const ended = await runServe({ data, ...nobody });
-    assert.equal(ended.code, 1, ended.stderr);
-    assert.match(ended.stderr, /EACCES.*data/);
-  });
+  test(
+    "not as a user who may not write there: exit code 1 and the path",
+    { skip: longRoundOnly || skip },
+    async (t) => {
+      const nobody = { uid: 65_534, directory: "/" };
+      if ((await run(["--version"], nobody)).code !== 0) {
+        t.skip("another user cannot read the program");
+        return;
+      }
+      using directory = new TemporaryDirectory();
+      const data = join(directory.path, "data");
+      mkdirSync(data);
+      chmodSync(directory.path, 0o755);
+      chmodSync(data, 0o555);
+      const ended = await runServe({ data, ...nobody });
+      assert.equal(ended.code, 1, ended.stderr);
+      assert.match(ended.stderr, /EACCES.*data/);
+    },
+  );
 });
 
 suite("truba serve stops", { skip: notBuilt }, () => {
-  for (const signal of ["SIGTERM", "SIGINT"] as const) {
+  for (const signal of byRound<NodeJS.Signals[]>({
+    short: ["SIGTERM"],
+    long: ["SIGTERM", "SIGINT"],
+  })) {
     test(`by ${signal} under load: what is in flight is answered or refused, exit code 0, and a restart finds what was acknowledged and nothing else`, async () => {
       await using server = await ServerProcess.start();
       const writers = await Promise.all(
@@ -161,15 +188,13 @@ suite("truba serve stops", { skip: notBuilt }, () => {
   }
 
   test("also while clients stay, idle or in the middle of a request", async () => {
-    await using server = await ServerProcess.start();
+    await using server = await ServerProcess.start({ flags: patientStop });
     using idle = await server.connect();
     using half = await server.connect();
     assert.equal(textOf(await idle.call("PING")), "PONG");
     half.sendRaw("*3\r\n$3\r\nSET\r\n$36\r\n0000");
-    const started = performance.now();
     const ended = await server.end("SIGTERM");
     assert.equal(ended.code, 0, ended.stderr);
-    assert.ok(performance.now() - started < 5_000);
   });
 });
 

@@ -10,10 +10,14 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { partitionOfSlot, slotOf } from "../../src/placement/slots.ts";
 import { open } from "../../src/embedded/open.ts";
+import { byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 import { effectKey, jobs } from "./fixtures/session-job.ts";
 
-const sessionsCount = 10_000;
+const sessionsCount = byRound({ short: 300, long: 10_000 });
+const dueMaxSeconds = byRound({ short: 2, long: 6 });
+/** So many processes are killed at once, because few sessions would not outlast them otherwise. */
+const earlyKillsCount = byRound({ short: 2, long: 0 });
 const roundsMaxCount = 60;
 const partitions = 16;
 
@@ -32,7 +36,7 @@ async function storeAll(directory: string, random: SeededRandom): Promise<Stored
   // All stores are sent in this order, so each partition takes its own in this order.
   return Promise.all(
     opened.map(async (session) => {
-      const { dueAtMs } = await session.store(1_000 * (1 + randomBelow(random, 6)));
+      const { dueAtMs } = await session.store(1_000 * (1 + randomBelow(random, dueMaxSeconds)));
       return { id: session.id, dueAtMs };
     }),
   );
@@ -42,6 +46,7 @@ async function handleUntilKilled(
   directory: string,
   log: string,
   random: SeededRandom,
+  isEarly: boolean,
 ): Promise<void> {
   const fixture = join(import.meta.dirname, "fixtures", "session-handlers.ts");
   const child = spawn(
@@ -52,7 +57,7 @@ async function handleUntilKilled(
   const ended = once(child, "close");
   await Promise.race([once(child.stdout, "data"), ended]);
   assert.equal(child.exitCode, null, "the process that handles sessions has ended by itself");
-  await sleep(500 + randomBelow(random, 2_500));
+  await sleep(isEarly ? 100 : byRound({ short: 3_000, long: 500 + randomBelow(random, 2_500) }));
   child.kill("SIGKILL");
   await ended;
 }
@@ -71,7 +76,7 @@ function firstCalls(log: string): { id: string; atMs: number }[] {
     .map(([, id = "", , atMs]) => ({ id, atMs: Number(atMs) }));
 }
 
-suite("P4: 10,000 sessions and a handler that fails in every way", () => {
+suite(`P4: ${sessionsCount} sessions and a handler that fails in every way`, () => {
   test("each is finished exactly once in effect, none early, in the order of their times and stores", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(`seed ${seed}`);
@@ -84,7 +89,7 @@ suite("P4: 10,000 sessions and a handler that fails in every way", () => {
     let rounds = 0;
     do {
       assert.ok(rounds++ < roundsMaxCount, "the sessions do not come to an end");
-      await handleUntilKilled(directory, log, random);
+      await handleUntilKilled(directory, log, random, rounds <= earlyKillsCount);
     } while ((await left(directory)) > 0);
     t.diagnostic(`${rounds} processes were killed`);
     assert.ok(rounds >= 3, "it was killed while it had work");

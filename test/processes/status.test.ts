@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { byRound, longRoundOnly } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
@@ -72,22 +73,29 @@ suite("truba status", { skip: notBuilt }, () => {
     for (const { digest } of status.partitions) assert.match(digest, /^[0-9a-f]{8}$/);
   });
 
-  test("truba set names a replication factor, which outlives a restart and the old option", async () => {
-    await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
-    assert.deepEqual(await set(node, "replication-factor", "8"), {
-      code: 1,
-      said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
-    });
-    assert.equal((await set(node, "partitions", "8")).code, 2);
-    assert.deepEqual(await set(node, "replication-factor", "2"), {
-      code: 0,
-      said: "replication-factor is 2 now\n",
-    });
-    await node.end("SIGKILL");
-    await node.start();
-    const { stdout } = await run(["status", "--address", node.address]);
-    assert.match(stdout, /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/);
-  });
+  test(
+    "truba set names a replication factor, which outlives a restart and the old option",
+    { skip: longRoundOnly },
+    async () => {
+      await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
+      assert.deepEqual(await set(node, "replication-factor", "8"), {
+        code: 1,
+        said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
+      });
+      assert.equal((await set(node, "partitions", "8")).code, 2);
+      assert.deepEqual(await set(node, "replication-factor", "2"), {
+        code: 0,
+        said: "replication-factor is 2 now\n",
+      });
+      await node.end("SIGKILL");
+      await node.start();
+      const { stdout } = await run(["status", "--address", node.address]);
+      assert.match(
+        stdout,
+        /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/,
+      );
+    },
+  );
 
   test("says that nothing answers, and where, with exit code 1", async () => {
     const port = await freePort();
@@ -126,7 +134,7 @@ suite("truba status", { skip: notBuilt }, () => {
       says: /no answer within 5 s/,
     },
   ];
-  for (const { title, serve, says } of strangers) {
+  for (const { title, serve, says } of byRound({ short: strangers.slice(0, 1), long: strangers })) {
     test(`says what is wrong with ${title}, with exit code 1`, async () => {
       const stranger = createServer((socket) => serve(socket.on("error", () => {})));
       stranger.listen(0, "127.0.0.1");
@@ -157,7 +165,7 @@ suite("truba status", { skip: notBuilt }, () => {
 });
 
 suite("truba bench", { skip: notBuilt }, () => {
-  test("measures SET, GET and both, in a table and as JSON", async () => {
+  test("measures SET, GET and both, in a table and as JSON", { skip: longRoundOnly }, async () => {
     await using server = await ServerProcess.start({ flags });
     const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
     const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
@@ -194,19 +202,23 @@ suite("truba bench", { skip: notBuilt }, () => {
     assert.match(stderr, /--test has "fly"; it must be some of set, get, mixed/);
   });
 
-  test("says when no node is there, and when it goes away, with exit code 1", async () => {
-    await using server = await ServerProcess.start({ flags });
-    const load = run(["bench", "-n", "100000000", "--address", server.address]);
-    using client = await server.connect();
-    await eventually(async () => (await client.call("DBSIZE")) !== 0);
-    await server.end("SIGKILL");
-    const gone = await load;
-    assert.equal(gone.code, 1);
-    assert.match(gone.stderr, new RegExp(`truba: ${server.address}: .*closed`));
-    const none = await run(["bench", "--address", server.address]);
-    assert.equal(none.code, 1);
-    assert.match(none.stderr, /ECONNREFUSED/);
-  });
+  test(
+    "says when no node is there, and when it goes away, with exit code 1",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start({ flags });
+      const load = run(["bench", "-n", "100000000", "--address", server.address]);
+      using client = await server.connect();
+      await eventually(async () => (await client.call("DBSIZE")) !== 0);
+      await server.end("SIGKILL");
+      const gone = await load;
+      assert.equal(gone.code, 1);
+      assert.match(gone.stderr, new RegExp(`truba: ${server.address}: .*closed`));
+      const none = await run(["bench", "--address", server.address]);
+      assert.equal(none.code, 1);
+      assert.match(none.stderr, /ECONNREFUSED/);
+    },
+  );
 });
 
 suite("truba log", { skip: notBuilt }, () => {
@@ -290,31 +302,37 @@ suite("truba log", { skip: notBuilt }, () => {
     assert.equal(fingerprint(data), unchanged);
   });
 
-  test("verify tells all damage at once: in the log and in every partition, and what is lost", async () => {
-    using place = new TemporaryDirectory();
-    const copy = join(place.path, "data");
-    fs.cpSync(data, copy, { recursive: true });
-    await using server = await ServerProcess.start({ data: copy, flags });
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("SAVE")), "OK");
-    await server.end("SIGTERM");
-    const node = new StoppedNode(copy);
-    node.flipLog(node.middle, must(node.middle.records[0]).offset + 70);
-    const [first = "", second = ""] = node.checkpoints(/\.run$/);
-    node.flip(first, 40);
-    fs.unlinkSync(second);
-    const { code, stdout } = await run(["log", "verify", "--json", "--data", copy]);
-    assert.equal(code, 1);
-    const { damage } = JSON.parse(stdout);
-    const texts = damage.map(({ text }: { text: string }) => text).sort();
-    assert.equal(texts.length, 3, stdout);
-    assert.match(texts.join("\n"), /row 7\)/);
-    assert.ok(texts.some((text: string) => text.startsWith(`${first}: block 0 at offset 32`)));
-    assert.ok(texts.some((text: string) => text.startsWith(`${second}: the run file is missing`)));
-    for (const { lost } of damage) assert.match(lost, /rows: records|from there on/);
-    const people = await run(["log", "verify", "--data", copy]);
-    assert.equal(people.stdout.match(/^DAMAGED: /gm)?.length, 3);
-  });
+  test(
+    "verify tells all damage at once: in the log and in every partition, and what is lost",
+    { skip: longRoundOnly },
+    async () => {
+      using place = new TemporaryDirectory();
+      const copy = join(place.path, "data");
+      fs.cpSync(data, copy, { recursive: true });
+      await using server = await ServerProcess.start({ data: copy, flags });
+      using client = await server.connect();
+      assert.equal(textOf(await client.call("SAVE")), "OK");
+      await server.end("SIGTERM");
+      const node = new StoppedNode(copy);
+      node.flipLog(node.middle, must(node.middle.records[0]).offset + 70);
+      const [first = "", second = ""] = node.checkpoints(/\.run$/);
+      node.flip(first, 40);
+      fs.unlinkSync(second);
+      const { code, stdout } = await run(["log", "verify", "--json", "--data", copy]);
+      assert.equal(code, 1);
+      const { damage } = JSON.parse(stdout);
+      const texts = damage.map(({ text }: { text: string }) => text).sort();
+      assert.equal(texts.length, 3, stdout);
+      assert.match(texts.join("\n"), /row 7\)/);
+      assert.ok(texts.some((text: string) => text.startsWith(`${first}: block 0 at offset 32`)));
+      assert.ok(
+        texts.some((text: string) => text.startsWith(`${second}: the run file is missing`)),
+      );
+      for (const { lost } of damage) assert.match(lost, /rows: records|from there on/);
+      const people = await run(["log", "verify", "--data", copy]);
+      assert.equal(people.stdout.match(/^DAMAGED: /gm)?.length, 3);
+    },
+  );
 
   test("says when there is no node, with exit code 1", async () => {
     using place = new TemporaryDirectory();

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
-import { connect, queue } from "../../src/index.ts";
+import { queue } from "../../src/client/definitions.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { notBuilt, run } from "./fixtures/program.ts";
 

@@ -7,6 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../certificates.ts";
+import { longRoundOnly } from "../round.ts";
 import { keyOf } from "./fixtures/client.ts";
 import { noNamespaces, onWildcard, outerAddress, pingInside } from "./fixtures/namespaces.ts";
 import {
@@ -90,23 +91,27 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.equal(ended.code, 0, ended.stderr);
   });
 
-  test("with authorities for clients: only who shows one of their certificates is heard", async () => {
-    const { authority, client, strangeClient } = certificates;
-    const flags = [...tlsFlags(), "--tls-client-ca", authority.certificateFile];
-    await using server = await ServerProcess.start({ flags });
-    const ca = authority.certificate;
-    assert.equal(
-      await ping(server.port, { ca, cert: client.certificate, key: client.key }),
-      "+PONG\r\n",
-    );
-    for (const own of [{}, { cert: strangeClient.certificate, key: strangeClient.key }]) {
-      assert.notEqual(await ping(server.port, { ca, ...own }), "+PONG\r\n");
-    }
-    if (missing("redis-cli") !== false) return;
-    const shown = ["--cert", client.certificateFile, "--key", client.keyFile];
-    assert.equal((await cli(server.port, ...shown, "PING")).stdout, "PONG\n");
-    assert.notEqual((await cli(server.port, "PING")).code, 0);
-  });
+  test(
+    "with authorities for clients: only who shows one of their certificates is heard",
+    { skip: longRoundOnly },
+    async () => {
+      const { authority, client, strangeClient } = certificates;
+      const flags = [...tlsFlags(), "--tls-client-ca", authority.certificateFile];
+      await using server = await ServerProcess.start({ flags });
+      const ca = authority.certificate;
+      assert.equal(
+        await ping(server.port, { ca, cert: client.certificate, key: client.key }),
+        "+PONG\r\n",
+      );
+      for (const own of [{}, { cert: strangeClient.certificate, key: strangeClient.key }]) {
+        assert.notEqual(await ping(server.port, { ca, ...own }), "+PONG\r\n");
+      }
+      if (missing("redis-cli") !== false) return;
+      const shown = ["--cert", client.certificateFile, "--key", client.keyFile];
+      assert.equal((await cli(server.port, ...shown, "PING")).stdout, "PONG\n");
+      assert.notEqual((await cli(server.port, "PING")).code, 0);
+    },
+  );
 
   test("from other machines plain text is refused in clear words, TLS is taken", async (t) => {
     if (noNamespaces !== false) return t.skip(noNamespaces);
@@ -119,38 +124,42 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.match(await pingInside(server), /^-NOAUTH/);
   });
 
-  test("files that are wrong are problems of the configuration that name them: exit code 2", async () => {
-    const { server, client } = certificates;
-    using directory = new TemporaryDirectory();
-    const junk = certificates.file("junk.pem", "no certificate");
-    const half = certificates.file(
-      "half.pem",
-      readFileSync(server.certificateFile, "latin1").slice(0, 200),
-    );
-    const wrong: readonly (readonly [flags: readonly string[], said: RegExp])[] = [
-      [
-        ["--tls-cert", "/none.crt", "--tls-key", server.keyFile],
-        /--tls-cert: \/none\.crt does not exist/,
-      ],
-      [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem holds nothing in PEM/],
-      [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is cut off/],
-      [
-        ["--tls-cert", server.certificateFile, "--tls-key", client.keyFile],
-        /--tls-key: .*client\.key is no key for .*server\.crt/,
-      ],
-      [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert needs tls-key/],
-      [
-        [...tlsFlags(), "--tls-client-ca", server.keyFile],
-        /--tls-client-ca: .*server\.key holds no certificate/,
-      ],
-    ];
-    for (const [flags, said] of wrong) {
-      const data = join(directory.path, "data");
-      const ended = await runServe({ data, flags });
-      assert.equal(ended.code, 2, ended.stderr);
-      assert.match(ended.stderr, said);
-      assert.ok(!ended.stderr.includes("PRIVATE KEY"));
-      assert.equal(existsSync(data), false);
-    }
-  });
+  test(
+    "files that are wrong are problems of the configuration that name them: exit code 2",
+    { skip: longRoundOnly },
+    async () => {
+      const { server, client } = certificates;
+      using directory = new TemporaryDirectory();
+      const junk = certificates.file("junk.pem", "no certificate");
+      const half = certificates.file(
+        "half.pem",
+        readFileSync(server.certificateFile, "latin1").slice(0, 200),
+      );
+      const wrong: readonly (readonly [flags: readonly string[], said: RegExp])[] = [
+        [
+          ["--tls-cert", "/none.crt", "--tls-key", server.keyFile],
+          /--tls-cert: \/none\.crt does not exist/,
+        ],
+        [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem holds nothing in PEM/],
+        [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is cut off/],
+        [
+          ["--tls-cert", server.certificateFile, "--tls-key", client.keyFile],
+          /--tls-key: .*client\.key is no key for .*server\.crt/,
+        ],
+        [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert needs tls-key/],
+        [
+          [...tlsFlags(), "--tls-client-ca", server.keyFile],
+          /--tls-client-ca: .*server\.key holds no certificate/,
+        ],
+      ];
+      for (const [flags, said] of wrong) {
+        const data = join(directory.path, "data");
+        const ended = await runServe({ data, flags });
+        assert.equal(ended.code, 2, ended.stderr);
+        assert.match(ended.stderr, said);
+        assert.ok(!ended.stderr.includes("PRIVATE KEY"));
+        assert.equal(existsSync(data), false);
+      }
+    },
+  );
 });
