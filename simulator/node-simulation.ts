@@ -129,10 +129,7 @@ export class NodeSimulation {
     return must(this.#process);
   }
 
-  /**
-   * Clones the simulation without its process, to explore another continuation. Call `die` on the
-   * clone next.
-   */
+  /** Clones the simulation without its process, to explore another outcome. Call `die` next. */
   fork(seed = this.options.seed): NodeSimulation {
     this.#checkUnanswered();
     const views = this.#views.map(({ model, appended }) => ({
