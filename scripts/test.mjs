@@ -28,7 +28,7 @@ const isLong = process.env["TRUBA_TEST_ROUND"] === "long";
 const concurrency = Math.min(isLong ? 2 : 3, availableParallelism() + Number(!isLong));
 
 /** The unit suite is split into this many processes. */
-const unitParts = 6;
+const unitParts = 3;
 
 /** The slowest process suites start first, and the quick ones fill the end. */
 const longSuites =

@@ -14,7 +14,7 @@ import { NodeNetwork } from "../src/base/network/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
 import { SystemClock } from "../src/base/time/system-clock.ts";
 import type { Node } from "../src/node/node.ts";
-import { unready } from "../src/node/readiness.ts";
+import { readinessError } from "../src/node/readiness.ts";
 import { type NodeSetup, keepAlive, openNode, stopNode } from "./node-builder.ts";
 
 export const isGatewayRun = process.env["TRUBA_TEST_GATEWAY"] === "1";
@@ -117,7 +117,7 @@ export class TestedNode {
         () => true,
         () => false,
       );
-    while (!(await reachesAll()) || unready(node) !== undefined) {
+    while (!(await reachesAll()) || readinessError(node) !== undefined) {
       assert.ok(clock.monotonicMs() < endMs, "the gateway does not become ready");
       await delay(clock, 10);
     }

@@ -1,5 +1,5 @@
 /** Routing. A view's address is the URL fragment, such as `#/queues/emails?state=dead`. */
-import { readWhole } from "../src/base/size.ts";
+import { readWholeNumber } from "../src/base/size.ts";
 
 export interface Address {
   /** The decoded parts of the path. The first names the section. */
@@ -47,8 +47,8 @@ export function oneOf<Choice extends string>(
 }
 
 /** The value of a parameter if it is a whole number. */
-export function wholeOf(value: string | undefined): number | undefined {
-  return readWhole(value ?? "");
+export function wholeNumberOf(value: string | undefined): number | undefined {
+  return readWholeNumber(value ?? "");
 }
 
 export const targetTypes = ["queue", "kind", "workflow"] as const;

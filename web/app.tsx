@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useErrorBoundary, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import { type Address, addressOf, href } from "./address.ts";
-import { NoAnswer, errorText, needsToken, sendForJson, storeToken } from "./http.ts";
+import { NoResponseError, errorText, needsToken, sendForJson, storeToken } from "./http.ts";
 import { type KnownNode, NodeContext } from "./node-context.ts";
 import { Actions } from "./parts/action.tsx";
 import { Badge, Notice, Title } from "./parts/layout.tsx";
@@ -130,7 +130,7 @@ function ConnectionNotice({ polled: { value, error } }: { polled: Polled<KnownNo
   const others = value?.status.nodes.filter(({ self, up, http }) => !self && up && http) ?? [];
   return (
     <Notice>
-      {errorText(error)} {error instanceof NoAnswer && "Check that it is running. "}
+      {errorText(error)} {error instanceof NoResponseError && "Check that it is running. "}
       {value && `This page shows its state at ${timeText(value.status.timeMs).slice(0, -4)}. `}
       The console keeps trying.{" "}
       <button type="button" onClick={reloadAll}>

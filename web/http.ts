@@ -16,7 +16,7 @@ export interface Problem {
 }
 
 /** The node responded with an error. */
-export class Refusal extends Error {
+export class ResponseError extends Error {
   readonly status: number;
   readonly problem: Problem;
 
@@ -28,18 +28,18 @@ export class Refusal extends Error {
 }
 
 /** No response arrived, so a write may or may not have been applied. */
-export class NoAnswer extends Error {
+export class NoResponseError extends Error {
   constructor(cause: unknown) {
     super("The node is not responding.", { cause });
   }
 }
 
 export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
-  return error instanceof Refusal && codes.includes(error.problem.code);
+  return error instanceof ResponseError && codes.includes(error.problem.code);
 }
 
 export function isNotFound(error: unknown): boolean {
-  return error instanceof Refusal && error.status === 404;
+  return error instanceof ResponseError && error.status === 404;
 }
 
 export function needsToken(error: unknown): boolean {
@@ -69,12 +69,12 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Throws {@link Refusal} or {@link NoAnswer}. */
+/** Throws {@link ResponseError} or {@link NoResponseError}. */
 export async function send(url: string, options: RequestOptions = {}): Promise<Response> {
   const token = storedToken();
   // Other characters cannot be sent in a header, so such a token cannot be valid.
   if (token !== undefined && !/^[\x21-\x7e]+$/.test(token))
-    throw new Refusal(401, { code: "WRONGPASS", detail: "tokens are ASCII without spaces" });
+    throw new ResponseError(401, { code: "WRONGPASS", detail: "tokens are ASCII without spaces" });
   const headers = {
     accept: "application/json",
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
@@ -84,7 +84,7 @@ export async function send(url: string, options: RequestOptions = {}): Promise<R
     noAnswer,
   );
   if (answer.ok) return answer;
-  throw new Refusal(answer.status, problemOf(answer, await answer.text().catch(noAnswer)));
+  throw new ResponseError(answer.status, problemOf(answer, await answer.text().catch(noAnswer)));
 }
 
 /** Like {@link send}, but parses the body as JSON. `Body` is not checked at runtime. */
@@ -94,7 +94,7 @@ export async function sendForJson<Body>(url: string, options?: RequestOptions): 
 }
 
 function noAnswer(cause: unknown): never {
-  throw new NoAnswer(cause);
+  throw new NoResponseError(cause);
 }
 
 /** Parses an error response, which may come from a proxy and have another format. */

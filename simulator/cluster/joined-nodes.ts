@@ -83,7 +83,7 @@ export class JoinedNodes {
     if (membership === undefined) return;
     if (
       membership.isReplaceable &&
-      host.group(0)?.raft.isAlone === true &&
+      host.group(0)?.raft.isOnlyVoter === true &&
       node.partitions[0]?.ledTerm
     )
       throw new Violation(0, `P7: h${host.number} is the only voter, and would retire its replica`);

@@ -9,7 +9,7 @@ import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
-import { unready } from "../../src/node/readiness.ts";
+import { readinessError } from "../../src/node/readiness.ts";
 import { addressOf as linkAddressOf } from "../cluster/network/link-network.ts";
 import type { Trace } from "../cluster/trace.ts";
 import { ProcessClock } from "../process-clock.ts";
@@ -92,7 +92,7 @@ export class MemberHost {
   /** Same as `/health/ready`. */
   get isReady(): boolean {
     const { node } = this;
-    return node !== undefined && unready(node) === undefined;
+    return node !== undefined && readinessError(node) === undefined;
   }
 
   /** Does nothing while a process runs. */

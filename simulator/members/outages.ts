@@ -1,6 +1,6 @@
 /** Short faults that destroy no disk, while the operator changes the members. */
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import { unready } from "../../src/node/readiness.ts";
+import { readinessError } from "../../src/node/readiness.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "./member-host.ts";
@@ -64,7 +64,7 @@ export class Outages {
     this.isCalm = true;
     if (!(await this.#world.within(calmMs, checked))) {
       const why = this.members.map(
-        ({ name, node }) => `${name}: ${node && unready(node)?.message}`,
+        ({ name, node }) => `${name}: ${node && readinessError(node)?.message}`,
       );
       const text = typeof goal === "string" ? goal : goal();
       throw new Violation(-1, `liveness: timed out waiting until ${text}; ${why.join("; ")}`);

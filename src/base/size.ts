@@ -24,7 +24,7 @@ export const sizeExamples = "67108864 or 64MiB";
 const textMaxLength = 64;
 
 /** Parses a non-negative integer of up to 15 digits, `1024` or `1,024`; otherwise `undefined`. */
-export function readWhole(text: string): number | undefined {
+export function readWholeNumber(text: string): number | undefined {
   if (text.length > textMaxLength) return undefined;
   const digits = /^[1-9]\d{0,2}(?:,\d{3})+$/.test(text) ? text.replaceAll(",", "") : text;
   return /^(?:0|[1-9]\d{0,14})$/.test(digits) ? Number(digits) : undefined;
@@ -33,13 +33,13 @@ export function readWhole(text: string): number | undefined {
 /** Parses a size into bytes; `undefined` if it is invalid or not a whole number of bytes. */
 export function readSize(text: string): number | undefined {
   const [, number, unit] = (text.length <= textMaxLength && withUnit.exec(text)) || [];
-  if (number === undefined) return readWhole(text);
+  if (number === undefined) return readWholeNumber(text);
   const bytes = Number(number) * unitsBytes[unit as keyof typeof unitsBytes];
   return Number.isSafeInteger(bytes) ? bytes : undefined;
 }
 
 /** Returns a hint, `; did you mean 64MiB?`, for spellings such as `64 mb` or `64M`, or else "". */
-export function meantSize(given: string): string {
+export function sizeSuggestion(given: string): string {
   const [, number = "", prefix = ""] =
     /^\W*(\d+(?:\.\d+)?)\W*([kmgt])?(?:i?b|i|bytes?)?\W*$/i.exec(given.slice(0, textMaxLength)) ??
     [];

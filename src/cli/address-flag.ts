@@ -4,8 +4,8 @@ import {
   addressVariable,
   connectionHeading,
   type NodeFlags,
-  withReachFlags,
-} from "./reach-flags.ts";
+  withConnectionFlags,
+} from "./connection-flags.ts";
 
 /** Adds the flags to a command that uses one node: the first listed address that responds. */
 export function withNodeFlags<Args extends unknown[], Options extends OptionValues>(
@@ -14,7 +14,7 @@ export function withNodeFlags<Args extends unknown[], Options extends OptionValu
   return withClusterFlags(command).hook("preAction", async (running) => {
     const flags = running.opts() as NodeFlags;
     if (!flags.address.includes(",")) return;
-    const { firstAnswering } = await import("./resp-connection.ts");
+    const { firstReachableAddress: firstAnswering } = await import("./resp-connection.ts");
     running.setOptionValue("address", await firstAnswering(flags));
   });
 }
@@ -28,5 +28,5 @@ export function withClusterFlags<Args extends unknown[], Options extends OptionV
     "-a, --address <HOST:PORT>",
     "client address of a node, or a comma-separated list",
   ).default(process.env[addressVariable] || local, `${addressVariable}, or ${local}`);
-  return withReachFlags(command.optionsGroup(connectionHeading).addOption(address));
+  return withConnectionFlags(command.optionsGroup(connectionHeading).addOption(address));
 }

@@ -3,7 +3,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
-import { addressVariable } from "./reach-flags.ts";
+import { addressVariable } from "./connection-flags.ts";
 
 const hostName =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;

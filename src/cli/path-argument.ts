@@ -1,5 +1,5 @@
 /** Parses path arguments for the commands that read no configuration. */
-import { readPath } from "../base/files/given-path.ts";
+import { readPath } from "../base/files/user-path.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 

@@ -8,8 +8,8 @@ import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
 import { addressesOf, addressProblem, parseAddress } from "./address.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
-import { networkOf, silenceText, tokenOf } from "./reach.ts";
-import type { NodeFlags } from "./reach-flags.ts";
+import { networkOf, connectionErrorText, tokenOf } from "./connection-options.ts";
+import type { NodeFlags } from "./connection-flags.ts";
 
 export interface ReplyReceiver {
   /** Receives the next reply, which may be an error reply. */
@@ -79,7 +79,7 @@ export class RespSocket {
 }
 
 /** Derives the network, address and login from the flags. Throws CommandFailure for bad flags. */
-export function reachOf(flags: NodeFlags): {
+export function connectionTargetOf(flags: NodeFlags): {
   network: Network;
   address: Address;
   /** The commands to send first. */
@@ -102,7 +102,7 @@ const probeMaxMs = 2_000;
  * Returns the first address at which a node responds. The last address is not probed, so that the
  * command reports a failure as it does for a single address.
  */
-export async function firstAnswering(flags: NodeFlags): Promise<string> {
+export async function firstReachableAddress(flags: NodeFlags): Promise<string> {
   const addresses = addressesOf(flags.address).map(addressText);
   for (const address of addresses.slice(0, -1)) {
     const replies = await askNode({ ...flags, address }, [["PING"]], probeMaxMs).catch(() => []);
@@ -125,7 +125,7 @@ export async function askNode(
   asked: readonly (readonly string[])[],
   answerMaxMs = usualAnswerMaxMs,
 ): Promise<readonly RespReply[]> {
-  const { network, address, login } = reachOf(flags);
+  const { network, address, login } = connectionTargetOf(flags);
   const commands = [...login, ...asked];
   const replies: RespReply[] = [];
   let connection: RespSocket | undefined;
@@ -144,5 +144,5 @@ export async function askNode(
   });
   connection?.close();
   if (failure === undefined) return replies;
-  throw new CommandFailure(silenceText(`${addressText(address)}: ${errorText(failure)}`));
+  throw new CommandFailure(connectionErrorText(`${addressText(address)}: ${errorText(failure)}`));
 }

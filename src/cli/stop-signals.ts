@@ -11,12 +11,12 @@ const progressLogEveryMs = 1_000;
 const forcedExitCode = 1;
 
 /** Stops the node and returns the exit code. Announces each wait through `waitFor`. */
-export type OrderlyStop = (waitFor: (text: string) => void) => Promise<number>;
+export type GracefulStop = (waitFor: (text: string) => void) => Promise<number>;
 
 export class StopSignals {
   readonly #logger: Logger;
   readonly #timeoutMs: number;
-  #stop: OrderlyStop | undefined;
+  #stop: GracefulStop | undefined;
   #firstMs: number | undefined;
   #waitsFor = "";
 
@@ -30,7 +30,7 @@ export class StopSignals {
   }
 
   /** Sets the shutdown procedure. Until it is set, a signal exits the process immediately. */
-  stopBy(stop: OrderlyStop): void {
+  setStopProcedure(stop: GracefulStop): void {
     this.#stop = stop;
   }
 

@@ -26,7 +26,7 @@ import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
-import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
+import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
 
 /** Options that limit one call. */
 export interface CallLimits {
@@ -319,10 +319,11 @@ export class Caller {
     let maybeDone = false;
     for (let attempts = 1; ; attempts++) {
       maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
-      if (!mayTry(last)) throw maybeDone && saysNothing(last) ? unknownOutcome(last) : last;
+      if (!mayTry(last))
+        throw maybeDone && leavesOutcomeUnknown(last) ? unknownOutcome(last) : last;
       const waitMs = this.waitMs(attempts, last);
       if (this.clock.monotonicMs() + waitMs >= endMs) throw maybeDone ? unknownOutcome(last) : last;
-      this.#hold?.take();
+      this.#hold?.acquire();
       try {
         await pause(this.clock, waitMs, signal);
         // The machine may have slept meanwhile.
@@ -330,7 +331,7 @@ export class Caller {
       } catch (error) {
         last = error;
       } finally {
-        this.#hold?.give();
+        this.#hold?.release();
       }
     }
   }

@@ -1,5 +1,5 @@
 /** Durations in the library: milliseconds, or text in the format of `base/time/duration.ts`. */
-import { durationExamples, meantDuration, readDuration } from "../base/time/duration.ts";
+import { durationExamples, durationSuggestion, readDuration } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import { timeMsOf } from "../protocol/moment.ts";
@@ -25,7 +25,7 @@ export type Duration =
 export function durationMs(duration: Duration, name: string): number {
   const ms = typeof duration === "string" ? readDuration(duration) : Math.round(duration);
   if (ms !== undefined && Number.isSafeInteger(ms) && ms >= 0) return ms;
-  const meant = typeof duration === "string" ? meantDuration(duration) : "";
+  const meant = typeof duration === "string" ? durationSuggestion(duration) : "";
   throw new TrubaError(
     "BADVALUE",
     `${name} is ${shown(duration)}; it must be a number of milliseconds, or text with units such as ${durationExamples}${meant}`,

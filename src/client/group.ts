@@ -31,7 +31,7 @@ import {
 import type { SessionKeeper } from "./sessions/held-session.ts";
 import { functionGiven, optionsOf } from "./options.ts";
 import type { Session } from "./sessions/session.ts";
-import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./queues/task.ts";
+import { ackNames, type AckOptions, nackFields, type NackOptions, Task } from "./queues/task.ts";
 import {
   type WorkflowDefinition,
   workflowGiven,
@@ -105,7 +105,7 @@ export class Group {
    * Returns a task to its queue, after an optional delay. Aborts the group if the lease is lost.
    */
   nack(task: Task<unknown>, options?: NackOptions): void {
-    const manner = nackManner(options);
+    const manner = nackFields(options);
     this.#settle(task, "queue.nack", { ...leasesOf(task), ...manner });
   }
 

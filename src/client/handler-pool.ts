@@ -5,7 +5,7 @@ import { TrubaError } from "../base/errors.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
-import { Complaints, type OnError } from "./complaints.ts";
+import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { atLeastOne } from "./options.ts";
@@ -24,7 +24,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #clock: Clock;
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
-  readonly #reporter: Complaints<Subject>;
+  readonly #reporter: ErrorReporter<Subject>;
   readonly #timeoutMs: number | undefined;
   /** Aborted when the database is closed while handlers are running. */
   readonly #closed = new AbortController();
@@ -38,7 +38,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#clock = caller.clock;
     this.#running = running;
     this.#signal = options.signal;
-    this.#reporter = new Complaints(caller, of, options.onError);
+    this.#reporter = new ErrorReporter(caller, of, options.onError);
     this.backoff = Backoff.of(caller.random, options.backoff);
     this.concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
     this.#timeoutMs = optionalMs(options.timeout, "timeout");

@@ -12,7 +12,7 @@
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 
 /** Errors that may affect only one node, so the client looks for another node that is ready. */
-export const nodeTroubles: ReadonlySet<string> = new Set<ErrorCode>([
+export const nodeLocalErrors: ReadonlySet<string> = new Set<ErrorCode>([
   "NOQUORUM",
   "LOADING",
   "DISKFULL",

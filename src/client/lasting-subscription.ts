@@ -50,11 +50,11 @@ export class LastingSubscription<Item> {
     if (!this.#open) this.#maybeRelease();
     if (!this.#open || this.#retry !== undefined) return;
     this.#unsent += count;
-    this.tellSoon();
+    this.scheduleFlush();
   }
 
   /** Schedules sending the credit, because it or its prefetch share may have changed. */
-  tellSoon(): void {
+  scheduleFlush(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
     this.#options.caller.clock.soon(() => this.#flush());

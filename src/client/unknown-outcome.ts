@@ -8,7 +8,7 @@ const rejectedBeforeLog: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Whether the error leaves earlier attempts in doubt: the request id was not looked up. */
-export function saysNothing(error: unknown): error is TrubaError {
+export function leavesOutcomeUnknown(error: unknown): error is TrubaError {
   if (!(error instanceof TrubaError) || error.code === "QUEUEFULL") return false;
   return rejectedBeforeLog.has(error.code) || error.retryable || error.code === "UNKNOWNOUTCOME";
 }

@@ -51,7 +51,7 @@ export class Bootstrap {
         if (line.startsWith(helloStart))
           answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
         // A line protocol client would mistake a RESP error for a value.
-        else link.say(`${line.startsWith("*") ? "-LOADING" : "Error:"} ${waitingText}`, true);
+        else link.sendLine(`${line.startsWith("*") ? "-LOADING" : "Error:"} ${waitingText}`, true);
       };
       link.line.then(greeted, () => {});
     });

@@ -106,7 +106,7 @@ export class Checkpoints {
       link.send(kind, body);
       return awaitAck();
     };
-    link.gather(partition, message);
+    link.enqueue(partition, message);
     link.flush();
     await awaitAck();
     const exported = await this.#node.exportCheckpoint(partition);

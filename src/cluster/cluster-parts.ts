@@ -81,7 +81,7 @@ export interface ClusterNode {
     readonly partitions: number;
     readonly expected?: number | undefined;
     readonly wasRestored?: true | undefined;
-    readonly replicationFactor: { readonly named: number | undefined; set(count: number): void };
+    readonly replicationFactor: { readonly explicitFactor: number | undefined; set(count: number): void };
     readonly placement: Placement | undefined;
     readonly membership: ClusterMembership | undefined;
     storePlacement(placement: Placement): void;

@@ -14,7 +14,7 @@ import { buildOf } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
-import type { NodeWatch } from "../partition/silence.ts";
+import type { NodeWatch } from "../partition/failure-detector.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
@@ -39,8 +39,8 @@ import { OwnReports } from "./own-reports.ts";
 import { Peers, type Purpose } from "./peers.ts";
 import { planned } from "./planner.ts";
 import { RosterView } from "./roster-view.ts";
-import { isRemoved, memberOf, nextRoster, noAddress, votersDue } from "./roster.ts";
-import { Seats } from "./seats.ts";
+import { isRemoved, memberOf, nextRoster, noAddress, targetVoterCount } from "./roster.ts";
+import { LocalReplicas } from "./local-replicas.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
 import { Surveyor } from "./surveyor.ts";
@@ -54,14 +54,14 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly directory: Directory;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
-  readonly deadAfterLooks: number;
+  readonly deadAfterTicks: number;
   /** False for an embedded database. */
   readonly isJoinable: boolean;
   readonly #environment: Environment;
   readonly #parts: ClusterParts;
   readonly #node: ClusterNode;
   readonly #join: readonly Address[];
-  readonly #local: Seats;
+  readonly #local: LocalReplicas;
   readonly #peers: Peers;
   readonly #statuses: Statuses;
   readonly #duties: LeaderDuties;
@@ -79,7 +79,7 @@ export class Cluster implements PeerSender, NodeWatch {
     const { deadAfterMs, network } = options;
     const { nodeId, clusterId, clusterName, partitions } = node.identity;
     const self = { node: nodeId, run: node.run, clusterId, clusterName, partitions };
-    const local = new Seats(parts, environment.logger);
+    const local = new LocalReplicas(parts, environment.logger);
     const statuses = new Statuses(environment.clock);
     this.#environment = environment;
     this.#parts = parts;
@@ -90,7 +90,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#statuses = statuses;
     const directory = new Directory(local, statuses);
     this.directory = directory;
-    this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
+    this.deadAfterTicks = Math.ceil(deadAfterMs / 1_000);
     this.checkpoints = new Checkpoints(environment, node);
     const known = { node, local, statuses, directory };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
@@ -214,7 +214,7 @@ export class Cluster implements PeerSender, NodeWatch {
       const member = this.#local.holderOf(partition, message.to);
       if (message.type === messageTypes.snapshot)
         void this.checkpoints.send(partition, message, () => this.dial(member?.node, "checkpoint"));
-      else if (member !== undefined) this.#peers.linkTo(member.node)?.gather(partition, message);
+      else if (member !== undefined) this.#peers.linkTo(member.node)?.enqueue(partition, message);
     }
   }
 
@@ -245,7 +245,7 @@ export class Cluster implements PeerSender, NodeWatch {
     return (
       isLinked &&
       this.#node.partitions.every(({ id, serves }) => {
-        if (directory.votersOf(id).length < votersDue(roster)) return false;
+        if (directory.votersOf(id).length < targetVoterCount(roster)) return false;
         if (directory.hasReplica(this.#local.facts.node, id)) return serves;
         return directory.hostsOf(id).length > 0;
       })
@@ -254,14 +254,14 @@ export class Cluster implements PeerSender, NodeWatch {
 
   #tick(): void {
     this.#timer = this.#environment.clock.after(tickEveryMs, () => this.#tick());
-    this.#duties.pass(tickEveryMs);
-    this.#surveyor.pass(tickEveryMs);
+    this.#duties.advanceTime(tickEveryMs);
+    this.#surveyor.advanceTime(tickEveryMs);
     this.view.tick();
     this.#local.follow();
     this.own.advance(tickEveryMs);
     if (this.own.isRemoved) return;
     this.#disconnectOutdated();
-    this.#peers.reach(dialTargets(this.#local, this.#statuses.current, this.#join));
+    this.#peers.dialMissing(dialTargets(this.#local, this.#statuses.current, this.#join));
     this.#proposeRoster();
     this.#duties.perform();
     this.#boundClock();
@@ -315,7 +315,7 @@ export class Cluster implements PeerSender, NodeWatch {
    */
   #boundClock(): void {
     const isAlone = ({ id }: { id: number }): boolean =>
-      this.#local.group(id)?.raft.isAlone === true;
+      this.#local.group(id)?.raft.isOnlyVoter === true;
     const wallMs =
       this.#statuses.medianWallMs ?? (this.#node.partitions.some(isAlone) ? Infinity : -Infinity);
     this.#parts.boundClock(wallMs + limits.logTimeJumpMs);

@@ -6,14 +6,14 @@
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ReplicaReport } from "./replica-report.ts";
 import { isLeaving, memberOf } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 export class Directory {
-  readonly #local: Seats;
+  readonly #local: LocalReplicas;
   readonly #statuses: Statuses;
 
-  constructor(local: Seats, statuses: Statuses) {
+  constructor(local: LocalReplicas, statuses: Statuses) {
     this.#local = local;
     this.#statuses = statuses;
   }
@@ -87,7 +87,7 @@ export class Directory {
   }
 
   /** Whether the member's replica is draining, or the member itself is being removed. */
-  isGoing(node: number, partition: number): boolean {
+  isDeparting(node: number, partition: number): boolean {
     const local = this.#local;
     const replica = local.replicaOf(node, partition);
     return (
@@ -102,7 +102,7 @@ export class Directory {
   #isKept(node: number, partition: number): boolean {
     const replica = this.#local.replicaOf(node, partition);
     if (replica === 0) return false;
-    return !this.isGoing(node, partition) || this.votersOf(partition).includes(replica);
+    return !this.isDeparting(node, partition) || this.votersOf(partition).includes(replica);
   }
 }
 

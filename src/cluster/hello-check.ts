@@ -40,7 +40,7 @@ export function checkHello(hello: PeerHello, self: Welcome, build: Build): void 
   // Two processes with one node id share their replica ids, and could vote twice in one term.
   if (hello.from === self.node)
     throw hello.purpose === "ask"
-      ? copied()
+      ? copiedDirectoryRefusal()
       : new PeerRefusal("NODE", "the address leads to this node itself");
   // The dialer has a committed roster, but this node believes that it is alone. It was started from
   // an old copy of its data directory, and would act as a sole voter with a diverging log.
@@ -78,7 +78,7 @@ function checkLevel(hello: PeerHello, own: Build, level: number): void {
   }
 }
 
-export function copied(): PeerRefusal {
+export function copiedDirectoryRefusal(): PeerRefusal {
   const text = "another running node has this node's id, so the data directory was copied";
   return new PeerRefusal(
     "COPIED",

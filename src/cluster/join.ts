@@ -14,7 +14,7 @@ import { Bootstrap } from "./bootstrap.ts";
 import type { ClusterMembership, ClusterOptions } from "./cluster-parts.ts";
 import { dial } from "./link.ts";
 import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } from "./messages.ts";
-import { namesakeOf, stayingMembers } from "./roster.ts";
+import { stayingMemberNamed, stayingMembers } from "./roster.ts";
 
 const pauseMs = 250;
 /** Refusal codes that are worth retrying. */
@@ -168,7 +168,7 @@ function otherAddresses({ join, port }: Options): Address[] {
 
 function checkCapacity(address: Address, { roster }: Welcome, name = ""): void {
   const members = stayingMembers(roster);
-  if (members.length >= limits.membersMaxCount && namesakeOf(roster, name) === undefined) {
+  if (members.length >= limits.membersMaxCount && stayingMemberNamed(roster, name) === undefined) {
     const message = `the cluster has ${members.length} members, which is the limit`;
     throw refusedAt(address, { message });
   }

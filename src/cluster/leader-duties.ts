@@ -11,9 +11,9 @@ import { changeKinds } from "../raft/membership-change.ts";
 import { type ReplicaId, roles } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
-import { type Seat, isLevel, nextChange } from "./keeper.ts";
-import { type Member, isLeaving, isUniform, memberOf, votersDue } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import { type AssignedReplica, isReplicaCaughtUp, nextChange } from "./reconciler.ts";
+import { type Member, isLeaving, isUniform, memberOf, targetVoterCount } from "./roster.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 /** The minimum time between transfers, because a failing transfer blocks writes while it lasts. */
@@ -21,7 +21,7 @@ const transferPauseMs = 3_000;
 
 interface DutyParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly deadAfterMs: number;
@@ -94,7 +94,7 @@ export class LeaderDuties {
   }
 
   /** Advances the timers by `passedMs`. Called on every tick. */
-  pass(passedMs: number): void {
+  advanceTime(passedMs: number): void {
     const { node, local, statuses } = this.#parts;
     const { busy, flushes } = node.wal;
     this.#awakeMs += passedMs;
@@ -106,7 +106,7 @@ export class LeaderDuties {
       if (statuses.isUp(other) || !this.#upAtMs.has(other)) this.#upAtMs.set(other, this.#awakeMs);
   }
 
-  stateOf(node: number): Seat["state"] {
+  stateOf(node: number): AssignedReplica["state"] {
     const { local, statuses, deadAfterMs } = this.#parts;
     if (node === local.facts.node || statuses.isUp(node)) return "up";
     return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
@@ -132,18 +132,21 @@ export class LeaderDuties {
     // sole voter on any other node is therefore treated as leaving.
     const [first = 0] = preferred;
     const yields =
-      directory.forwards && group.raft.isAlone && first !== status.id && isLevel(status, first);
+      directory.forwards &&
+      group.raft.isOnlyVoter &&
+      first !== status.id &&
+      isReplicaCaughtUp(status, first);
     const assigned = this.#parts.local.holdersOf(partition).map(({ node, replicas }) => ({
       replica: must(replicas[partition]),
       state: this.stateOf(node),
       isLeaving:
-        directory.isGoing(node, partition) ||
-        (yields && replicas[partition] === status.id && votersDue(roster) === 1),
+        directory.isDeparting(node, partition) ||
+        (yields && replicas[partition] === status.id && targetVoterCount(roster) === 1),
     }));
     const seating = {
-      seats: assigned,
+      replicas: assigned,
       preferred,
-      voters: votersDue(roster),
+      voters: targetVoterCount(roster),
       nextReplica: roster.nextReplica,
     };
     const change = nextChange(status, seating);
@@ -165,7 +168,7 @@ export class LeaderDuties {
 
   /**
    * Commits a no-op configuration entry (`touch`) after the last change. A replica syncs its commit
-   * index only together with a configuration entry (log/staging.ts). Without the extra entry,
+   * index only together with a configuration entry (log/wal-stager.ts). Without the extra entry,
    * restarted voters could fall back to the previous configuration, and need a deleted replica for
    * their majority.
    */
@@ -195,7 +198,7 @@ export class LeaderDuties {
     // log.
     const isFit = (member: Member): boolean =>
       this.#canTakeOver(member, partition) &&
-      isLevel(group.status(), must(member.replicas[partition]));
+      isReplicaCaughtUp(group.status(), must(member.replicas[partition]));
     const holders = local.holdersOf(partition);
     const chosen = isUniform(local.roster)
       ? memberOf(local.roster, directory.leaderOf(0) ?? 0)

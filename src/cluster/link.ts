@@ -78,7 +78,7 @@ export class Link implements ConnectionEvents {
   }
 
   /** Sends a greeting line. With `isLast`, the connection is closed after it. */
-  say(line: string, isLast = false): void {
+  sendLine(line: string, isLast = false): void {
     this.#connection.writeBytes(Buffer.from(`${line}\r\n`));
     if (isLast) this.#connection.end();
   }
@@ -98,7 +98,7 @@ export class Link implements ConnectionEvents {
   }
 
   /** Queues a Raft message for {@link flush}. Drops it if the peer is too slow; Raft resends it. */
-  gather(partition: number, message: Message): void {
+  enqueue(partition: number, message: Message): void {
     if (this.#connection.bufferedBytes > limits.peerOutputMaxBytes) return;
     this.#writer.addMessage(partition, message);
     if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.#write();
@@ -214,7 +214,7 @@ export function answerHello(link: Link, admit: (hello: PeerHello) => Promise<voi
     .then((line) => admit(readHello(line.slice(helloStart.length))))
     .catch((error: unknown) => {
       const code = error instanceof PeerRefusal ? error.code : "HELLO";
-      link.say(`NO ${code} ${errorText(error)}`, true);
+      link.sendLine(`NO ${code} ${errorText(error)}`, true);
     });
 }
 
@@ -225,7 +225,7 @@ export async function dial(
   hello: PeerHello,
 ): Promise<{ readonly link: Link; readonly welcome: Welcome }> {
   const link = await connect(network, clock, address);
-  link.say(`${helloStart}${JSON.stringify(hello)}`);
+  link.sendLine(`${helloStart}${JSON.stringify(hello)}`);
   try {
     const line = await link.line;
     if (line.startsWith("OK ")) return { link, welcome: readWelcome(line.slice(3)) };

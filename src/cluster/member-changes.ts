@@ -6,12 +6,18 @@ import { must } from "../base/assert.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { Directory } from "./directory.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
-import { type Member, type RosterProgress, isLeaving, namesakeOf, votersDue } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import {
+  type Member,
+  type RosterProgress,
+  isLeaving,
+  stayingMemberNamed,
+  targetVoterCount,
+} from "./roster.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 interface ChangeParts {
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly duties: LeaderDuties;
@@ -30,7 +36,7 @@ export class MemberChanges {
     const { roster } = this.#parts.local;
     const released = roster.members.filter((member) => this.removalStep(member) === lastStep);
     const hasVoters = must(roster.members[0]).replicas.every(
-      (_, partition) => this.settledVoters(partition)?.length === votersDue(roster),
+      (_, partition) => this.settledVoters(partition)?.length === targetVoterCount(roster),
     );
     return { released: released.map(({ node }) => node), hasVoters };
   }
@@ -48,7 +54,7 @@ export class MemberChanges {
     if (status?.drained === true || state === "dead") return lastStep;
     if (state === "up") return "finishing its work and handing over its documents";
     // A member that has been replaced has lost its disk, so there is nothing to wait for.
-    if (namesakeOf(local.roster, name) !== undefined) return lastStep;
+    if (stayingMemberNamed(local.roster, name) !== undefined) return lastStep;
     return "waiting for it to return, or for dead-after to pass";
   }
 
@@ -64,7 +70,7 @@ export class MemberChanges {
    * Whether the member is a voter wherever it is needed, as an additional voter or in place of an
    * absent one. A spare member may be needed in any partition; others only in those that they hold.
    */
-  hasDueVotes({ replicas }: Member, { isSpare }: { readonly isSpare: boolean }): boolean {
+  votesWhereNeeded({ replicas }: Member, { isSpare }: { readonly isSpare: boolean }): boolean {
     const { local, directory } = this.#parts;
     const { roster } = local;
     return replicas.every((replica, partition) => {
@@ -77,7 +83,7 @@ export class MemberChanges {
         .holdersOf(partition)
         .filter(({ node }) => !isLeaving(roster, node) && this.#isLinkedToLeader(node, partition))
         .map((member) => member.replicas[partition]);
-      const possible = Math.min(votersDue(roster), (running.length - 1) | 1);
+      const possible = Math.min(targetVoterCount(roster), (running.length - 1) | 1);
       return voters.length >= possible && voters.every((voter) => running.includes(voter));
     });
   }

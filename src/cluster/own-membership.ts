@@ -23,7 +23,7 @@ import {
   nameConflict,
   sourceOf,
 } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 /** Hooks through which the process takes part in its node's removal. */
@@ -36,7 +36,7 @@ export interface Departure {
 
 interface OwnParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly changes: MemberChanges;
   readonly statuses: Statuses;
   readonly directory: Directory;
@@ -184,7 +184,7 @@ export class OwnMembership {
     if (roster.expected !== undefined)
       return `all ${roster.expected} nodes listed in ${roster.wasRestored ? "--members, and their replicas" : "--join"}`;
     if (!this.#hasCaughtUp) return "its replicas to catch up";
-    if (!changes.hasDueVotes(self, { isSpare })) return "its promotion to voter";
+    if (!changes.votesWhereNeeded(self, { isSpare })) return "its promotion to voter";
     if (
       roster.members.some((member) => member.name === self.name && isLeaving(roster, member.node))
     )

@@ -5,14 +5,14 @@ import { type ReplicaId, roles } from "../raft/vocabulary.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
-import { isLevel } from "./keeper.ts";
+import { isReplicaCaughtUp } from "./reconciler.ts";
 import { bytesOf, totalsOf } from "./partition-totals.ts";
 import type { ReplicaReport } from "./replica-report.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 
 interface ReportParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly directory: Directory;
   readonly checkpoints: Checkpoints;
 }
@@ -78,7 +78,7 @@ export class OwnReports {
     if (learners.length === 0) return new Map();
     const status = group.status();
     const percentOf = (replica: ReplicaId): number => {
-      if (isLevel(status, replica)) return 100;
+      if (isReplicaCaughtUp(status, replica)) return 100;
       const logged = (status.progress.get(replica)?.match ?? 0) / Math.max(1, status.hard.commit);
       const share = this.#parts.checkpoints.sentShare(partition, replica) ?? logged;
       return Math.min(99, Math.floor(100 * share));

@@ -10,7 +10,12 @@ import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { addressText } from "../client/addresses.ts";
-import { type Credentials, checkHello, checkSecret, copied } from "./hello-check.ts";
+import {
+  type Credentials,
+  checkHello,
+  checkSecret,
+  copiedDirectoryRefusal,
+} from "./hello-check.ts";
 import { Link, answerHello, dial } from "./link.ts";
 import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } from "./messages.ts";
 import { isRemoved, levelOf, memberOf } from "./roster.ts";
@@ -92,7 +97,7 @@ export class Peers {
   }
 
   /** Dials each target that has no link and whose back-off has elapsed. */
-  reach(targets: readonly Target[]): void {
+  dialMissing(targets: readonly Target[]): void {
     const nowMs = this.#environment.clock.monotonicMs();
     for (const target of targets) {
       const key = `${target.node} ${addressText(target.address)}`;
@@ -143,7 +148,7 @@ export class Peers {
     } catch (error) {
       const why = errorText(error);
       if (why !== attempts.lastLogged && this.#isOpen)
-        logger.warn({ address: addressText(target.address), why }, "a node is not reached");
+        logger.warn({ address: addressText(target.address), why }, "cannot reach a peer");
       attempts.lastLogged = why;
       if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
     }
@@ -168,9 +173,10 @@ export class Peers {
     // The same node id with another run is either a restart or a copied data directory, and a copy
     // could vote twice in one term. After a power loss the previous run's link still looks open, so
     // probe it: a reply proves that both processes are alive.
-    if (known !== undefined && known.run !== run && (await known.link.probe())) throw copied();
+    if (known !== undefined && known.run !== run && (await known.link.probe()))
+      throw copiedDirectoryRefusal();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
-    link.say(`OK ${JSON.stringify(this.#events.welcome())}`, purpose === "ask");
+    link.sendLine(`OK ${JSON.stringify(this.#events.welcome())}`, purpose === "ask");
     if (purpose === "link") this.#install(from, { link, run, dialer: from });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
     else if (purpose === "forward") this.#events.forward(link, run);

@@ -5,13 +5,13 @@ import type { PartitionPlace, ReplicaPlace } from "./cluster-view.ts";
 import type { Directory } from "./directory.ts";
 import type { OwnReports } from "./own-reports.ts";
 import { bytesOf, totalsOf } from "./partition-totals.ts";
-import { replicasDue } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import { targetReplicaCount } from "./roster.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 export interface PlaceParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
@@ -27,7 +27,7 @@ export function placeOf(parts: PlaceParts, partition: number): PartitionPlace {
   return {
     partition,
     term: Math.max(local.group(partition)?.raft.term ?? 0, report?.term ?? 0),
-    wanted: replicasDue(local.roster),
+    wanted: targetReplicaCount(local.roster),
     replicas: replicasOf(parts, partition),
     totals: isCurrent ? totalsOf(localPartition) : report?.lead?.totals,
   };
@@ -49,7 +49,7 @@ export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[]
     const role = node === leader ? "leader" : voters.includes(replica) ? "voter" : "learner";
     const percent = learners?.get(replica) ?? 0;
     const serves = isSelf ? localPartition.serves : report?.service === "serving";
-    const isGoing = forwards && directory.isGoing(node, partition);
+    const isGoing = forwards && directory.isDeparting(node, partition);
     const isArriving = forwards && !isGoing && role === "learner" && percent < 100 && !serves;
     return {
       node,

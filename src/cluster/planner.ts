@@ -14,7 +14,7 @@
 import { must } from "../base/assert.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import { evenLeaders } from "./leader-balance.ts";
-import { type Member, type Roster, isLeaving, isUniform, replicasDue } from "./roster.ts";
+import { type Member, type Roster, isLeaving, isUniform, targetReplicaCount } from "./roster.ts";
 
 export interface NodeHealth {
   /** An unreachable node is `silent`, `dead` after `dead-after`, `lost` after `rebuild-after`. */
@@ -42,7 +42,7 @@ export interface Survey {
   readonly nodes: ReadonlyMap<number, NodeHealth>;
   readonly partitions: readonly PartitionHealth[];
   /** Whether all members have been up for `rebalance-after`. */
-  readonly isCalm: boolean;
+  readonly isStable: boolean;
 }
 
 /** A member's working state during planning. */
@@ -92,7 +92,7 @@ export function planned(roster: Roster, survey: Survey): Roster {
   for (const group of underReplicated.sort((a, b) => usableCount(a) - usableCount(b)))
     plan.repair(group);
   for (const group of led) plan.trim(group);
-  if (survey.isCalm && (roster.leaving ?? []).length === 0) plan.balance(led);
+  if (survey.isStable && (roster.leaving ?? []).length === 0) plan.balance(led);
   const leaders = plan.leaders({ mayChange: led.every(isIdle) });
   const isSame = leaders?.join() === roster.leaders?.join();
   return isSame && !led.some(({ isChanged }) => isChanged) ? roster : { ...plan.roster, leaders };
@@ -113,7 +113,7 @@ class Plan {
   #nextReplica: ReplicaId;
 
   constructor(roster: Roster, { nodes, partitions }: Survey) {
-    this.wanted = replicasDue(roster);
+    this.wanted = targetReplicaCount(roster);
     this.#before = roster;
     this.#nextReplica = roster.nextReplica;
     this.#hosts = roster.members.map((member) => {

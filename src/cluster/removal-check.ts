@@ -7,7 +7,14 @@ import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeText } from "../base/size.ts";
 import type { KnownNode, PartitionPlace, Removal } from "./cluster-view.ts";
-import { type Roster, isLeaving, levelOf, memberOf, replicasDue, votersDue } from "./roster.ts";
+import {
+  type Roster,
+  isLeaving,
+  levelOf,
+  memberOf,
+  targetReplicaCount,
+  targetVoterCount,
+} from "./roster.ts";
 
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
 
@@ -39,7 +46,7 @@ export function checkRemoval(
   const after = members.filter(({ node }) => memberOf(next, node) && !isLeaving(next, node));
   if (after.length === 0)
     throw new TrubaError("BADCHANGE", `${name} is the last member, and holds the only data`);
-  const voters = votersDue(next);
+  const voters = targetVoterCount(next);
   const down = after.filter(({ isUp }) => !isUp).map((each) => each.name);
   // The remaining members must be able to form a majority, or writes would stop when this one goes.
   if (2 * (after.length - down.length) <= voters) {
@@ -48,8 +55,8 @@ export function checkRemoval(
   }
   // Going from three members to two leaves one voter, so a lost disk can then lose acknowledged
   // writes. The operator must ask for that explicitly.
-  if (voters < votersDue(roster) && !force) {
-    const text = `removing ${name} reduces the voters from ${votersDue(roster)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
+  if (voters < targetVoterCount(roster) && !force) {
+    const text = `removing ${name} reduces the voters from ${targetVoterCount(roster)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
     throw new TrubaError("BADCHANGE", text);
   }
   return member.node;
@@ -75,7 +82,7 @@ export function checkMovable(
     if (own === undefined) continue;
     checkMajority(own.name, { partition, replicas });
     const stayingCount = replicas.filter((replica) => !isLeaving(next, replica.node)).length;
-    if (force || next.placement !== "spread" || stayingCount >= replicasDue(next)) continue;
+    if (force || next.placement !== "spread" || stayingCount >= targetReplicaCount(next)) continue;
     const bytes = Math.max(...replicas.map((replica) => replica.bytes));
     const [target] = targets
       .filter(({ id }) => replicas.every((replica) => replica.node !== id))

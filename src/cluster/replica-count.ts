@@ -5,12 +5,12 @@ import type { Replication } from "./cluster-view.ts";
 import type { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";
 import type { Peers } from "./peers.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
 
 interface CountParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly peers: Peers;
@@ -23,7 +23,7 @@ export function countReplicas(parts: CountParts, wanted: Replication): Promise<n
   peers.broadcast(sectionKinds.awaited, JSON.stringify(applied));
   const others = (): number =>
     statuses.current.filter((status) => lagOf(status.applied, applied) === 0).length;
-  return statuses.reached(() => 1 + others(), wanted);
+  return statuses.waitForCount(() => 1 + others(), wanted);
 }
 
 function countByPartition(parts: CountParts, wanted: Replication): Promise<number> {
@@ -38,7 +38,7 @@ function countByPartition(parts: CountParts, wanted: Replication): Promise<numbe
     const awaited = JSON.stringify(own.partitions.map(({ id }) => positions.get(id) ?? 0));
     const holders = new Set(partitions.flatMap((partition) => local.holdersOf(partition)));
     for (const { node } of holders) peers.linkTo(node)?.send(sectionKinds.awaited, awaited);
-    statuses.measureAgain();
+    statuses.recheckWaiters();
   });
   const positionAt = (node: number, partition: number): number => {
     if (node === local.facts.node) return must(own.partitions[partition]).position;
@@ -51,5 +51,5 @@ function countByPartition(parts: CountParts, wanted: Replication): Promise<numbe
   };
   const least = (): number =>
     partitions.length === 0 ? wanted.count : Math.min(...partitions.map(countOf));
-  return statuses.reached(least, wanted);
+  return statuses.waitForCount(least, wanted);
 }

@@ -85,7 +85,7 @@ export interface Claim {
 
 export const noAddress: Address = { host: "", port: 0 };
 
-export function loneRoster(
+export function standaloneRoster(
   facts: NodeFacts,
   { partitions, factor, level }: Record<"partitions" | "factor" | "level", number>,
 ): Roster {
@@ -127,23 +127,23 @@ export function votersWanted(roster: Roster): number {
  * The voters per partition once all changes are done, limited by the number of members. Leaving
  * members do not count, or a future sole voter would consider its replicas replaceable.
  */
-export function votersDue(roster: Roster): number {
+export function targetVoterCount(roster: Roster): number {
   return Math.min(votersWanted(roster), (stayingMembers(roster).length - 1) | 1);
 }
 
 /** The number of replicas per partition once all moves are done. */
-export function replicasDue(roster: Roster): number {
+export function targetReplicaCount(roster: Roster): number {
   const { length } = stayingMembers(roster);
   return roster.placement === "spread" ? Math.min(votersWanted(roster), length) : length;
 }
 
 /** Whether every staying member should hold every partition. If so, one node leads them all. */
 export function isUniform(roster: Roster): boolean {
-  return replicasDue(roster) === stayingMembers(roster).length;
+  return targetReplicaCount(roster) === stayingMembers(roster).length;
 }
 
 /** A member's replica id, and its rank in join order among the partition's holders. */
-export function seatOf(
+export function assignmentOf(
   { members }: Roster,
   { node, partition }: Readonly<Record<"node" | "partition", number>>,
 ): { replica: ReplicaId; order: number } | undefined {
@@ -166,7 +166,7 @@ export function isSourceTaken({ members, removed = [] }: Roster, source: string)
 }
 
 /** The member that has this name and is not leaving. */
-export function namesakeOf(roster: Roster, name: string): Member | undefined {
+export function stayingMemberNamed(roster: Roster, name: string): Member | undefined {
   return stayingMembers(roster).find((member) => member.name === name);
 }
 
@@ -178,7 +178,7 @@ export function nameConflict(
   roster: Roster,
   { name, address }: { readonly name: string; readonly address: Address | undefined },
 ): string | undefined {
-  const namesake = namesakeOf(roster, name);
+  const namesake = stayingMemberNamed(roster, name);
   if (namesake === undefined) return undefined;
   const known = addressText(namesake.address);
   const text = `the cluster has a member named ${name} at ${known}`;
@@ -263,7 +263,7 @@ function withNewcomer(roster: Roster, facts: NodeFacts, claims: readonly Claim[]
   // ordered by the log.
   if (nameConflict(roster, facts) !== undefined || isSourceTaken(roster, sourceOf(facts)))
     return roster;
-  const replaced = namesakeOf(roster, facts.name)?.node;
+  const replaced = stayingMemberNamed(roster, facts.name)?.node;
   // A member that is still connected has not been wiped, and must not be replaced.
   const isRefused =
     replaced === undefined

@@ -10,14 +10,14 @@ import type { OwnReports } from "./own-reports.ts";
 import type { Peers } from "./peers.ts";
 import { type ReplicaReport, caughtUpOf, packReport } from "./replica-report.ts";
 import type { RosterView } from "./roster-view.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
 
 const ticksPerStatus = 5;
 
 interface ReporterParts {
   readonly node: ClusterNode;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;

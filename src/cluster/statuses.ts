@@ -31,11 +31,11 @@ export class Statuses {
     const heard = { status, reports, atMs: this.#clock.monotonicMs(), lag };
     this.#heard.set(node, heard);
     this.#up.set(node, heard);
-    this.measureAgain();
+    this.recheckWaiters();
   }
 
-  /** Re-evaluates every pending call of {@link reached}. */
-  measureAgain(): void {
+  /** Re-evaluates every pending call of {@link waitForCount}. */
+  recheckWaiters(): void {
     for (const waiter of this.#waiters) waiter();
   }
 
@@ -74,7 +74,7 @@ export class Statuses {
   }
 
   /** Calls `measure` on each status. Resolves with its result at `count`, or at the timeout. */
-  reached(
+  waitForCount(
     measure: () => number,
     { count, timeoutMs }: { readonly count: number; readonly timeoutMs: number },
   ): Promise<number> {

@@ -10,12 +10,12 @@ import type { OwnReports } from "./own-reports.ts";
 import type { NodeHealth, PartitionHealth, Survey } from "./planner.ts";
 import { caughtUpOf } from "./replica-report.ts";
 import { stayingMembers } from "./roster.ts";
-import type { Seats } from "./seats.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
 interface SurveyorParts {
   readonly partitions: number;
-  readonly local: Seats;
+  readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
@@ -38,7 +38,7 @@ export class Surveyor {
   }
 
   /** Called on every tick. Summing `passedMs` keeps a pause of this process out of the timers. */
-  pass(passedMs: number): void {
+  advanceTime(passedMs: number): void {
     const { local, statuses, directory } = this.#parts;
     const { deadAfterMs, rebuildAfterMs = limits.rebuildAfterMs } = this.#options;
     this.#stableMs += passedMs;
@@ -65,7 +65,7 @@ export class Surveyor {
     return {
       nodes,
       partitions: Array.from({ length: partitions }, (_, at) => this.#partitionHealth(at)),
-      isCalm: isKnown && areUp && this.#stableMs >= rebalanceAfterMs,
+      isStable: isKnown && areUp && this.#stableMs >= rebalanceAfterMs,
     };
   }
 

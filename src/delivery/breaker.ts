@@ -20,18 +20,18 @@ import { limits } from "../base/limits.ts";
  * - `unavailable`: 410, 502, 503 or 504.
  * - `unanswered`: a timeout or a broken connection.
  */
-export type Trouble = "unreachable" | "throttled" | "unavailable" | "unanswered";
+export type HandlerFault = "unreachable" | "throttled" | "unavailable" | "unanswered";
 
 /** What the breaker knew about a request when it started. */
-export interface Sent {
+export interface SentRequest {
   /** Identifies the task or session. */
   readonly key: string;
   readonly startMs: number;
   readonly isProbe: boolean;
 }
 
-export interface Troubled {
-  readonly trouble: Trouble;
+export interface HandlerFaultReport {
+  readonly trouble: HandlerFault;
   readonly retryAfterMs: number;
   readonly reason: string;
 }
@@ -40,7 +40,10 @@ export class Breaker {
   readonly #clock: Clock;
   readonly #onChange: () => void;
   /** Work whose last request failed, with the start times of its first and last such failure. */
-  readonly #failedWork = new Map<string, { trouble: Trouble; firstMs: number; lastMs: number }>();
+  readonly #failedWork = new Map<
+    string,
+    { trouble: HandlerFault; firstMs: number; lastMs: number }
+  >();
   /** The start time of the most recently started request that succeeded. */
   #successMs = -Infinity;
   /** The shared start time of all requests in one event loop turn, which count as simultaneous. */
@@ -70,7 +73,7 @@ export class Breaker {
   }
 
   /** When this work last failed, on the monotonic clock; `undefined` if it has not failed. */
-  troubledAtMs(key: string): number | undefined {
+  lastFailedAtMs(key: string): number | undefined {
     return this.#failedWork.get(key)?.lastMs;
   }
 
@@ -81,7 +84,7 @@ export class Breaker {
     this.#pauseFor(Math.min(limits.probeMinMs * 2 ** ++this.#probes, limits.probeMaxMs));
   }
 
-  sent(key: string): Sent {
+  sent(key: string): SentRequest {
     if (this.#turnMs === undefined) {
       this.#turnMs = this.#clock.monotonicMs();
       this.#clock.soon(() => (this.#turnMs = undefined));
@@ -90,7 +93,7 @@ export class Breaker {
   }
 
   /** Records that the handler itself responded, with success or an error specific to this work. */
-  answered({ key, startMs, isProbe }: Sent, isSuccess: boolean): void {
+  answered({ key, startMs, isProbe }: SentRequest, isSuccess: boolean): void {
     this.#failedWork.delete(key);
     this.#consecutiveFailures = 0;
     if (isSuccess) this.#successMs = Math.max(this.#successMs, startMs);
@@ -103,7 +106,7 @@ export class Breaker {
   }
 
   /** Records a failure, and returns whether the delivery counts as an attempt. */
-  failed(sent: Sent, { trouble, retryAfterMs, reason }: Troubled): boolean {
+  failed(sent: SentRequest, { trouble, retryAfterMs, reason }: HandlerFaultReport): boolean {
     const isSuspect = trouble !== "unreachable" && this.#remember(sent, trouble);
     if (isSuspect && !this.isOpen) return trouble !== "throttled";
     const isRefusal = trouble === "unreachable" || trouble === "throttled";
@@ -121,7 +124,7 @@ export class Breaker {
   }
 
   /** Remembers the failure, and returns whether the work is suspect. */
-  #remember({ key, startMs }: Sent, trouble: Trouble): boolean {
+  #remember({ key, startMs }: SentRequest, trouble: HandlerFault): boolean {
     const before = this.#failedWork.get(key);
     const isAgain = before?.trouble === trouble;
     const firstMs = isAgain ? before.firstMs : startMs;

@@ -157,7 +157,7 @@ export class Dispatcher<Item> {
     this.#credit--;
     if (!breaker.isOpen) return void this.#begin(delivery);
     this.#adjustSoon();
-    if (breaker.troubledAtMs(delivery.key) === undefined || delivery.release === undefined) {
+    if (breaker.lastFailedAtMs(delivery.key) === undefined || delivery.release === undefined) {
       breaker.probed();
       this.#endSearch();
       return void this.#begin(delivery);
@@ -169,7 +169,7 @@ export class Dispatcher<Item> {
   /** No fresh work was found, so probe with the work that was tried least recently. */
   #retryOldest(): void {
     const { breaker } = this.handler;
-    const triedMs = ({ key }: Delivery): number => breaker.troubledAtMs(key) ?? 0;
+    const triedMs = ({ key }: Delivery): number => breaker.lastFailedAtMs(key) ?? 0;
     this.#setAside.sort((a, b) => triedMs(a) - triedMs(b));
     // Previously failed work may hang, so run only one such probe and keep the other slots free.
     const oldest = this.#isRetrying ? undefined : this.#setAside.shift();

@@ -18,7 +18,7 @@ export interface Reply {
 }
 
 /** The state of one attempt to send a request. */
-export interface Sending {
+export interface SendAttempt {
   /** Do not reuse an idle connection, because the handler may have closed them all. */
   readonly needsNewConnection: boolean;
   /** The endpoint sets this while it is connecting, when nothing can have reached the handler. */
@@ -31,7 +31,7 @@ export interface Endpoint {
    * system's error if the response is incomplete. Aborting `signal` cancels the request and
    * rejects.
    */
-  post(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply>;
+  post(post: Post, signal: AbortSignal, sending: SendAttempt): Promise<Reply>;
   /** Closes its connections. */
   close(): void;
 }

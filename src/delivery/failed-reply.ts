@@ -1,8 +1,8 @@
 /** A response whose status is not 2xx, with the part of its body that explains the failure. */
 import { limits } from "../base/limits.ts";
 import { escaped } from "../base/shown-value.ts";
-import { cutReason } from "../protocol/reason.ts";
-import type { Trouble } from "./breaker.ts";
+import { truncateReason } from "../protocol/reason.ts";
+import type { HandlerFault } from "./breaker.ts";
 import type { Reply } from "./endpoint.ts";
 
 /** Statuses typical of a proxy or a retired URL. A handler may also send them for one bad task. */
@@ -15,13 +15,15 @@ export class FailedReply extends Error {
   /** From Retry-After, which holds seconds or a date (RFC 9110 §10.2.3); 0 if it is absent. */
   readonly retryAfterMs: number;
   /** `undefined` if the handler is healthy and only this task or session failed. */
-  readonly trouble: Trouble | undefined;
+  readonly trouble: HandlerFault | undefined;
 
   constructor(reply: Reply, nowMs: number) {
     const { status, retryAfter = "", location } = reply;
     const redirect = location === undefined ? "" : ` with Location ${escaped(location)}`;
     const text = encodingProblem(reply) ?? usefulText(reply.body);
-    super(cutReason(`the handler answered ${status}${redirect}${text === "" ? "" : `: ${text}`}`));
+    super(
+      truncateReason(`the handler answered ${status}${redirect}${text === "" ? "" : `: ${text}`}`),
+    );
     const isSeconds = /^\d+$/.test(retryAfter);
     const ms = isSeconds ? Number(retryAfter) * 1_000 : Date.parse(retryAfter) - nowMs;
     this.retryAfterMs = ms > 0 ? Math.min(ms, limits.handlerWaitMaxMs) : 0;

@@ -5,10 +5,10 @@ import { present } from "../base/present.ts";
 import { Attempt } from "../client/attempt.ts";
 import { Backoff } from "../client/backoff.ts";
 import type { Caller } from "../client/caller.ts";
-import { Complaints } from "../client/complaints.ts";
+import { ErrorReporter } from "../client/error-reporter.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import { Breaker, type Trouble } from "./breaker.ts";
-import type { Endpoint, Post, Reply, Sending } from "./endpoint.ts";
+import { Breaker, type HandlerFault } from "./breaker.ts";
+import type { Endpoint, Post, Reply, SendAttempt } from "./endpoint.ts";
 import { FailedReply } from "./failed-reply.ts";
 import { type WebhookEvent, webhookPost } from "./webhook.ts";
 
@@ -72,7 +72,7 @@ export class RemoteHandler {
   readonly #caller: Caller;
   readonly #endpoint: Endpoint;
   readonly #backoff: Backoff;
-  readonly #failureLog: Complaints<never>;
+  readonly #failureLog: ErrorReporter<never>;
   readonly #counters = { requests: 0, requestsMs: 0, failures: 0 };
   #lastError: string | undefined;
   #wasOpen = false;
@@ -87,7 +87,7 @@ export class RemoteHandler {
     this.breaker = new Breaker(caller.clock, () => this.#changed());
     const maxMs = Math.max(delayMs, limits.handlerBackoffMaxMs);
     this.#backoff = new Backoff(caller.random, delayMs, maxMs);
-    this.#failureLog = new Complaints(caller, this.title, undefined);
+    this.#failureLog = new ErrorReporter(caller, this.title, undefined);
   }
 
   get status(): HandlerStatus {
@@ -147,7 +147,7 @@ export class RemoteHandler {
   }
 
   /** Retries once after a reset, because a server may close an idle connection as it is reused. */
-  async #send(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply> {
+  async #send(post: Post, signal: AbortSignal, sending: SendAttempt): Promise<Reply> {
     try {
       return await this.#endpoint.post(post, signal, sending);
     } catch (error) {
@@ -177,7 +177,7 @@ export class RemoteHandler {
   }
 }
 
-function troubleOf(error: unknown, { isConnecting }: Sending): Trouble | undefined {
+function troubleOf(error: unknown, { isConnecting }: SendAttempt): HandlerFault | undefined {
   if (error instanceof FailedReply) return error.trouble;
   // With TLS 1.3, a rejected client certificate is reported after the connection is established.
   const isRefused = /^(?:ECONNREFUSED$|ERR_SSL_)/.test(systemErrorCode(error) ?? "");

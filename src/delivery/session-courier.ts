@@ -9,7 +9,7 @@ import {
   type HeldSession,
   repeatsUsedUp,
   SessionKeeper,
-  signsInSilence,
+  heartbeatsPerSilence,
 } from "../client/sessions/held-session.ts";
 import { Unstored } from "../client/sessions/next-operation.ts";
 import type { DeliveredSession, WaitingSignal } from "../protocol/requests.ts";
@@ -29,7 +29,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
   constructor(caller: Caller, handler: RemoteHandler, silenceMs: number) {
     this.#keeper = new SessionKeeper(caller);
     this.#handler = handler;
-    this.#touchEveryMs = silenceMs / signsInSilence;
+    this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
     caller.channel.onNotice?.((notice) => {
       if (notice.type !== "cancelled") this.#keeper.noticed(notice);
     });

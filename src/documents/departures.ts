@@ -86,7 +86,7 @@ export class Departures {
    */
   #joinDeparted(replica: Replica): void {
     for (const source of this.#ownSources) if (this.#view.hasPeers) replica.join(source);
-    for (const source of replica.reportedStrangers())
+    for (const source of replica.reportedUnknownSources())
       if (this.#view.isRemoved(source)) replica.join(source);
   }
 

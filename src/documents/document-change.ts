@@ -1,7 +1,7 @@
 /** Parses and applies a client's document change, and responds after the commit. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { bareText } from "../base/files/given-text.ts";
+import { bareText } from "../base/files/user-text.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import type { Json } from "../base/json.ts";

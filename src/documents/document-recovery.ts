@@ -65,7 +65,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
   const checkpoints = new Map<string, number>();
   const renamed = new Set<string>();
   for (const { index, records } of parts.journal.recovered()) {
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
     count += records.length;
     for (const record of records) {
       if (record.kind === "ceiling") ceiling = laterStamp(ceiling, record.clock);
@@ -118,7 +118,7 @@ async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> 
     const document = register(name, store);
     if (damage !== undefined) document.readFailed(damage);
     // A node may have many documents, so yield to other work in the process.
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
   }
   return first;
 }
@@ -154,7 +154,7 @@ function beginAnew(parts: RecoveryParts, damage: string): Recovered {
   const source = childSource(parts.random, parts.source);
   let last = wal.group(documentsGroup).lastIndex;
   for (const document of registry.values()) last = Math.max(last, document.index);
-  Journal.beginAnew(wal, last);
+  Journal.resetDamaged(wal, last);
   journal.continueAt(last);
   journal.append({ kind: "node", source });
   for (const document of registry.values()) document.writeAs(source);

@@ -8,7 +8,7 @@ import type { IssueOptions, Reissued } from "./order/replica-answers.ts";
 import type { Source } from "./vocabulary.ts";
 
 /** After this node's eviction, reissues its patches above the cut under the new `source`. */
-export function comeBack(replica: Replica, source: Source, logger: Logger): Reissued {
+export function rejoinAndReissue(replica: Replica, source: Source, logger: Logger): Reissued {
   const { name: document, source: old } = replica;
   replica.rename(source);
   const reissued = replica.reissue();
@@ -26,7 +26,7 @@ export function comeBack(replica: Replica, source: Source, logger: Logger): Reis
  * Continues as `source`. The old source stays a member, so its transactions are still accepted from
  * other nodes. Finality waits for them until `departures.ts` has evicted the old source.
  */
-export function stepAside(replica: Replica, source: Source, logger: Logger): void {
+export function switchSource(replica: Replica, source: Source, logger: Logger): void {
   const { name: document, source: old } = replica;
   replica.rename(source);
   replica.join(old);

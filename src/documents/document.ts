@@ -28,7 +28,7 @@ import {
   versionOf,
   viewOf,
 } from "./document-progress.ts";
-import { comeBack, stepAside, wouldIssue } from "./document-renaming.ts";
+import { rejoinAndReissue, switchSource, wouldIssue } from "./document-renaming.ts";
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { FoldChange } from "./order/change-recorder.ts";
@@ -276,7 +276,7 @@ export class Document {
   }
 
   /** The base for a new peer, if history was trimmed; otherwise `undefined`. */
-  async givenUpBase(): Promise<string | undefined> {
+  async baseIfTrimmed(): Promise<string | undefined> {
     if (this.damage !== undefined || this.store.history.first === 1) return undefined;
     const { base } = await this.#guard(this.store.readBase());
     return base === undefined ? undefined : JSON.stringify(base);
@@ -471,7 +471,7 @@ export class Document {
   secureSource(): void {
     if (!this.mayReuseIds || this.replica.isEvicted) return;
     this.writeAs(childSource(this.#host.random, this.#host.source));
-    stepAside(this.replica, this.source, this.#host.logger);
+    switchSource(this.replica, this.source, this.#host.logger);
   }
 
   /** Adds a member. During a rebuild, the new replica gets all known nodes from the host. */
@@ -489,7 +489,7 @@ export class Document {
   }
 
   /** Rebuilds the replica from history. Rejects with TrubaError DOCUMENTDAMAGED. */
-  async foldAnew(): Promise<void> {
+  async rebuildFromHistory(): Promise<void> {
     if (this.#rebuilding === undefined) this.#rebuild();
     await this.#rebuilding;
     if (this.#failed !== undefined) throw this.#failed;
@@ -608,7 +608,7 @@ export class Document {
   #prepareFrontier(promise: Stamp): Stamp | undefined {
     if (this.#rebuilding !== undefined) return undefined;
     const frontier = this.replica.prepareFrontier(
-      earlierStamp(promise, this.#host.ownClock.toCome),
+      earlierStamp(promise, this.#host.ownClock.pendingCeiling),
     );
     if (frontier !== undefined)
       this.index = this.#host.journal.append({ kind: "frontier", document: this.name, frontier });
@@ -672,7 +672,7 @@ export class Document {
   /** After its own eviction, this node takes a new name and reissues its patches above the cut. */
   #rejoinAfterEviction(): void {
     this.writeAs(childSource(this.#host.random, this.#host.source));
-    const { transactions, change } = comeBack(this.replica, this.source, this.#host.logger);
+    const { transactions, change } = rejoinAndReissue(this.replica, this.source, this.#host.logger);
     this.#write(transactions);
     this.#recordChange(change);
   }

@@ -30,7 +30,7 @@ import type {
   MemberView,
   PeerClocks,
   ReceivedSummary,
-  SaidOf,
+  ReportedState,
   Sender,
   WireTransaction,
 } from "./exchange.ts";
@@ -458,7 +458,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return { source, clock, count: document.countOf(source) };
   }
 
-  memberSaid(name: string, source: Source, said: SaidOf): readonly Source[] {
+  memberSaid(name: string, source: Source, said: ReportedState): readonly Source[] {
     const document = this.#registry.get(name);
     if (document === undefined) return [];
     if (document.isLoaded) document.replica.memberHas(source, said.vclock);
@@ -489,7 +489,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   base(name: string): Promise<string | undefined> {
     this.#mustRun();
-    return this.#registry.get(name)?.givenUpBase() ?? Promise.resolve(undefined);
+    return this.#registry.get(name)?.baseIfTrimmed() ?? Promise.resolve(undefined);
   }
 
   async installBase(name: string, text: string): Promise<boolean> {
@@ -606,7 +606,7 @@ export class Documents implements DocumentService, DocumentExchange {
     replica.expect(this.#peers);
     this.#known.loaded(replica.name, replica.evicted());
     for (const source of this.#known.sources) replica.join(source);
-    this.#reports.remind(replica);
+    this.#reports.replayReportsTo(replica);
   }
 
   /** A tail may hold transactions that are tentative or above a cut. Only a replica can tell. */

@@ -67,7 +67,7 @@ export interface Head {
 }
 
 /** A member's report of its state of a document. */
-export type SaidOf = Pick<Head, "vclock" | "alike"> & { readonly hash: string | null };
+export type ReportedState = Pick<Head, "vclock" | "alike"> & { readonly hash: string | null };
 
 /** The links' view of the cluster's members. */
 export interface MemberView {
@@ -140,7 +140,7 @@ export interface DocumentExchange {
    * Records a member's report, for status and the divergence alarm. Returns the members newly known
    * to match this node, which should be relayed to peers that have no link to them.
    */
-  memberSaid(name: string, source: Source, said: SaidOf): readonly Source[];
+  memberSaid(name: string, source: Source, said: ReportedState): readonly Source[];
   /** Calls `listener` when a document has new data to send. Returns an unsubscribe function. */
   onDurable(listener: (name: string) => void): () => void;
   /** Sets the function that provides the result of `DocumentService.links()`. */

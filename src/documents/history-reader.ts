@@ -143,7 +143,7 @@ export class HistoryReader {
         if (this.#document.store.history.first > 1) throw error;
         // Rebuild the order from history. This throws if the history is damaged too.
         refolded = true;
-        await this.#document.foldAnew();
+        await this.#document.rebuildFromHistory();
         continue;
       }
       assert(place > before, "the order files must extend to the first transaction in memory");

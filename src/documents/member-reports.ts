@@ -8,7 +8,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { defaultDocument } from "./document-name.ts";
-import type { ClockOf, Head, PeerClocks, SaidOf } from "./exchange.ts";
+import type { ClockOf, Head, PeerClocks, ReportedState } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
 import { compareStamps } from "./order/stamp.ts";
 import { countIn } from "./vector-clock.ts";
@@ -75,7 +75,7 @@ export class MemberReports {
   }
 
   /** Passes a newly loaded replica the reports that arrived before it was loaded. */
-  remind(replica: Replica): void {
+  replayReportsTo(replica: Replica): void {
     const reports = this.#documents.get(replica.name);
     if (reports === undefined) return;
     for (const [source, { clock, count }] of reports.clocks)
@@ -83,7 +83,11 @@ export class MemberReports {
     for (const [source, { vclock }] of reports.said) replica.memberHas(source, vclock);
   }
 
-  said(document: Document, source: Source, { vclock, hash, alike }: SaidOf): readonly Source[] {
+  said(
+    document: Document,
+    source: Source,
+    { vclock, hash, alike }: ReportedState,
+  ): readonly Source[] {
     const reports = this.#of(document.name);
     const nowMs = this.#clock.wallMs();
     const isOurs = isSame(vclock, document.vclock);

@@ -39,7 +39,7 @@ export class OwnClock {
   }
 
   /** The ceiling that will apply once all journaled ceilings are durable. */
-  get toCome(): Stamp {
+  get pendingCeiling(): Stamp {
     return laterStamp(this.#ceiling, this.#pending?.ceiling ?? firstStamp);
   }
 
@@ -66,7 +66,7 @@ export class OwnClock {
     this.#wanted = false;
     const { ms } = this.hybrid.now();
     const raised = restate ? firstStamp : { ms: ms + limits.documentClockReserveMs, counter: 0 };
-    const ceiling = laterStamp(this.toCome, raised);
+    const ceiling = laterStamp(this.pendingCeiling, raised);
     if (ceiling.ms > 0)
       this.#pending = { ceiling, index: this.#journal.append({ kind: "ceiling", clock: ceiling }) };
   }

@@ -10,7 +10,7 @@ import { limits } from "../base/limits.ts";
 import { sha256Hex } from "../base/sha256.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { pause } from "../client/backoff.ts";
-import { checkRequestId, plainRequestId } from "../machines/once/request-id.ts";
+import { checkRequestId, canonicalRequestId } from "../machines/once/request-id.ts";
 import { requestIdMember } from "../protocol/documents.ts";
 import type {
   Accepted,
@@ -62,7 +62,7 @@ export class RequestIndex {
    */
   async once(change: KeyedChange, apply: (patch: string) => Promise<Accepted>): Promise<Accepted> {
     checkRequestId(Buffer.from(change.requestId, "utf8"));
-    const key = plainRequestId(change.requestId);
+    const key = canonicalRequestId(change.requestId);
     const entry = `${change.name}\n${key}`;
     const run = async (): Promise<Accepted> => {
       await this.#catchUp(change.name);

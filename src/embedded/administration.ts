@@ -1,6 +1,6 @@
 /** The methods that an embedded database has beyond those of a client. */
 import { TrubaError } from "../base/errors.ts";
-import { readPath } from "../base/files/given-path.ts";
+import { readPath } from "../base/files/user-path.ts";
 import { shown } from "../base/shown-value.ts";
 import { writeWholeFile } from "../base/files/whole-file.ts";
 import { optionsOf } from "../client/options.ts";

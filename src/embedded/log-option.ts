@@ -1,6 +1,6 @@
 /** Parses the `log` option of `open`: a connection URL, or the connection options of `pg`. */
 import { TrubaError } from "../base/errors.ts";
-import { bareText } from "../base/files/given-text.ts";
+import { bareText } from "../base/files/user-text.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import { type PostgresAddress, readPostgresAddress } from "../postgres/address.ts";

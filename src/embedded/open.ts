@@ -3,7 +3,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
-import { readPath } from "../base/files/given-path.ts";
+import { readPath } from "../base/files/user-path.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
 import { machineBytes } from "../base/machine-memory.ts";
@@ -12,7 +12,7 @@ import { NodeFileSystem } from "../base/files/node-file-system.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { ProcessHold } from "../base/time/process-hold.ts";
 import { shown } from "../base/shown-value.ts";
-import { meantSize, readSize, sizeExamples, sizeText } from "../base/size.ts";
+import { sizeSuggestion, readSize, sizeExamples, sizeText } from "../base/size.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import type { SessionSettings } from "../client/definitions.ts";
@@ -176,7 +176,7 @@ export async function open(
   const files = inMemory ? new MemoryFileSystem() : new NodeFileSystem(undefined, logger);
   // With an injected clock nothing happens in the background, so the process need not stay alive.
   const hold = inMemory && where.clock !== undefined ? undefined : new ProcessHold();
-  hold?.take();
+  hold?.acquire();
   try {
     const node = await Node.open(
       { clock, random, files, network: new NodeNetwork(), logger },
@@ -207,7 +207,7 @@ export async function open(
       options,
       administration(node, ports),
     );
-    hold?.give();
+    hold?.release();
     return truba;
   } catch (error) {
     hold?.end();
@@ -255,7 +255,7 @@ function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
   if (bytes !== undefined && Number.isSafeInteger(bytes) && bytes >= min) return bytes;
   const range = `a size of at least ${sizeText(min)}, such as ${sizeExamples}`;
   return refuse(
-    `maxMemory is ${shown(maxMemory)}; it must be ${range}${isText ? meantSize(maxMemory) : ""}`,
+    `maxMemory is ${shown(maxMemory)}; it must be ${range}${isText ? sizeSuggestion(maxMemory) : ""}`,
   );
 }
 

@@ -26,7 +26,7 @@ import {
   type Message,
   type Ready,
   type ReplicaId,
-  nobody,
+  noReplicaId,
 } from "../raft/vocabulary.ts";
 import type { Wal } from "../wal/wal.ts";
 import { termIn } from "./checkpoint-tokens.ts";
@@ -37,9 +37,9 @@ import type { PendingEntries } from "./pending-entries.ts";
 import type { CheckpointPoint } from "./raft-group.ts";
 import type { RecoveredReplica } from "./recovered-replica.ts";
 import type { Position } from "./shared-log.ts";
-import { Staging } from "./staging.ts";
+import { WalStager } from "./wal-stager.ts";
 import { fromStoredBody } from "./stored-entry.ts";
-import { Trimming } from "./trimming.ts";
+import { LogTrimmer } from "./log-trimmer.ts";
 
 export interface CoreHostParts {
   readonly wal: Wal;
@@ -89,8 +89,8 @@ const coreOptions = () =>
 export class CoreHost {
   readonly #parts: CoreHostParts;
   readonly #replica: ReplicaId;
-  readonly #staging: Staging;
-  readonly #trimming: Trimming;
+  readonly #staging: WalStager;
+  readonly #trimming: LogTrimmer;
   #raft: Raft;
   #reader: CommittedReader;
   #points: ConfigurationPoints;
@@ -108,15 +108,15 @@ export class CoreHost {
     const { replica, points } = recovered;
     this.#parts = parts;
     this.#replica = replica;
-    this.#staging = new Staging(wal, group);
-    this.#trimming = new Trimming({ wal, group, replica });
+    this.#staging = new WalStager(wal, group);
+    this.#trimming = new LogTrimmer({ wal, group, replica });
     this.#points = points;
     const { start, staged, checkpoint } = recovered.start();
     this.#raft = this.#newCore(this.#withUnusedTerm(start));
     this.#reader = this.#newReader(start.applied, Math.min(recovered.read, start.applied));
     this.#trimming.checkpointed(this.#raft, checkpoint, points);
     if (staged) this.#staged();
-    if (this.#raft.isAlone) this.#raft.campaign();
+    if (this.#raft.isOnlyVoter) this.#raft.campaign();
   }
 
   get raft(): Raft {
@@ -138,7 +138,7 @@ export class CoreHost {
   /**
    * Whether some writes may not be durable yet. If so, call {@link durable} after the next flush.
    */
-  get waits(): boolean {
+  get hasUnsyncedWrites(): boolean {
     return this.#unsynced.length > 0;
   }
 
@@ -148,7 +148,7 @@ export class CoreHost {
    * either would start a new election before this one finishes, and no leader would be elected.
    */
   get isVoting(): boolean {
-    return this.#unsyncedVote !== undefined && this.#raft.leader === nobody;
+    return this.#unsyncedVote !== undefined && this.#raft.leader === noReplicaId;
   }
 
   /** Carries out a Ready, except for {@link send} and {@link fetch}. */
@@ -159,7 +159,7 @@ export class CoreHost {
     const answers = ready.afterAppend.length > 0 || ready.ack !== undefined;
     if (staged) this.#noteVote(ready);
     if (staged) this.#staged(ready);
-    else if (answers && this.waits) this.#unsynced.push({ flush: this.#flush, ready });
+    else if (answers && this.hasUnsyncedWrites) this.#unsynced.push({ flush: this.#flush, ready });
     else if (answers) this.#acknowledge(ready);
     for (const entry of ready.committed) this.#reader.push(entry);
   }
@@ -229,12 +229,12 @@ export class CoreHost {
    * Like {@link install}, but for a checkpoint that no leader sent. A new core starts after the
    * checkpoint, with the same term and vote unless the checkpoint's term is higher.
    */
-  beginAnew(position: Position, token: Uint8Array): number {
+  restartAtCheckpoint(position: Position, token: Uint8Array): number {
     const found = { ...decodeToken(token), replica: this.#replica };
     const { term, vote } = this.#raft;
     const isLater = found.term > term;
     const hardState = isLater
-      ? { term: found.term, vote: nobody, commit: position }
+      ? { term: found.term, vote: noReplicaId, commit: position }
       : { term, vote, commit: position };
     this.#stageReset(position, found);
     this.#staging.stageHard(hardState);
@@ -247,7 +247,7 @@ export class CoreHost {
     this.#unsynced.clear();
     this.#unsyncedVote = undefined;
     const flush = this.#staged();
-    if (this.#raft.isAlone) this.#raft.campaign();
+    if (this.#raft.isOnlyVoter) this.#raft.campaign();
     return flush;
   }
 
@@ -285,7 +285,7 @@ export class CoreHost {
     if (hardState.term === 0 || !hasFollowers || !isSoleVoter(configuration, this.#replica))
       return start;
     const term = hardState.term + 1 + randomBelow(this.#parts.random, limits.raftTermSkipMaxCount);
-    return { ...start, hardState: { ...hardState, term, vote: nobody } };
+    return { ...start, hardState: { ...hardState, term, vote: noReplicaId } };
   }
 
   #newCore(start: RaftStart): Raft {
@@ -307,7 +307,7 @@ export class CoreHost {
 
   #noteVote(ready: Ready): void {
     const { hard } = ready;
-    if (hard === undefined || hard.vote === nobody || hard.term === this.#votedTerm) return;
+    if (hard === undefined || hard.vote === noReplicaId || hard.term === this.#votedTerm) return;
     this.#votedTerm = hard.term;
     this.#unsyncedVote = ready;
   }

@@ -27,7 +27,7 @@ export class PendingReads {
     this.#lastToken = random.u32();
   }
 
-  get isAsking(): boolean {
+  get hasQueuedReads(): boolean {
     return this.#asking.length > 0;
   }
 
@@ -39,7 +39,7 @@ export class PendingReads {
   }
 
   /** Assigns one token to all reads queued since the last call, and returns it. */
-  takeAsking(): number {
+  takeQueuedReads(): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, this.#asking);
     this.#asking = [];
@@ -53,17 +53,17 @@ export class PendingReads {
   }
 
   /** Requeues the unanswered reads. Returns whether any read is queued. */
-  askAgain(): boolean {
+  requeueUnanswered(): boolean {
     if (this.#asked.size > 0) {
       this.#asking = [...[...this.#asked.values()].flat(), ...this.#asking];
       this.#asked.clear();
     }
-    return this.isAsking;
+    return this.hasQueuedReads;
   }
 
   tick(): void {
     this.#ticks++;
-    if (this.#ticks % retryTicks > 0 || !this.askAgain()) return;
+    if (this.#ticks % retryTicks > 0 || !this.requeueUnanswered()) return;
     const isLate = ({ sinceTick }: Reader): boolean =>
       this.#ticks - sinceTick >= limits.raftUndecidedMaxTicks;
     const late = this.#asking.filter(isLate);
@@ -78,7 +78,7 @@ export class PendingReads {
   }
 
   rejectAll(error: Error): void {
-    this.askAgain();
+    this.requeueUnanswered();
     for (const reader of this.#asking.splice(0)) reader.reject(error);
   }
 }

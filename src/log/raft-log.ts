@@ -21,10 +21,15 @@ import {
   type RaftRole,
   type Term,
   entryKinds,
-  nobody,
+  noReplicaId,
   roles,
 } from "../raft/vocabulary.ts";
-import { ReplicaGroup, type GroupReplica, type BatchStamper, announcing } from "./replica-group.ts";
+import {
+  ReplicaGroup,
+  type GroupReplica,
+  type BatchStamper,
+  withAnnouncedCheckpoint,
+} from "./replica-group.ts";
 import { CheckpointTokens } from "./checkpoint-tokens.ts";
 import { CoreHost, type CoreHostParts } from "./core-host.ts";
 import { PendingEntries } from "./pending-entries.ts";
@@ -86,7 +91,7 @@ export class RaftLog implements SharedLog, GroupReplica {
   #onRemoved: () => void = () => {};
   /** Whether the listener must be notified at the end of this turn. */
   #shouldNotify = false;
-  #reported: Leadership = { role: roles.follower, leader: nobody, term: 0 };
+  #reported: Leadership = { role: roles.follower, leader: noReplicaId, term: 0 };
 
   /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unreadable. */
   constructor(parts: RaftLogParts) {
@@ -141,7 +146,8 @@ export class RaftLog implements SharedLog, GroupReplica {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const raft = this.#host?.raft;
     // No other replica can lead while this one is the only voter.
-    if (raft?.isAlone === true && raft.hasCommittedInTerm) return Promise.resolve(raft.committed);
+    if (raft?.isOnlyVoter === true && raft.hasCommittedInTerm)
+      return Promise.resolve(raft.committed);
     const answer = this.#reads.ask();
     this.touch();
     return answer;
@@ -164,7 +170,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     if (installing === undefined) this.#carryOutAll(host);
     const flush =
       installing === undefined
-        ? host.beginAnew(position, token)
+        ? host.restartAtCheckpoint(position, token)
         : host.install(position, installing);
     this.#tokens.restart(token);
     this.#rejectUndecided("the log was reset to a checkpoint before it confirmed the change");
@@ -186,7 +192,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     const { term, leader, baseIndex, lastIndex } = raft;
     return {
       role: failed ? "stopped" : this.leadingTerm > 0 ? "leader" : "follower",
-      leader: leader === nobody ? undefined : String(leader),
+      leader: leader === noReplicaId ? undefined : String(leader),
       term,
       first: baseIndex + 1,
       last: lastIndex,
@@ -211,7 +217,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     if (raft === undefined || this.#stopped !== undefined || this.#installing !== undefined)
       return 0;
     if (raft.role === roles.leader) return this.leadingTerm;
-    return raft.leader === nobody ? 0 : raft.term;
+    return raft.leader === noReplicaId ? 0 : raft.term;
   }
 
   onChange(listener: () => void): void {
@@ -240,7 +246,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     const { raft } = host;
     this.#carryOutAll(host);
     if (checkpoint !== undefined && !host.isContinuedBy(checkpoint, message)) return false;
-    raft.step(checkpoint === undefined ? message : announcing(message, checkpoint));
+    raft.step(checkpoint === undefined ? message : withAnnouncedCheckpoint(message, checkpoint));
     this.touch();
     if (!raft.hasReady()) return false;
     const ready = raft.ready();
@@ -298,8 +304,8 @@ export class RaftLog implements SharedLog, GroupReplica {
   collect(): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
-    if (this.#installing !== undefined) return host.waits;
-    if (this.#reads.isAsking) this.#askReads(host.raft);
+    if (this.#installing !== undefined) return host.hasUnsyncedWrites;
+    if (this.#reads.hasQueuedReads) this.#askReads(host.raft);
     this.#carryOutAll(host);
     this.#noteLeadership(host.raft);
     host.send();
@@ -307,7 +313,7 @@ export class RaftLog implements SharedLog, GroupReplica {
       this.#shouldNotify = false;
       this.#listener();
     }
-    return host.waits;
+    return host.hasUnsyncedWrites;
   }
 
   /** Called when a flush has completed. */
@@ -336,7 +342,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     }
     this.#reads.tick();
     if (this.#installing === undefined) host.tick();
-    return raft.hasReady() || host.waits || this.#reads.isAsking;
+    return raft.hasReady() || host.hasUnsyncedWrites || this.#reads.hasQueuedReads;
   }
 
   /** Stops the log after a failure. Nothing more is committed. */
@@ -369,10 +375,10 @@ export class RaftLog implements SharedLog, GroupReplica {
   }
 
   #askReads(raft: Raft): void {
-    if (raft.leader === nobody) return;
-    const token = this.#reads.takeAsking();
+    if (raft.leader === noReplicaId) return;
+    const token = this.#reads.takeQueuedReads();
     // If the core rejects the read, a later tick retries it.
-    if (raft.readIndex(token) !== undefined) this.#reads.askAgain();
+    if (raft.readIndex(token) !== undefined) this.#reads.requeueUnanswered();
   }
 
   /** On a change of role, leader or term, notifies the listener and retries pending reads. */
@@ -382,7 +388,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     if (role === reported.role && leader === reported.leader && term === reported.term) return;
     this.#reported = { role, leader, term };
     this.#shouldNotify = true;
-    if (!this.#reads.askAgain()) return;
+    if (!this.#reads.requeueUnanswered()) return;
     this.#askReads(raft);
     this.#carryOutAll(must(this.#host));
   }

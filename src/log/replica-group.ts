@@ -131,7 +131,10 @@ export class ReplicaGroup implements RaftGroup {
 }
 
 /** Rewrites the message to announce a later checkpoint of the same log, perhaps of a later term. */
-export function announcing(message: Message, { position, token }: CheckpointPoint): Message {
+export function withAnnouncedCheckpoint(
+  message: Message,
+  { position, token }: CheckpointPoint,
+): Message {
   const { term, configuration, configurationIndex } = decodeToken(token);
   return { ...message, snapshot: { index: position, term, configuration, configurationIndex } };
 }

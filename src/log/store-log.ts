@@ -237,7 +237,7 @@ export class StoreLog implements SharedLog {
   }
 
   /** Called every second. Rejects reads that have waited too long. */
-  look(): void {
+  tick(): void {
     for (const barrier of this.#barriers) barrier.ticks++;
     const retryAfterMs = limits.notLeaderRetryAfterMs;
     while ((this.#barriers[0]?.ticks ?? 0) > limits.leaderlessMaxLooks)

@@ -95,8 +95,8 @@ export class StoreLogs {
   /**
    * Called every second. The exchange it requests detects a dead connection or a lost notification.
    */
-  look(): void {
-    for (const log of this.logs) log.look();
+  tick(): void {
+    for (const log of this.logs) log.tick();
     this.want();
   }
 

@@ -4,7 +4,7 @@
  */
 import { type Operation, operationCodes as codes } from "./operation.ts";
 
-export const growths = {
+export const growthRanks = {
   /** Removes data or helps to drain it, and does not grow with a client's payload. */
   none: 0,
   /** Changes settings or members, which are limited in number. A worker may need this to start. */
@@ -14,7 +14,7 @@ export const growths = {
   data: 3,
 } as const;
 
-export type Growth = (typeof growths)[keyof typeof growths];
+export type Growth = (typeof growthRanks)[keyof typeof growthRanks];
 
 /** Includes reads and checks, because they can appear inside groups. */
 const nonGrowingCodes = [
@@ -99,13 +99,13 @@ const settlingCodes: ReadonlySet<number> = new Set([
 ]);
 
 const byCode: ReadonlyMap<number, Growth> = new Map<number, Growth>([
-  ...nonGrowingCodes.map((code) => [code, growths.none] as const),
-  ...settingsCodes.map((code) => [code, growths.settings] as const),
-  ...finishingCodes.map((code) => [code, growths.finishing] as const),
+  ...nonGrowingCodes.map((code) => [code, growthRanks.none] as const),
+  ...settingsCodes.map((code) => [code, growthRanks.settings] as const),
+  ...finishingCodes.map((code) => [code, growthRanks.finishing] as const),
 ]);
 
 export function growthOf(code: number): Growth {
-  return byCode.get(code) ?? growths.data;
+  return byCode.get(code) ?? growthRanks.data;
 }
 
 export function growthOfOperation({ code, growth }: Pick<Operation, "code" | "growth">): Growth {
@@ -113,11 +113,11 @@ export function growthOfOperation({ code, growth }: Pick<Operation, "code" | "gr
 }
 
 export function growthOfGroup(operations: Iterable<Pick<Operation, "code" | "growth">>): Growth {
-  let highest: Growth = growths.none;
+  let highest: Growth = growthRanks.none;
   let settles = false;
   for (const operation of operations) {
     if (growthOfOperation(operation) > highest) highest = growthOfOperation(operation);
     settles ||= settlingCodes.has(operation.code);
   }
-  return settles && highest === growths.data ? growths.finishing : highest;
+  return settles && highest === growthRanks.data ? growthRanks.finishing : highest;
 }

@@ -71,7 +71,7 @@ export class NumberSet {
   }
 
   /** Returns the lowest number above `after`, or Infinity if there is none. */
-  above(after: number): number {
+  nextAbove(after: number): number {
     const more = this.#more;
     if (more === undefined) return this.#only > after ? this.#only : Infinity;
     if (!Array.isArray(more)) return more.above(after);
@@ -79,7 +79,7 @@ export class NumberSet {
   }
 
   /** Returns the highest number below `before`, or 0 if there is none. */
-  below(before: number): number {
+  previousBelow(before: number): number {
     const more = this.#more;
     if (more === undefined) return this.#only < before ? this.#only : 0;
     if (!Array.isArray(more)) return more.below(before);

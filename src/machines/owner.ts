@@ -51,7 +51,7 @@ export interface Holder {
   /** Releases up to `maxRows` of an owner's rows, lowest numbers first. Returns how many. */
   release(owner: Owner, release: Release): number;
   /** Like {@link release}, but for all owners on a node except those of `run`. */
-  releaseEarlier(node: number, run: number, release: Release): number;
+  releaseOtherRuns(node: number, run: number, release: Release): number;
 }
 
 export interface Release {
@@ -118,7 +118,7 @@ export class Holdings {
   }
 
   /** Returns the lowest `maxCount` numbers held by the node's runs other than `run`, ascending. */
-  ofEarlier(node: number, run: number, maxCount: number): number[] {
+  ofOtherRuns(node: number, run: number, maxCount: number): number[] {
     const found: number[] = [];
     for (const [each, { all }] of this.#nodes.get(node) ?? [])
       if (each !== run) found.push(...all.lowest(maxCount));

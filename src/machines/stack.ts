@@ -142,8 +142,8 @@ export class MachineStack {
   }
 
   /** Like {@link nextDue}, but for wall-clock deadlines. */
-  nextByWall(): number {
-    return this.queues.nextByWall();
+  nextWallClockDue(): number {
+    return this.queues.nextWallClockDue();
   }
 
   /** How many rows an owner holds. */
@@ -164,7 +164,9 @@ export class MachineStack {
 
   /** Releases the work held by the clients of a dead node, across all of its runs. */
   releaseNode(node: number, moment: Moment): Outcome {
-    return this.#giveBack(moment, false, (holder, how) => holder.releaseEarlier(node, noRun, how));
+    return this.#giveBack(moment, false, (holder, how) =>
+      holder.releaseOtherRuns(node, noRun, how),
+    );
   }
 
   /** For a restore: clears the old cluster's members, and releases all work that was in flight. */
@@ -188,7 +190,7 @@ export class MachineStack {
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
     if (operation.code === operationCodes.dueByWall) {
-      this.queues.handleByWall(operation.f64(), limits.dueMaxRows);
+      this.queues.handleWallClockDue(operation.f64(), limits.dueMaxRows);
       return done;
     }
     if (operation.code === operationCodes.forget)
@@ -203,7 +205,7 @@ export class MachineStack {
       const node = operation.f64();
       const run = operation.f64();
       return this.#giveBack(moment, code === operationCodes.stopped, (holder, how) =>
-        holder.releaseEarlier(node, run, how),
+        holder.releaseOtherRuns(node, run, how),
       );
     }
     return this.#applyOne(operation, moment);

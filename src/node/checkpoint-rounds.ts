@@ -18,7 +18,7 @@ import type { Replicas } from "./replicas.ts";
 const retryAfterMs = 1_000;
 
 /** Another user of the log, which must also checkpoint before the log can be trimmed. */
-export interface CheckpointedGuest {
+export interface CheckpointParticipant {
   /** Resolves with whether everything was made durable. */
   checkpoint(): Promise<boolean>;
 }
@@ -30,7 +30,7 @@ export class CheckpointRounds {
   readonly #logger: Logger;
   readonly #wake: () => void;
   readonly #isAlone: () => boolean;
-  readonly #guest: () => CheckpointedGuest | undefined;
+  readonly #guest: () => CheckpointParticipant | undefined;
   #running: Promise<boolean> | undefined;
   #notBeforeMs = 0;
   /** The number of the WAL flush that makes the last round's trims durable. */
@@ -45,7 +45,7 @@ export class CheckpointRounds {
     wake: () => void;
     isAlone: () => boolean;
     /** Returns `undefined` until the guest has been opened. */
-    guest: () => CheckpointedGuest | undefined;
+    guest: () => CheckpointParticipant | undefined;
   }) {
     this.#replicas = parts.replicas;
     this.#wal = parts.wal;

@@ -1,8 +1,8 @@
 /** Tracks why a node rejects operations. If several reasons apply, the most severe is reported. */
 import { limits } from "../base/limits.ts";
-import { growths } from "../machines/growth.ts";
+import { growthRanks } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
-import type { WriteRefusal } from "../partition/proposing.ts";
+import type { WriteRefusal } from "../partition/proposal-target.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
@@ -49,7 +49,10 @@ export class NodeCondition {
     if (this.#phase === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
     if (space === undefined) return this.#forming;
-    return { outcome: diskFull(space), admits: space.level === "short" ? growths.none : undefined };
+    return {
+      outcome: diskFull(space),
+      admits: space.level === "short" ? growthRanks.none : undefined,
+    };
   }
 
   get diskFull(): boolean {
@@ -78,7 +81,7 @@ export class NodeCondition {
     if ((count === undefined) === (this.#forming === undefined)) return;
     const text = `the cluster is being created, and accepts writes once all ${count} nodes have joined and have their replicas`;
     const outcome = errorOutcome("NOQUORUM", text, 250);
-    this.#forming = count === undefined ? undefined : { outcome, admits: growths.none };
+    this.#forming = count === undefined ? undefined : { outcome, admits: growthRanks.none };
     this.#onChange();
   }
 

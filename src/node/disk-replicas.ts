@@ -18,7 +18,7 @@ import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { decodeToken, encodeToken } from "../log/log-token.ts";
 import type { ReplicaIdentity } from "../log/raft-group.ts";
-import { type Configuration, type ReplicaId, nobody } from "../raft/vocabulary.ts";
+import { type Configuration, type ReplicaId, noReplicaId } from "../raft/vocabulary.ts";
 import { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Wal, WalGroup } from "../wal/wal.ts";
 import type { ReplicaPlan, RetiredReplica } from "./replication.ts";
@@ -80,7 +80,7 @@ export class DiskReplicas {
    * each partition with a known damaged replica to the reason. `flush` syncs the log's staged
    * records.
    */
-  async settle(parts: {
+  async reconcileWithPlans(parts: {
     wal: Wal;
     plans: readonly (ReplicaPlan | undefined)[];
     damage: ReadonlyMap<number, string>;
@@ -98,7 +98,7 @@ export class DiskReplicas {
       if (found === undefined && damage === undefined) continue;
       // A damaged log may name an earlier replica, if the record of its successor is the damaged
       // one. In that case the wanted replica may have been stored here.
-      const isNamed = lost === undefined && found !== undefined && found.replica !== nobody;
+      const isNamed = lost === undefined && found !== undefined && found.replica !== noReplicaId;
       const known = isNamed ? found.replica : undefined;
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;
       const isSame = plan?.bootstrap.replica === replica;
@@ -117,7 +117,7 @@ export class DiskReplicas {
     for (const partition of dropped) await this.drop(partition);
     for (const partition of dropped) {
       const plan = opened[partition];
-      if (plan !== undefined) stageBeginning(wal, partition, plan.bootstrap);
+      if (plan !== undefined) stageNewReplica(wal, partition, plan.bootstrap);
     }
     await flush();
     return opened;
@@ -173,7 +173,7 @@ export function partitionDirectory(directory: string, partition: number): string
 function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
   const { hardState, removed } = wal.group(partition);
   const last = hardState ?? removed;
-  wal.stageRemoved(partition, last?.term ?? 0, last?.votedFor ?? nobody);
+  wal.stageRemoved(partition, last?.term ?? 0, last?.votedFor ?? noReplicaId);
   stageMark(wal, partition, replica);
 }
 
@@ -184,7 +184,7 @@ export function stageMark(wal: Wal, partition: number, replica: ReplicaId): void
 }
 
 /** Stages the first record of a new replica that replaces an earlier one. */
-export function stageBeginning(wal: Wal, partition: number, identity: ReplicaIdentity): void {
+export function stageNewReplica(wal: Wal, partition: number, identity: ReplicaIdentity): void {
   wal.stageReset(partition, 0, 0, encodeToken({ ...identity, term: 0, configurationIndex: 0 }));
 }
 
@@ -199,7 +199,7 @@ function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
     // Either a standalone node created this log, or damage has destroyed the replica's id.
     if (hardState !== undefined || lastIndex > 0)
       return damaged ? undefined : { replica: 1, retired: false };
-    return removed === undefined ? undefined : { replica: nobody, retired: true };
+    return removed === undefined ? undefined : { replica: noReplicaId, retired: true };
   }
   const { replica, configuration } = decodeToken(reset.token);
   const members = configuration.voters.length + configuration.learners.length;

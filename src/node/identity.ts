@@ -15,7 +15,7 @@ import { checksum } from "../base/checksum.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
-import { bareText } from "../base/files/given-text.ts";
+import { bareText } from "../base/files/user-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
 import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";

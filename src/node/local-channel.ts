@@ -37,7 +37,7 @@ import { callDocument } from "./document-call.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
 import type { Requests } from "./requests.ts";
 import { insertIntoInbox } from "./store/inbox-insert.ts";
-import type { TakeSubscription } from "./takes.ts";
+import type { TakeSubscription } from "./work-dispatcher.ts";
 
 /** The number of calls after which the channel yields to the event loop. */
 const turnCalls = 1_024;
@@ -107,13 +107,13 @@ export class LocalChannel implements Channel {
     this.#mustBeOpen();
     const isLast = ++this.#inTurn >= turnCalls;
     if (isLast) this.#inTurn = 0;
-    this.#hold?.take();
+    this.#hold?.acquire();
     try {
       return await this.#do(verb, request, options);
     } finally {
       // Delay the response, not the request, so that concurrent calls keep their order.
       if (isLast) await nextTurn(this.#clock);
-      this.#hold?.give();
+      this.#hold?.release();
     }
   }
 
@@ -157,11 +157,11 @@ export class LocalChannel implements Channel {
     options: CallOptions = {},
   ): Promise<readonly unknown[]> {
     this.#mustBeOpen();
-    this.#hold?.take();
+    this.#hold?.acquire();
     try {
       return await this.#requests.atomic(requests, { ...options, owner: this.#owner });
     } finally {
-      this.#hold?.give();
+      this.#hold?.release();
     }
   }
 
@@ -190,11 +190,11 @@ export class LocalChannel implements Channel {
   ): Promise<object> {
     this.#mustBeOpen();
     const node = { documents: this.#documents, clock: this.#clock };
-    this.#hold?.take();
+    this.#hold?.acquire();
     try {
       return await callDocument(node, { verb, request } as AnyDocumentRequest, options.signal);
     } finally {
-      this.#hold?.give();
+      this.#hold?.release();
     }
   }
 
@@ -242,7 +242,7 @@ export class LocalChannel implements Channel {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#hold?.take();
+    this.#hold?.acquire();
     for (const waiting of this.#waiting) waiting.abort(closed());
     for (const subscription of this.#subscriptions) subscription.close();
     for (const watch of this.#watches) watch.close();

@@ -22,11 +22,11 @@ import type {
 import type { Directory } from "../cluster/directory.ts";
 import { bytesOf } from "../cluster/partition-totals.ts";
 import type { Documents } from "../documents/documents.ts";
-import { type Growth, growths } from "../machines/growth.ts";
+import { type Growth, growthRanks } from "../machines/growth.ts";
 import { errorOutcome } from "../machines/outcome.ts";
-import type { PipelineLoad } from "../partition/gather.ts";
+import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { WriteRefusal } from "../partition/proposing.ts";
+import type { WriteRefusal } from "../partition/proposal-target.ts";
 import type { MemoryRefusals } from "./condition.ts";
 import {
   type MemoryOptions,
@@ -86,7 +86,7 @@ export class MemoryLimit {
   readonly #parts: MemoryLimitParts;
   #isFull = false;
   #fullest: Fill | undefined;
-  #admits: Growth = growths.data;
+  #admits: Growth = growthRanks.data;
   /** The growth class that each partition admits. Used only in a spread cluster. */
   #admitsIn: readonly Growth[] = [];
   #sizes: Sizes = [];
@@ -103,7 +103,7 @@ export class MemoryLimit {
 
   /** Whether new data is rejected because this node or another member is full. */
   get refuses(): boolean {
-    return this.#admits < growths.data;
+    return this.#admits < growthRanks.data;
   }
 
   /** The memory report that is sent to the other members. */
@@ -244,7 +244,7 @@ export class MemoryLimit {
   }
 
   #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
-    if (cause === undefined || admits === growths.data) return undefined;
+    if (cause === undefined || admits === growthRanks.data) return undefined;
     const remedy =
       "consume or delete data, or raise the limit; reads, pops and deletions still work";
     const text = `${this.#describe(cause, true)}; ${remedy}`;
@@ -266,8 +266,10 @@ export class MemoryLimit {
   }
 }
 
-function admitsOf(fullest: Fill | undefined, before: Growth = growths.data): Growth {
+function admitsOf(fullest: Fill | undefined, before: Growth = growthRanks.data): Growth {
   const ratio = fullest?.ratio ?? 0;
-  if (ratio >= reserveRatio) return growths.settings;
-  return ratio >= (before < growths.data ? resumeRatio : 1) ? growths.finishing : growths.data;
+  if (ratio >= reserveRatio) return growthRanks.settings;
+  return ratio >= (before < growthRanks.data ? resumeRatio : 1)
+    ? growthRanks.finishing
+    : growthRanks.data;
 }

@@ -6,7 +6,7 @@ import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { FileSystem, LockListener } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
-import { seatOf } from "../cluster/roster.ts";
+import { assignmentOf } from "../cluster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -195,7 +195,7 @@ async function openWritable(
     );
     if (mayRetire || stored.membership !== undefined) {
       const damaged = new Map([...wal.damaged, ...damage]);
-      plans = await disk.settle({
+      plans = await disk.reconcileWithPlans({
         wal,
         plans,
         damage: damaged,
@@ -231,7 +231,7 @@ function planOf(
 ): ReplicaPlan | undefined {
   if (log !== undefined) return undefined;
   if (membership === undefined) return soleReplica;
-  const seat = seatOf(membership.roster, { node: nodeId, partition });
+  const seat = assignmentOf(membership.roster, { node: nodeId, partition });
   return seat === undefined ? undefined : memberReplica(seat);
 }
 

@@ -23,10 +23,10 @@ import type { RaftGroup } from "../log/raft-group.ts";
 import { RaftLogs } from "../log/raft-logs.ts";
 import { errorOf } from "../machines/outcome.ts";
 import { isStamped, stampBatch } from "../partition/batch.ts";
-import type { PipelineLoad } from "../partition/gather.ts";
+import type { PipelineLoad } from "../partition/batch-builder.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
-import { RequestIdRoom } from "../partition/request-id-room.ts";
+import { RequestIdBudget } from "../partition/request-id-budget.ts";
 import { RunCounters } from "../partition/run-counters.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type {
@@ -49,7 +49,7 @@ import type { RoutedNode } from "./routing/route-parts.ts";
 import type { Route } from "./routing/route.ts";
 import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
-import { type TurningNode, Turns } from "./turns.ts";
+import { type TurnCallbacks, Turns } from "./turns.ts";
 
 export type { NodeOptions } from "./node-start.ts";
 
@@ -111,7 +111,7 @@ export class Node {
     this.run = randomSafeInteger(random);
     this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
-    const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
+    const idRoom = new RequestIdBudget(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
     this.store = this.#makeStore(logClock);
@@ -306,7 +306,7 @@ export class Node {
     const timer = clock.after(graceMs, () => over.abort());
     // Always wait at least once, for pops that are already in the log.
     do await delay(clock, limits.finishWorkCheckMs);
-    while (this.#failure === undefined && (await owners.holdAny(over.signal)));
+    while (this.#failure === undefined && (await owners.holdsAnyWork(over.signal)));
     timer.cancel();
   }
 
@@ -475,7 +475,7 @@ export class Node {
       boundClock: (wallMs) => logClock.bound(wallMs),
       heardTime: (logMs) => {
         logClock.reach(logMs);
-        for (const partition of this.partitions) partition.heardTime(logMs);
+        for (const partition of this.partitions) partition.observeLogTime(logMs);
       },
     });
   }
@@ -494,7 +494,7 @@ export class Node {
       isAlone: () => !this.#replicated,
       level: () => this.cluster.level,
       wake: () => this.#turns.schedule.wake(),
-      notice: (owner, notice) => this.requests.owners.tell(owner, notice),
+      notice: (owner, notice) => this.requests.owners.deliverNotice(owner, notice),
       cutOff: (partition) => this.#cutOff(partition, false),
     };
     return new Routing(node, (host) => peers.dial(host, "forward"));
@@ -609,7 +609,7 @@ export class Node {
   }
 
   /** Returns the callbacks through which the turns use the node. */
-  static #turnCallbacks(node: Node): TurningNode {
+  static #turnCallbacks(node: Node): TurnCallbacks {
     return {
       hasEnded: () => node.#ended,
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,

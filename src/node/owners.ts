@@ -43,7 +43,7 @@ export class Owners {
   }
 
   /** Whether this node's clients hold work that they could settle. False once `signal` aborts. */
-  async holdAny(signal: AbortSignal): Promise<boolean> {
+  async holdsAnyWork(signal: AbortSignal): Promise<boolean> {
     const counts = [...this.#everHeld].map((id) =>
       must(this.#routes[id])
         .query("held", this.#self.node, { isLocal: true, signal })
@@ -101,7 +101,7 @@ export class Owners {
     }
   }
 
-  tell(owner: Owner, notice: Notice): void {
+  deliverNotice(owner: Owner, notice: Notice): void {
     this.#listeners.get(owner.connection)?.notice?.(notice);
   }
 

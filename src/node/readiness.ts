@@ -1,12 +1,12 @@
 /** Readiness and health checks. They use only local state and need no majority. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { growths } from "../machines/growth.ts";
+import { growthRanks } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import type { Node } from "./node.ts";
 
 /** Returns why the node is not ready, if it is rejecting requests, starting or leaving. */
-export function unready(node: Node): TrubaError | undefined {
+export function readinessError(node: Node): TrubaError | undefined {
   switch (node.condition) {
     case "diskfull": {
       const refusal = node.partitions[0]?.refusal;
@@ -22,7 +22,7 @@ export function unready(node: Node): TrubaError | undefined {
       node.condition satisfies never;
   }
   // Full memory does not make a node unready, because other nodes would reject the same writes.
-  const refusals = node.routes.flatMap((route) => route.admit(growths.none) ?? []);
+  const refusals = node.routes.flatMap((route) => route.admit(growthRanks.none) ?? []);
   // One lost partition of a spread cluster must not take every node out of a load balancer.
   const toleratedCount = node.peers.directory.forwards ? node.routes.length - 1 : 0;
   if (refusals.length > toleratedCount) return errorOf(must(refusals[0]));
@@ -33,8 +33,8 @@ export function unready(node: Node): TrubaError | undefined {
  * A stricter check, for a rolling restart that is about to stop the next node. It passes if the
  * node is ready and every partition has a leader and all of its voters running.
  */
-export function unhealthy(node: Node): TrubaError | undefined {
-  const error = unready(node);
+export function healthError(node: Node): TrubaError | undefined {
+  const error = readinessError(node);
   if (error !== undefined || node.store !== undefined) return error;
   for (const { partition, wanted, replicas } of node.cluster.places()) {
     const voters = replicas.filter(({ role }) => role !== "learner");

@@ -20,7 +20,7 @@ import { type PartitionParts, Partition } from "../partition/partition.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { Wal } from "../wal/wal.ts";
-import { type DiskReplicas, isDamage, stageBeginning, stageMark } from "./disk-replicas.ts";
+import { type DiskReplicas, isDamage, stageNewReplica, stageMark } from "./disk-replicas.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
 import type { ReplicaPlan } from "./replication.ts";
 
@@ -156,7 +156,7 @@ export class Replicas {
       await before.checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
       const partition = this.#make(id, before);
-      await this.#oneAtATime(() => partition.loadAnew());
+      await this.#oneAtATime(() => partition.loadAfterAbandon());
       this.#put(partition);
     });
   }
@@ -209,7 +209,7 @@ export class Replicas {
     const { plans, logs, wal, disk } = this.#parts;
     const { reset } = wal.group(id);
     if (reset !== undefined) {
-      stageBeginning(wal, id, plan.bootstrap);
+      stageNewReplica(wal, id, plan.bootstrap);
       await this.#durable(() => wal.group(id).reset !== reset);
     }
     if (checkpoint !== undefined) await disk.store(id).adopt(checkpoint);

@@ -95,12 +95,12 @@ export class ReplicationFactor {
   }
 
   /** Returns the effective factor for a cluster with this many nodes. */
-  among(nodes: number): number {
+  effectiveFor(nodes: number): number {
     return isExplicit(this.#stored) ? this.#stored.replicationFactor : Math.min(nodes, defaultMax);
   }
 
   /** The explicitly set factor, or `undefined`. */
-  get named(): number | undefined {
+  get explicitFactor(): number | undefined {
     return isExplicit(this.#stored) ? this.#stored.replicationFactor : undefined;
   }
 

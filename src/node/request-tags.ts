@@ -1,7 +1,7 @@
 /** Request ids of writes, and the tags that determine the partition of a new session. */
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
-import { badRequestId } from "../machines/once/request-id.ts";
+import { requestIdProblem } from "../machines/once/request-id.ts";
 import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
 import { tagOfRun } from "../protocol/workflow-names.ts";
@@ -18,7 +18,7 @@ export function requestIdOf({
 }): Buffer | undefined {
   if (requestId === undefined) return undefined;
   const bytes = Buffer.from(requestId, "utf8");
-  const bad = badRequestId(bytes);
+  const bad = requestIdProblem(bytes);
   if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
   return bytes;
 }

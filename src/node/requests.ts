@@ -9,28 +9,28 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
-import { plainRequestId } from "../machines/once/request-id.ts";
+import { canonicalRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { LogClock } from "../partition/log-clock.ts";
-import type { PipelineLoad } from "../partition/gather.ts";
+import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { RequestIdRoom } from "../partition/request-id-room.ts";
+import type { RequestIdBudget } from "../partition/request-id-budget.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
-import { Everywhere, verbsForAll } from "./everywhere.ts";
+import { AllPartitionsSink, allPartitionVerbs } from "./all-partitions-sink.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
 import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
-import { Room } from "./room.ts";
+import { Backpressure } from "./backpressure.ts";
 import type { Route } from "./routing/route.ts";
 import { Sweep } from "./sweep.ts";
-import { Takes } from "./takes.ts";
+import { WorkDispatcher } from "./work-dispatcher.ts";
 import { Watches } from "./watches.ts";
 
 export interface RequestContext {
@@ -54,7 +54,7 @@ export interface RequestedNode {
   readonly random: Random;
   readonly identity: { readonly nodeId: number };
   readonly run: number;
-  readonly idRoom: RequestIdRoom;
+  readonly idRoom: RequestIdBudget;
   /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
   readonly pipelineMaxBytes: number;
@@ -65,20 +65,20 @@ export interface RequestedNode {
 }
 
 export class Requests {
-  readonly takes: Takes;
+  readonly takes: WorkDispatcher;
   readonly owners: Owners;
   readonly watches: Watches;
   /** Backpressure. A caller that submits operations directly must check it first. */
-  readonly room: Room;
+  readonly room: Backpressure;
   readonly #node: RequestedNode;
 
   constructor(node: RequestedNode) {
     this.#node = node;
     this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
     const refuses = (): boolean => node.routes.every(({ local }) => local?.admitsOwn === false);
-    this.room = new Room(node.load, refuses, node.pipelineMaxBytes);
+    this.room = new Backpressure(node.load, refuses, node.pipelineMaxBytes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
-    this.takes = new Takes({
+    this.takes = new WorkDispatcher({
       clock: node.clock,
       routes: node.routes,
       submit: (operation, sink, tag) => this.#submit(operation, sink, tag, undefined),
@@ -106,7 +106,7 @@ export class Requests {
   }
 
   /** The capacity for request ids. While it is full, requests with an id should wait. */
-  get idRoom(): RequestIdRoom {
+  get idRoom(): RequestIdBudget {
     return this.#node.idRoom;
   }
 
@@ -266,8 +266,8 @@ export class Requests {
       return this.takes.take(asked.request, context.owner, sink, tag);
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
-    if (verbsForAll.has(verb)) {
-      const everywhere = new Everywhere(this.#node.routes.length, sink, tag);
+    if (allPartitionVerbs.has(verb)) {
+      const everywhere = new AllPartitionsSink(this.#node.routes.length, sink, tag);
       for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
       return undefined;
     }
@@ -383,7 +383,7 @@ export class Requests {
   /** Picks a tag for a new session. Using the request id sends a retry to the same partition. */
   newTag({ requestId }: Pick<RequestContext, "requestId">): string {
     if (requestId === undefined) return randomHex(this.#node.random, 4);
-    const plain = plainRequestId(requestId);
+    const plain = canonicalRequestId(requestId);
     // Version 0.3.0 derived the tag from the request id without normalizing it.
     const released = plain === requestId ? undefined : tagOfId(requestId);
     if (released === undefined) return tagOfId(plain);

@@ -8,7 +8,7 @@
  * no later row (P3).
  */
 import { createHash } from "node:crypto";
-import { plainRequestId } from "../machines/once/request-id.ts";
+import { canonicalRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOutcome } from "../machines/outcome.ts";
 import { purgeOperation, reviveOperation } from "../machines/queues/queue-operation.ts";
@@ -39,7 +39,7 @@ export class Sweep implements OutcomeSink {
   }
 
   begin(operation: Operation, requestId: Buffer | undefined): void {
-    if (requestId !== undefined) this.#requestId = plainRequestId(requestId.toString("latin1"));
+    if (requestId !== undefined) this.#requestId = canonicalRequestId(requestId.toString("latin1"));
     this.#submit(operation, requestId);
   }
 

@@ -16,7 +16,7 @@ interface TurnScheduleParts {
 
 export class TurnSchedule {
   /** Whether a turn is already scheduled. While it is set, {@link wake} does nothing. */
-  asked = true;
+  isScheduled = true;
   readonly #parts: TurnScheduleParts;
   /** The monotonic time until which the turn may be deferred. */
   #endMs = 0;
@@ -29,8 +29,8 @@ export class TurnSchedule {
 
   /** Requests a turn. */
   wake(): void {
-    if (this.asked) return;
-    this.asked = true;
+    if (this.isScheduled) return;
+    this.isScheduled = true;
     this.#parts.clock.soon(this.#afterRound);
   }
 
@@ -44,7 +44,7 @@ export class TurnSchedule {
       if (nowMs < this.#endMs) return clock.soon(this.#afterRound);
     }
     this.#gathered = 0;
-    this.asked = false;
+    this.isScheduled = false;
     this.#parts.turn();
   };
 }

@@ -10,15 +10,15 @@ import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";
-import type { PipelineLoad } from "../partition/gather.ts";
-import { logClockLookMs } from "../partition/log-clock.ts";
+import type { PipelineLoad } from "../partition/batch-builder.ts";
+import { logClockTickMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { Replicas } from "./replicas.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 
 /** The parts of the node that the turns use. */
-export interface TurningNode {
+export interface TurnCallbacks {
   /** Whether the node has stopped or failed, after which turns do nothing. */
   hasEnded(): boolean;
   /** Whether writes are waiting for disk space. */
@@ -31,7 +31,7 @@ export interface TurningNode {
 }
 
 /** Another user of the node's turns. It writes to the same WAL and checks when that is durable. */
-export interface Guest {
+export interface TurnParticipant {
   /** Whether {@link seal} has anything to stage. */
   readonly gathered: boolean;
   /** Whether nothing is pending. */
@@ -49,7 +49,7 @@ interface TurningStore {
   look(): void;
 }
 
-const checkEveryMs = logClockLookMs;
+const checkEveryMs = logClockTickMs;
 
 export class Turns {
   readonly #clock: Clock;
@@ -58,8 +58,8 @@ export class Turns {
   readonly #wal: Wal;
   readonly #replicas: Replicas;
   readonly #load: PipelineLoad;
-  readonly #node: TurningNode;
-  readonly #guest: () => Guest | undefined;
+  readonly #node: TurnCallbacks;
+  readonly #guest: () => TurnParticipant | undefined;
   /** Schedules no turn until {@link begin} is called. */
   readonly schedule: TurnSchedule;
   readonly #timers = new Map<"second" | "tick", Timer>();
@@ -82,9 +82,9 @@ export class Turns {
     wal: Wal;
     replicas: Replicas;
     load: PipelineLoad;
-    node: TurningNode;
+    node: TurnCallbacks;
     /** Returns `undefined` until the guest has been opened. */
-    guest: () => Guest | undefined;
+    guest: () => TurnParticipant | undefined;
   }) {
     this.#clock = parts.clock;
     this.#logs = parts.logs;
@@ -103,7 +103,7 @@ export class Turns {
 
   /** `ticking` is true if the Raft groups have other replicas and therefore need ticks. */
   begin(ticking: boolean): void {
-    this.schedule.asked = false;
+    this.schedule.isScheduled = false;
     this.wake();
     this.#everySecond();
     if (ticking) this.beginTicks();
@@ -156,11 +156,11 @@ export class Turns {
       this.#store?.flush();
       if (this.#logs.ready) {
         // Entries that a fast disk commits within this call are applied below, in this turn.
-        const { asked } = this.schedule;
-        this.schedule.asked = true;
+        const { isScheduled: asked } = this.schedule;
+        this.schedule.isScheduled = true;
         this.#logs.flush();
         // Restore the flag: sealing may have scheduled a turn, and duplicate turns would multiply.
-        this.schedule.asked = asked;
+        this.schedule.isScheduled = asked;
       }
       if (this.#node.hasEnded()) return;
       guest?.confirm();
@@ -182,7 +182,7 @@ export class Turns {
     for (let i = 0; i < partitions.length; i++) {
       const index = (first + i) % partitions.length;
       const partition = must(partitions[index]);
-      if (!partition.hasNews) continue;
+      if (!partition.hasPendingWork) continue;
       const nowMs = applied ? this.#clock.monotonicMs() : sinceMs;
       // Stop if another partition as slow as the last one would miss the deadline.
       if (applied && 2 * nowMs - sinceMs > deadline) {
@@ -205,7 +205,7 @@ export class Turns {
     const timer = checkAfter(this.#clock, checkEveryMs, () => {
       if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
-      for (const partition of this.#replicas.partitions) partition.look();
+      for (const partition of this.#replicas.partitions) partition.tick();
       this.#node.secondPassed();
       this.#store?.look();
       // In a cluster, watch only the local disk. Unreachable peers are no reason to stop.

@@ -3,15 +3,15 @@ import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
-import type { RunName } from "../machines/workflows/run-refusals.ts";
+import type { RunName } from "../machines/workflows/run-errors.ts";
 import { slotOfRun } from "../machines/workflows/run-row.ts";
 import { checkedRunName } from "../machines/workflows/workflow-operation.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { isOpenRun } from "../protocol/workflow-verbs.ts";
 import { queueSlot } from "./request-read.ts";
-import { type AnswerOf, hasNews } from "./routing/queries.ts";
+import { type AnswerOf, hasEventsOrGap } from "./routing/queries.ts";
 import type { Route } from "./routing/route.ts";
-import type { ItemsSink, TakeSubscription } from "./takes.ts";
+import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
 
 type RunResult = ResponseOf<"workflow.result">;
 type Page = ResponseOf<"queue.events">;
@@ -65,7 +65,7 @@ export class Watches {
     const waitMs = checkedWait(request.waitMs);
     // Fix the starting point first, so that a route change during the wait skips no event.
     const first = await this.#routeOf(request.queue).query("events", { request }, { signal });
-    if (waitMs === 0 || hasNews(first.page)) return first.page;
+    if (waitMs === 0 || hasEventsOrGap(first.page)) return first.page;
     const from = { after: first.page.last, number: first.number };
     return (await this.#next(request, from, { waitMs, signal })).page;
   }
@@ -96,7 +96,7 @@ export class Watches {
         if (signal.aborted) return;
         ({ number } = next);
         after = next.page.last;
-        if (!hasNews(next.page)) continue;
+        if (!hasEventsOrGap(next.page)) continue;
         sink.items([next.page]);
         left--;
       }

@@ -12,7 +12,7 @@ export interface OutcomeSink {
  * Wraps the sink of a read that goes through the log. A read changes nothing, so UNKNOWNOUTCOME is
  * reported as NOQUORUM.
  */
-export function readingSink(sink: OutcomeSink): OutcomeSink {
+export function readOnlySink(sink: OutcomeSink): OutcomeSink {
   return {
     settle(tag, outcome) {
       const isUnknown = outcome.kind === "error" && outcome.code === "UNKNOWNOUTCOME";

@@ -28,14 +28,14 @@ interface ApplyParts {
 /** The local writer's view of the applied batches. */
 export interface OwnBatches {
   /** Returns the waiters of the batch being applied, if this replica wrote it. */
-  waitingOf(header: BatchHeader): BatchWaiters | undefined;
+  waitersOfBatch(header: BatchHeader): BatchWaiters | undefined;
   /** Called for a skipped batch: a duplicate, one after a gap, or one whose writer has ended. */
-  passedOver(header: BatchHeader): void;
+  batchSkipped(header: BatchHeader): void;
   /** Called when a pop in another writer's batch received `count` tasks. */
   poppedElsewhere(queue: string, count: number): void;
 }
 
-export class Apply {
+export class BatchApplier {
   readonly #node: number;
   readonly #state: State;
   readonly #stack: MachineStack;
@@ -80,13 +80,13 @@ export class Apply {
           return;
         }
       } else if (!this.#writers.take(header.writer, header.sequence)) {
-        own.passedOver(header);
+        own.batchSkipped(header);
         return;
       }
     }
     moment.timestamp = Math.max(moment.timestamp, header.timestamp);
     moment.seed = header.seed;
-    const waiting = own.waitingOf(header);
+    const waiting = own.waitersOfBatch(header);
     const reader = this.#reader;
     let at = batchHeaderBytes;
     let index = 0;
@@ -116,7 +116,7 @@ export class Apply {
       return this.#stack.apply(reader, this.#moment, header.format === 1);
     const number = ++this.#moment.number;
     const { node, replicas } = this.#writerOf(header);
-    if (code === operationCodes.digestSaid) this.#digest.applySaid(reader, { node, replicas });
+    if (code === operationCodes.digestSaid) this.#digest.applyReport(reader, { node, replicas });
     else this.#digest.apply(reader, { node, replicas }, { number, digest: this.digest });
     return done;
   }

@@ -62,7 +62,7 @@ export class DigestCheck {
   }
 
   /** Applies a replica's report in a dispute. Throws the same error as {@link apply}. */
-  applySaid(reader: OperationReader, from: { node: number; replicas: number }): void {
+  applyReport(reader: OperationReader, from: { node: number; replicas: number }): void {
     this.#compare(reader.f64(), reader.f64(), from);
   }
 

@@ -63,7 +63,7 @@ export class FairShare {
   }
 
   /** Whether this node yields the ready tasks to other nodes. If so, `askAgain` is called later. */
-  passes(queue: string): boolean {
+  yieldsToOthers(queue: string): boolean {
     const debt = this.#debts.get(queue);
     if (debt === undefined || debt.turns === 0) return false;
     debt.timer ??= this.#clock.after(limits.popYieldMs, () => this.#lower(queue, debt, 0));

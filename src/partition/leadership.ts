@@ -8,27 +8,27 @@ import type { Moment } from "../machines/machine.ts";
 import { operationCodes } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
-import { Forgetting } from "./forgetting.ts";
+import { RequestIdExpiry } from "./request-id-expiry.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
-import type { Silence } from "./silence.ts";
-import { WallDuties, type WallParts } from "./wall-duties.ts";
-import type { Silent } from "./writers.ts";
+import type { FailureDetector } from "./failure-detector.ts";
+import { WallClockDuties, type WallParts } from "./wall-duties.ts";
+import type { WriterProgress } from "./writers.ts";
 
 interface LeadershipParts extends WallParts {
   readonly term: number;
   readonly logClock: LogClock;
   readonly moment: Moment;
   readonly digest: DigestCheck;
-  readonly silence: Silence | undefined;
+  readonly silence: FailureDetector | undefined;
 }
 
 export class Leadership implements OutcomeSink {
   readonly term: number;
   readonly #parts: LeadershipParts;
   readonly #due: LogAlarm;
-  readonly #forgetting: Forgetting;
-  readonly #wall: WallDuties;
+  readonly #forgetting: RequestIdExpiry;
+  readonly #wall: WallClockDuties;
   /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
   #ended = false;
@@ -46,8 +46,8 @@ export class Leadership implements OutcomeSink {
       () => logClock,
       () => this.#proposeDue(),
     );
-    this.#forgetting = new Forgetting({ ...parts, once: stack.once });
-    this.#wall = new WallDuties(parts);
+    this.#forgetting = new RequestIdExpiry({ ...parts, once: stack.once });
+    this.#wall = new WallClockDuties(parts);
   }
 
   /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
@@ -67,9 +67,9 @@ export class Leadership implements OutcomeSink {
   }
 
   /** Called every second. Returns the nodes that should be declared dead. */
-  look(living: readonly Silent[]): Silent[] {
-    this.#wall.look();
-    return this.#parts.silence?.look(living, this.#parts.stack.holdingNodes()) ?? [];
+  tick(living: readonly WriterProgress[]): WriterProgress[] {
+    this.#wall.tick();
+    return this.#parts.silence?.tick(living, this.#parts.stack.holdingNodes()) ?? [];
   }
 
   /** Stops proposing, because this term of leadership is over. */

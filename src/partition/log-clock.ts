@@ -12,7 +12,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** The longest interval between regular readings; a longer one means that the process stalled. */
-export const logClockLookMs = 1_000;
+export const logClockTickMs = 1_000;
 
 export class LogClock {
   readonly #clock: Clock;
@@ -36,7 +36,7 @@ export class LogClock {
 
   /**
    * Whole milliseconds since 1970, never decreasing. Must be called at least every
-   * {@link logClockLookMs}, or the gap counts as a jump.
+   * {@link logClockTickMs}, or the gap counts as a jump.
    */
   now(): number {
     const monotonic = this.#clock.monotonicMs();
@@ -46,7 +46,7 @@ export class LogClock {
     const wall = Math.min(this.#clock.wallMs(), monotonic + this.#boundOffsetMs);
     this.#time = Math.max(wall, before + elapsed * (1 - limits.logTimeSlewRatio));
     // A clock with `afterOrLater` may postpone the regular readings, so a long gap is not a stall.
-    const gapMaxMs = this.#clock.afterOrLater === undefined ? logClockLookMs : Infinity;
+    const gapMaxMs = this.#clock.afterOrLater === undefined ? logClockTickMs : Infinity;
     this.#detectJump(before + Math.min(elapsed, gapMaxMs), wall);
     return Math.floor(this.#time);
   }

@@ -9,7 +9,7 @@ import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import { State } from "../state/state.ts";
 import type { Table } from "../state/table.ts";
 import { AbsentLog } from "./absent-log.ts";
-import { Apply, type OwnBatches } from "./apply.ts";
+import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck } from "./digest-check.ts";
 import type { ManifestState } from "./manifest-state.ts";
@@ -20,7 +20,11 @@ import { Writers } from "./writers.ts";
  */
 const numberMax = 2 ** 47;
 
-const noWaiters: OwnBatches = { waitingOf: () => undefined, passedOver() {}, poppedElsewhere() {} };
+const noWaiters: OwnBatches = {
+  waitersOfBatch: () => undefined,
+  batchSkipped() {},
+  poppedElsewhere() {},
+};
 
 export interface TableRows {
   readonly table: Table;
@@ -37,7 +41,7 @@ export class OfflinePartition {
   readonly #environment: Environment;
   readonly #writers = new Writers();
   readonly #digest = new DigestCheck(0, () => {});
-  readonly #apply: Apply;
+  readonly #apply: BatchApplier;
 
   constructor(
     environment: Environment,
@@ -56,7 +60,7 @@ export class OfflinePartition {
     this.stack = stack;
     this.checkpointer = new Checkpointer({ ...shared, partition: id, log, store, clock, logger });
     this.#environment = environment;
-    this.#apply = new Apply(shared);
+    this.#apply = new BatchApplier(shared);
   }
 
   /** Applies the next entry. Throws TrubaError DATADAMAGED or DATAVERSION. */

@@ -15,8 +15,8 @@ import { OperationWriter, operationCodes } from "../machines/operation.ts";
 import { type ErrorOutcome, outcomeOf } from "../machines/outcome.ts";
 import type { BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, readBatchHeader, writeBatchHeader } from "./batch.ts";
-import type { PipelineLoad, SealedBatch } from "./gather.ts";
-import { type Writers, writeBeginning } from "./writers.ts";
+import type { PipelineLoad, SealedBatch } from "./batch-builder.ts";
+import { type Writers, writeWriterRegistration } from "./writers.ts";
 
 /** Provides the log time for a batch, or 0 while another replica stamps the log. */
 export interface Stamps {
@@ -47,7 +47,7 @@ export class Outbox {
   #sending = 0;
   /** The term of the leader that the batches were sent to. */
   #term = 0;
-  /** The oldest pending batch at the previous call of {@link look}. */
+  /** The oldest pending batch at the previous call of {@link tick}. */
   #oldestAtLastTick: SealedBatch | undefined;
 
   constructor(parts: OutboxParts) {
@@ -109,7 +109,7 @@ export class Outbox {
   }
 
   /** Called when the state skips a batch of this writer. Resends if an earlier batch was lost. */
-  passedOver({ sequence, sending }: BatchHeader, stamps: Stamps): void {
+  batchSkipped({ sequence, sending }: BatchHeader, stamps: Stamps): void {
     const isGap = sequence > this.#sequence - this.#batches.length + 1;
     if (isGap && sending === this.#sending) this.#resendAll(stamps);
   }
@@ -142,7 +142,7 @@ export class Outbox {
   /**
    * Starts over as a new writer: the log may have lost this one's entries and reused its number.
    */
-  beginAnew(lost: ErrorOutcome): void {
+  resetWriter(lost: ErrorOutcome): void {
     this.#name = randomSafeInteger(this.#parts.random);
     this.#writer = 0;
     this.#term = 0;
@@ -152,7 +152,7 @@ export class Outbox {
   /**
    * Sets the term of the leader that accepts batches, or 0 if there is none. Resends on a change.
    */
-  reached(term: number, stamps: Stamps): void {
+  setLeaderTerm(term: number, stamps: Stamps): void {
     if (term === this.#term) return;
     this.#term = term;
     if (term === 0) return;
@@ -163,7 +163,7 @@ export class Outbox {
   /**
    * Called every second to resend stuck batches. With `isOrdered`, accepted ones cannot be lost.
    */
-  look(isOrdered: boolean, stamps: Stamps): void {
+  tick(isOrdered: boolean, stamps: Stamps): void {
     const { first } = this.#batches;
     const isStuck = first !== undefined && first === this.#oldestAtLastTick;
     this.#oldestAtLastTick = first;
@@ -196,7 +196,7 @@ export class Outbox {
     const writer = new OperationWriter();
     writer.reserve(batchHeaderBytes);
     writer.begin(operationCodes.begin, undefined);
-    writeBeginning(writer, node, this.#name);
+    writeWriterRegistration(writer, node, this.#name);
     writer.end();
     const batch = writer.take();
     const header = {

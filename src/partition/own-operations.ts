@@ -10,8 +10,8 @@ import type { Outcome } from "../machines/outcome.ts";
 import { type Owner, noRun, writeOwner } from "../machines/owner.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { NotedDigest } from "./digest-check.ts";
-import type { Proposing } from "./proposing.ts";
-import type { Silent } from "./writers.ts";
+import type { ProposalTarget } from "./proposal-target.ts";
+import type { WriterProgress } from "./writers.ts";
 
 export interface OwnOperation {
   readonly code: number;
@@ -56,7 +56,7 @@ export class OwnOperations implements OutcomeSink {
    * Proposes all queued operations. It splits them so that one entry changes about as many rows as
    * a single operation may. Without a local `stack` there is no estimate, and nothing is split.
    */
-  propose(partition: Proposing, stack?: MachineStack): void {
+  propose(partition: ProposalTarget, stack?: MachineStack): void {
     if (this.#waiting.length === 0) return;
     let rows = 0;
     for (const operation of this.#waiting.splice(0)) {
@@ -120,7 +120,7 @@ export function restarted(node: number, run: number): OwnOperation {
  * Declares a node dead, and releases its clients' tasks and sessions. Body: f64 node, f64 number of
  * its writer, f64 sequence of its last seen batch.
  */
-export function ended({ node, number, sequence }: Silent): OwnOperation {
+export function ended({ node, number, sequence }: WriterProgress): OwnOperation {
   return {
     code: operationCodes.ended,
     rows: () => limits.sweepMaxRows,
@@ -136,12 +136,12 @@ export function ended({ node, number, sequence }: Silent): OwnOperation {
  * Ends the writer of a running node whose replica has moved away. The node's clients keep their
  * work. Feature level 2. Body: as in {@link ended}.
  */
-export function writerLeft(writer: Silent): OwnOperation {
+export function writerLeft(writer: WriterProgress): OwnOperation {
   return { code: operationCodes.writerLeft, encode: ended(writer).encode };
 }
 
 /** Reports this replica's digest in a dispute. Body: f64 number of the operation, f64 digest. */
-export function digestSaid({ number, digest }: NotedDigest): OwnOperation {
+export function digestReport({ number, digest }: NotedDigest): OwnOperation {
   return {
     code: operationCodes.digestSaid,
     encode(writer) {

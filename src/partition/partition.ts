@@ -1,6 +1,6 @@
 /**
  * One replica of a partition: the write pipeline from submission to response, over a log and a
- * state. The stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file coordinates
+ * state. The stages are in batch-builder.ts, outbox.ts, apply.ts and answer.ts. This file coordinates
  * them, and rejects operations that must not enter the log.
  *
  *     loads     applies the log until this process is registered as a writer (writers.ts)
@@ -19,7 +19,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
-import { type Growth, growthOfOperation, growthOfGroup, growths } from "../machines/growth.ts";
+import { type Growth, growthOfOperation, growthOfGroup, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
@@ -39,13 +39,13 @@ import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
 import { AbsentLog } from "./absent-log.ts";
-import { type BatchWaiters, type OutcomeSink, readingSink } from "./answer.ts";
-import { Apply, type OwnBatches } from "./apply.ts";
+import { type BatchWaiters, type OutcomeSink, readOnlySink } from "./answer.ts";
+import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck } from "./digest-check.ts";
-import { Gather, type PipelineLoad } from "./gather.ts";
+import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { Leadership } from "./leadership.ts";
 import type { TimeLine } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
@@ -53,17 +53,17 @@ import { Outbox, type Stamps } from "./outbox.ts";
 import {
   type OwnOperation,
   OwnOperations,
-  digestSaid,
+  digestReport,
   ended,
   restarted,
   writerLeft,
 } from "./own-operations.ts";
-import type { EncodedOperation, Proposing, WriteRefusal } from "./proposing.ts";
-import type { RequestIdRoom } from "./request-id-room.ts";
+import type { EncodedOperation, ProposalTarget, WriteRefusal } from "./proposal-target.ts";
+import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
-import { type NodeWatch, Silence } from "./silence.ts";
+import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
 import { Waiters } from "./waiters.ts";
-import { type Silent, Writers } from "./writers.ts";
+import { type WriterProgress, Writers } from "./writers.ts";
 
 export interface PartitionParts {
   readonly id: number;
@@ -80,7 +80,7 @@ export interface PartitionParts {
   readonly run: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
-  readonly idRoom: RequestIdRoom;
+  readonly idRoom: RequestIdBudget;
   readonly runCounters?: RunCounters;
   /** Reports the liveness of other nodes. Absent on a standalone node. */
   readonly watch?: NodeWatch | undefined;
@@ -110,7 +110,7 @@ const undecided = errorOutcome(
   "a majority of the replicas cannot be reached; the write was already sent and may be applied when they return",
 );
 
-export class Partition implements Proposing {
+export class Partition implements ProposalTarget {
   readonly id: number;
   readonly log: SharedLog;
   readonly state: State;
@@ -122,7 +122,7 @@ export class Partition implements Proposing {
   /** The number of operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
   /** Whether {@link applyCommitted} should be called: there may be work to apply or propose. */
-  hasNews = true;
+  hasPendingWork = true;
   #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
   readonly #stack: MachineStack;
@@ -130,11 +130,11 @@ export class Partition implements Proposing {
   readonly #writers = new Writers();
   /** The value of {@link Writers.changes} that was last handled. */
   #writersSeen = 0;
-  readonly #gather: Gather;
+  readonly #gather: BatchBuilder;
   readonly #outbox: Outbox;
   readonly #barriers: Barriers;
   readonly #own: OwnOperations;
-  readonly #apply: Apply;
+  readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
@@ -155,10 +155,10 @@ export class Partition implements Proposing {
     this.waiters.timeChanged();
   };
   readonly #ownBatches: OwnBatches = {
-    waitingOf: (header: BatchHeader): BatchWaiters | undefined =>
+    waitersOfBatch: (header: BatchHeader): BatchWaiters | undefined =>
       this.#isOwn(header) ? this.#outbox.applied() : undefined,
-    passedOver: (header: BatchHeader): void => {
-      if (this.#isOwn(header)) this.#outbox.passedOver(header, this.#stamps);
+    batchSkipped: (header: BatchHeader): void => {
+      if (this.#isOwn(header)) this.#outbox.batchSkipped(header, this.#stamps);
     },
     poppedElsewhere: (queue, count) => this.waiters.poppedElsewhere(queue, count),
   };
@@ -185,7 +185,7 @@ export class Partition implements Proposing {
       },
     };
     if (before === undefined) {
-      this.#gather = new Gather(parts.load);
+      this.#gather = new BatchBuilder(parts.load);
       this.#outbox = new Outbox(parts);
       this.#barriers = new Barriers();
       this.#own = new OwnOperations();
@@ -197,10 +197,10 @@ export class Partition implements Proposing {
       this.#hasBegun = before.#hasBegun;
     }
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
-    this.waiters.standAt(this, this.#stack);
+    this.waiters.attachTo(this, this.#stack);
     this.#digest = new DigestCheck(parts.node, (own, text) => {
       parts.logger.error({ partition: parts.id }, `copies differ: ${text}`);
-      this.propose(digestSaid(own));
+      this.propose(digestReport(own));
     });
     const shared = {
       node: parts.node,
@@ -210,7 +210,7 @@ export class Partition implements Proposing {
       digest: this.#digest,
       writers: this.#writers,
     };
-    this.#apply = new Apply(shared);
+    this.#apply = new BatchApplier(shared);
     const { id: partition, store, logger } = parts;
     this.checkpointer = new Checkpointer({ ...shared, partition, log, store, clock, logger });
     logClock.watch(this.#onTimeChange);
@@ -233,7 +233,7 @@ export class Partition implements Proposing {
 
   set refusal(refusal: WriteRefusal | undefined) {
     this.#refusal = refusal;
-    this.hasNews = true;
+    this.hasPendingWork = true;
     // Gathered operations would otherwise wait for as long as the disk is full.
     if (refusal?.outcome.code === "DISKFULL" && refusal.admits === undefined)
       this.#gather.refuse(refusal.outcome);
@@ -265,7 +265,7 @@ export class Partition implements Proposing {
   }
 
   /** The writers that have begun and not ended. */
-  get writers(): readonly Silent[] {
+  get writers(): readonly WriterProgress[] {
     return [...this.#writers.living];
   }
 
@@ -302,7 +302,7 @@ export class Partition implements Proposing {
   }
 
   /** Corrects a follower's estimate of log time, which drifts while the partition is idle. */
-  heardTime(logMs: number): void {
+  observeLogTime(logMs: number): void {
     this.#followed.stamped(logMs, this.#followed.moment(), true);
   }
 
@@ -336,7 +336,7 @@ export class Partition implements Proposing {
   }
 
   /** Like {@link load}, but replaces an abandoned state, so the log's position may go back. */
-  async loadAnew(): Promise<void> {
+  async loadAfterAbandon(): Promise<void> {
     const loaded = await this.checkpointer.load();
     this.#barriers.applied(this.#moment.position);
     await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
@@ -359,13 +359,13 @@ export class Partition implements Proposing {
 
   /**
    * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
-   * operation, and after checking the node's capacity (node/room.ts).
+   * operation, and after checking the node's capacity (node/backpressure.ts).
    */
-  admit(growth: Growth = growths.data, requestId?: Buffer): ErrorOutcome | undefined {
+  admit(growth: Growth = growthRanks.data, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {
       // A retried request adds no data, and its client needs the original response.
       const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
-      const needed = isRepeat ? Math.min(growth, growths.settings) : growth;
+      const needed = isRepeat ? Math.min(growth, growthRanks.settings) : growth;
       if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
     }
     const refusal = this.#whyRejected();
@@ -395,7 +395,7 @@ export class Partition implements Proposing {
 
   /** Submits an operation. Its outcome goes to `sink`, synchronously if it is rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const growth = this.#refusal === undefined ? growths.data : growthOfOperation(operation);
+    const growth = this.#refusal === undefined ? growthRanks.data : growthOfOperation(operation);
     const refusal =
       this.admit(growth, requestId) ?? this.whyUnsupported(levelOfOperation(operation));
     if (refusal !== undefined) return sink.settle(tag, refusal);
@@ -424,14 +424,15 @@ export class Partition implements Proposing {
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const growth = this.#refusal === undefined ? growths.data : growthOfGroup(group.operations());
+    const growth =
+      this.#refusal === undefined ? growthRanks.data : growthOfGroup(group.operations());
     let refusal = this.admit(growth, requestId);
     if (this.level < maxLevel)
       for (const operation of group.operations())
         refusal ??= this.whyUnsupported(levelOfOperation(operation));
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const { onlyReads } = writeGroup(this.open(), group, requestId);
-    this.enqueue(onlyReads ? readingSink(sink) : sink, tag);
+    this.enqueue(onlyReads ? readOnlySink(sink) : sink, tag);
   }
 
   /** Returns the writer for an admitted operation. {@link enqueue} must follow in the same turn. */
@@ -460,7 +461,7 @@ export class Partition implements Proposing {
    * (monotonic time). Returns whether all entries are applied.
    */
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
-    this.hasNews = false;
+    this.hasPendingWork = false;
     if (this.#replaced) return true;
     // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
@@ -473,7 +474,7 @@ export class Partition implements Proposing {
       nowMs = clock.monotonicMs();
       if (2 * nowMs - sinceMs <= deadlineMs) continue;
       if (this.#changed) this.#observe();
-      this.hasNews = true;
+      this.hasPendingWork = true;
       return false;
     }
     if (this.#changed) this.#observe();
@@ -482,21 +483,21 @@ export class Partition implements Proposing {
   }
 
   /** Called every second. Resends lost batches, and rejects operations if there is no leader. */
-  look(): void {
+  tick(): void {
     if (this.#stopped || this.#replaced) return;
     this.#gather.writer.arenas.clear();
-    this.#outbox.look(this.#leadership !== undefined, this.#stamps);
+    this.#outbox.tick(this.#leadership !== undefined, this.#stamps);
     this.#leaderlessTicks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
     // An unavailable database returns after its failover, so with a database sent writes wait.
     if (this.#isLeaderless && this.log.outage === undefined) this.#outbox.dismiss(undecided);
     if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
     const { watch, onCutOff } = this.#parts;
     // Wait for at least two ticks: a single leaderless tick may be an ordinary election.
-    if (this.#leaderlessTicks === Math.max(2, Math.ceil((watch?.deadAfterLooks ?? Infinity) / 2)))
+    if (this.#leaderlessTicks === Math.max(2, Math.ceil((watch?.deadAfterTicks ?? Infinity) / 2)))
       onCutOff?.(this.id, false);
     if (this.#leadership === undefined) return;
     const { writers } = this;
-    for (const silent of this.#leadership.look(writers)) this.propose(ended(silent));
+    for (const silent of this.#leadership.tick(writers)) this.propose(ended(silent));
     if (!this.mayPropose) return;
     for (const operation of this.#levelChanges()) this.propose(operation);
     // Writers form the quorum in a digest dispute, so a former replica must not remain one.
@@ -537,7 +538,7 @@ export class Partition implements Proposing {
   abandon(): void {
     this.freeze();
     const text = "the node had to load a checkpoint before the write was confirmed";
-    this.#outbox.beginAnew(errorOutcome("UNKNOWNOUTCOME", text));
+    this.#outbox.resetWriter(errorOutcome("UNKNOWNOUTCOME", text));
     this.#barriers.rejectAll(errorOf(this.#noLeader()));
   }
 
@@ -553,11 +554,11 @@ export class Partition implements Proposing {
 
   /** Requests a turn, in which {@link applyCommitted} makes the pending proposals. */
   wake(): void {
-    this.hasNews = true;
+    this.hasPendingWork = true;
     this.#parts.wake();
   }
 
-  mustTake(): void {
+  mustAcceptWaiters(): void {
     if (this.serves && !this.#stopped) return;
     throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
   }
@@ -585,7 +586,7 @@ export class Partition implements Proposing {
     idRoom.note(this.id, this.#stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)
-      this.heardTime(this.#apply.stampMs);
+      this.observeLogTime(this.#apply.stampMs);
     if (this.#writersSeen === this.#writers.changes) return;
     this.#writersSeen = this.#writers.changes;
     const before = this.#outbox.writer;
@@ -616,7 +617,7 @@ export class Partition implements Proposing {
       const { node, watch } = this.#parts;
       this.#leadership = new Leadership({
         term,
-        silence: watch === undefined ? undefined : new Silence(watch, node),
+        silence: watch === undefined ? undefined : new FailureDetector(watch, node),
         clock,
         logClock,
         moment: this.#moment,
@@ -628,7 +629,7 @@ export class Partition implements Proposing {
     }
     const { reachedTerm } = this.log;
     if (reachedTerm > 0) this.#leaderlessTicks = 0;
-    if (this.admitsOwn) this.#outbox.reached(reachedTerm, this.#stamps);
+    if (this.admitsOwn) this.#outbox.setLeaderTerm(reachedTerm, this.#stamps);
     else this.#changed = true;
   }
 

@@ -20,7 +20,7 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { FairShare } from "./fair-share.ts";
 import { LogAlarm } from "./log-alarm.ts";
-import type { Proposing } from "./proposing.ts";
+import type { ProposalTarget } from "./proposal-target.ts";
 import { Watchers } from "./watchers.ts";
 import { type WorkSource, type WorkView, hostLost, keyOf, localWork } from "./work-view.ts";
 
@@ -41,7 +41,7 @@ export interface Waiter {
 
 /** The partition that pops are sent to, and a view of its work. */
 interface WorkPlace {
-  readonly partition: Proposing;
+  readonly partition: ProposalTarget;
   readonly work: WorkView;
 }
 
@@ -80,21 +80,21 @@ export class Waiters implements OutcomeSink {
   #nextTag = 1;
   #count = 0;
 
-  constructor(clock: Clock, partition: Proposing, stack: MachineStack) {
+  constructor(clock: Clock, partition: ProposalTarget, stack: MachineStack) {
     this.#local = { partition, work: localWork(stack) };
     const ring = (): void => {
       if (this.#partition.mayPropose) this.serve();
     };
     this.#due = new LogAlarm(clock, () => this.#partition.time, ring);
     this.#share = new FairShare(clock, (queue) => this.note({ queue }));
-    this.standAt(partition, stack);
+    this.attachTo(partition, stack);
   }
 
   /** Attaches the waiters to a partition's state, initially or after the state was replaced. */
-  standAt(partition: Proposing, stack: MachineStack): void {
+  attachTo(partition: ProposalTarget, stack: MachineStack): void {
     this.#local = { partition, work: localWork(stack) };
     for (const waitQueue of this.#waitQueues.values()) this.#pending.add(waitQueue);
-    this.watchers.standAt(stack);
+    this.watchers.attachTo(stack);
     stack.queues.onReady = (queue) => {
       this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;
@@ -144,7 +144,7 @@ export class Waiters implements OutcomeSink {
    * not accept waiters.
    */
   enter(source: WorkSource, waiter: Waiter): void {
-    this.#partition.mustTake();
+    this.#partition.mustAcceptWaiters();
     const key = keyOf(source);
     let waitQueue = this.#waitQueues.get(key);
     if (waitQueue === undefined) {
@@ -264,7 +264,7 @@ export class Waiters implements OutcomeSink {
     }
   }
 
-  get #partition(): Proposing {
+  get #partition(): ProposalTarget {
     return (this.#forwarded ?? this.#local).partition;
   }
 
@@ -340,7 +340,7 @@ export class Waiters implements OutcomeSink {
     const { source } = waitQueue;
     if ("queue" in source) {
       const ready = this.work.readyCount(source.queue) - waitQueue.claimed;
-      return ready > 0 && this.#share.passes(source.queue) ? 0 : ready;
+      return ready > 0 && this.#share.yieldsToOthers(source.queue) ? 0 : ready;
     }
     if (this.work.nextStored(source.kinds) > nowMs) return 0;
     // A waiter's credit is shared by all partitions, so an oversized take would starve the others.

@@ -12,21 +12,21 @@ import { stepOperation } from "../machines/schedules/schedule-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
-import type { Proposing, WriteRefusal } from "./proposing.ts";
+import type { ProposalTarget, WriteRefusal } from "./proposal-target.ts";
 
 export interface WallParts {
   readonly clock: Clock;
   readonly logClock: TimeLine;
   readonly logger: Logger;
   readonly stack: MachineStack;
-  readonly partition: Proposing & { readonly refusal: WriteRefusal | undefined };
+  readonly partition: ProposalTarget & { readonly refusal: WriteRefusal | undefined };
 }
 
 /** Limits on one round of steps, so that many schedules due at once do not delay other requests. */
 const roundMaxSteps = 64;
 const roundMaxMs = 1;
 
-export class WallDuties implements OutcomeSink {
+export class WallClockDuties implements OutcomeSink {
   readonly #parts: WallParts;
   readonly #wall: TimeLine;
   readonly #alarm: LogAlarm;
@@ -52,13 +52,13 @@ export class WallDuties implements OutcomeSink {
     const wallMs = nextAtMs === Infinity ? 0 : this.#wall.now();
     this.#alarm.set(nextAtMs > wallMs ? nextAtMs : Infinity);
     if (nextAtMs > wallMs) return;
-    if (this.#parts.stack.nextByWall() <= wallMs)
+    if (this.#parts.stack.nextWallClockDue() <= wallMs)
       this.#write({ code: operationCodes.dueByWall, encode: (writer) => writer.f64(wallMs) });
     if (this.#mayFire) this.#proposeSteps(wallMs);
   }
 
   /** Called every second, because timers do not notice when the wall clock is set. */
-  look(): void {
+  tick(): void {
     const nextAtMs = this.#nextAtMs;
     if (nextAtMs !== Infinity && nextAtMs <= this.#wall.now()) this.#parts.partition.wake();
   }
@@ -85,7 +85,7 @@ export class WallDuties implements OutcomeSink {
   get #nextAtMs(): number {
     const { stack } = this.#parts;
     return Math.min(
-      stack.nextByWall(),
+      stack.nextWallClockDue(),
       this.#mayFire ? stack.schedules.table.nextStepAtMs : Infinity,
     );
   }

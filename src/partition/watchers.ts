@@ -5,7 +5,7 @@
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
-import type { RunName } from "../machines/workflows/run-refusals.ts";
+import type { RunName } from "../machines/workflows/run-errors.ts";
 
 export interface Watcher {
   /** The name of a queue, or {@link subjectOfRun}. */
@@ -22,7 +22,7 @@ export class Watchers {
   /** Whether the state was replaced while watchers were waiting. */
   isStale = false;
 
-  standAt({ queues, workflows }: MachineStack): void {
+  attachTo({ queues, workflows }: MachineStack): void {
     this.isStale = this.#watchers.size > 0;
     queues.watch((queue, task) => {
       if (this.#watchers.size === 0) return;

@@ -22,7 +22,7 @@ export interface Writer {
 }
 
 /** A writer and the sequence number of its last seen batch. */
-export type Silent = Pick<Writer, "number" | "node" | "sequence">;
+export type WriterProgress = Pick<Writer, "number" | "node" | "sequence">;
 
 export class Writers {
   readonly #writers = new Map<number, Writer>();
@@ -55,7 +55,7 @@ export class Writers {
   /**
    * Ends a writer unless it wrote after `sequence`. Returns whether its node has no writer left.
    */
-  end({ number, node, sequence }: Silent): boolean {
+  end({ number, node, sequence }: WriterProgress): boolean {
     const writer = this.#writers.get(number);
     if (writer?.sequence === sequence) {
       this.#writers.delete(number);
@@ -121,7 +121,7 @@ export class Writers {
 }
 
 /** Writes the body of the operation that registers a writer: f64 node, f64 name. */
-export function writeBeginning(writer: OperationWriter, node: number, name: number): void {
+export function writeWriterRegistration(writer: OperationWriter, node: number, name: number): void {
   writer.f64(node);
   writer.f64(name);
 }

@@ -19,7 +19,7 @@ const shownMaxWeight = 1_024;
 const quotedMaxLength = 128;
 
 /** Explains why a path does not exist, or why a value cannot be added at it. */
-export function noPlace(root: Json, path: readonly string[]): PatchProblem {
+export function pathNotFound(root: Json, path: readonly string[]): PatchProblem {
   if (path.length === 0)
     return { path, reason: "missing", text: "the whole document cannot be removed" };
   let value = root;
@@ -64,7 +64,7 @@ export function mismatch(
   found: Json | undefined,
 ): PatchProblem {
   const expected = isLighter(wanted, shownMaxWeight) ? { expected: copyOf(wanted) } : {};
-  if (found === undefined) return { ...noPlace(root, path), ...expected };
+  if (found === undefined) return { ...pathNotFound(root, path), ...expected };
   return {
     path,
     reason: "test-failed",

@@ -26,7 +26,7 @@ import { arrayIndex, pointerText } from "./pointer.ts";
 import {
   intoItself,
   mismatch,
-  noPlace,
+  pathNotFound,
   type PatchProblem,
   tooDeep,
   tooLarge,
@@ -138,18 +138,18 @@ export class Tree {
   /** Inserts an unshared value, which adds `weight` to the document. */
   #add(path: readonly string[], value: Json, weight: number): PatchProblem | undefined {
     const container = this.#containerOf(path);
-    if (container === undefined) return noPlace(this.value, path);
+    if (container === undefined) return pathNotFound(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
     if (Array.isArray(container)) {
       const { length } = container;
       const at = token === "-" ? length : arrayIndex(token);
-      if (at < 0 || at > length) return noPlace(this.value, path);
+      if (at < 0 || at > length) return pathNotFound(this.value, path);
       const problem =
         this.#grow(elementWeight + weight, path) ??
         this.#chargeWork((length - at) / shiftedPerByte, path);
       if (problem !== undefined) return problem;
       insertElement(container, at, value);
-      this.#undo?.did("added", container, at, undefined, path);
+      this.#undo?.addStep("added", container, at, undefined, path);
       return undefined;
     }
     const old = member(container, token);
@@ -157,35 +157,35 @@ export class Tree {
     const problem = this.#grow(more, path);
     if (problem !== undefined) return problem;
     setMember(container, token, value);
-    this.#undo?.did(old === undefined ? "added" : "changed", container, token, old, path);
+    this.#undo?.addStep(old === undefined ? "added" : "changed", container, token, old, path);
     return undefined;
   }
 
   #replace(path: readonly string[], value: Json, at: number): PatchProblem | undefined {
     const container = this.#containerOf(path);
-    if (container === undefined) return noPlace(this.value, path);
+    if (container === undefined) return pathNotFound(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
     if (!Array.isArray(container)) {
       if (!Object.hasOwn(container, token)) {
-        if (!this.#options.upsert) return noPlace(this.value, path);
+        if (!this.#options.upsert) return pathNotFound(this.value, path);
         this.#options.upserted?.push(at);
       }
       return this.#addCopy(path, value);
     }
     const index = arrayIndex(token);
     const old = index < 0 ? undefined : container[index];
-    if (old === undefined) return noPlace(this.value, path);
+    if (old === undefined) return pathNotFound(this.value, path);
     if (isTooDeep(path, value)) return tooDeep(path);
     const problem = this.#grow(weightOf(value) - weightOf(old), path);
     if (problem !== undefined) return problem;
     container[index] = copyOf(value);
-    this.#undo?.did("changed", container, index, old, path);
+    this.#undo?.addStep("changed", container, index, old, path);
     return undefined;
   }
 
   #remove(path: readonly string[]): PatchProblem | undefined {
     const value = this.find(path);
-    if (value === undefined || path.length === 0) return noPlace(this.value, path);
+    if (value === undefined || path.length === 0) return pathNotFound(this.value, path);
     this.#weight -= weightOf(value);
     return this.#detach(path, value);
   }
@@ -198,7 +198,7 @@ export class Tree {
 
   #copy(from: readonly string[], path: readonly string[]): PatchProblem | undefined {
     const value = this.find(from);
-    if (value === undefined) return noPlace(this.value, from);
+    if (value === undefined) return pathNotFound(this.value, from);
     const weight = weightOf(value);
     // Check the limit before copying: a few copies of a document into itself would exhaust memory.
     const problem = this.#chargeWork(weight, path);
@@ -210,7 +210,7 @@ export class Tree {
   /** Moves the value without copying it, so its own weight does not change the document's. */
   #move(from: readonly string[], path: readonly string[]): PatchProblem | undefined {
     const value = this.find(from);
-    if (value === undefined) return noPlace(this.value, from);
+    if (value === undefined) return pathNotFound(this.value, from);
     if (isPrefix(from, path))
       return from.length === path.length ? undefined : intoItself(from, path);
     if (path.length > from.length && isContainer(value)) {
@@ -231,12 +231,12 @@ export class Tree {
       if (problem !== undefined) return problem;
       this.#weight -= elementWeight;
       removeElement(container, at);
-      this.#undo?.did("removed", container, at, value, path);
+      this.#undo?.addStep("removed", container, at, value, path);
       return undefined;
     }
     this.#weight -= nameWeight(token);
     delete container[token];
-    this.#undo?.did("removed", container, token, value, path);
+    this.#undo?.addStep("removed", container, token, value, path);
     return undefined;
   }
 

@@ -49,7 +49,7 @@ export class Undo {
   }
 
   /** Called by `Tree` to record a step. */
-  did(
+  addStep(
     kind: StepKind,
     container: Container,
     key: string | number,

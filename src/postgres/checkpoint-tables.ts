@@ -10,7 +10,7 @@ import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/sto
 import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
 import { type PostgresSession, type Row, jsonOf } from "./session.ts";
-import { incompleteTablesSql, refuseIncomplete } from "./whole-schema.ts";
+import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
 
 export class CheckpointTables implements StoredCheckpoints {
   readonly #side: Lane;

@@ -9,7 +9,7 @@ import { pushFunctions, pushSignatures } from "./push-function.ts";
 import { quoted, wallMsSql } from "./schema.ts";
 
 /** The NOTIFY payload that announces a push. */
-export const inboxNews = "inbox";
+export const inboxNotification = "inbox";
 
 /** `schema` must have passed `readSchemaName`. */
 export function inboxSql(schema: string): string {
@@ -58,7 +58,7 @@ BEGIN
     RAISE invalid_catalog_name
       USING MESSAGE = format('the schema in database %s holds another log', current_database());
   END IF;
-  PERFORM pg_notify('${channel}', '${inboxNews}') FROM ${s}.inbox_quiet
+  PERFORM pg_notify('${channel}', '${inboxNotification}') FROM ${s}.inbox_quiet
     WHERE last_value - ${wallMsSql} NOT BETWEEN 0 AND 1000;
   RETURN new_id::uuid;
 END $$;`;

@@ -36,7 +36,7 @@ export function ensureSchema(
   schema: string,
 ): Promise<"created" | "migrated" | "current" | "outdated"> {
   const { facts } = primary;
-  return withRights(primary, schema, async () => {
+  return withPrivilegeErrors(primary, schema, async () => {
     if (!facts.hasTables && (await maybeCreate(primary, schema))) return "created";
     await checkFormat(primary, schema);
     if (await hasInbox(primary, schema)) return "current";
@@ -57,7 +57,7 @@ export async function checkFormat({ session }: Primary, schema: string): Promise
 }
 
 /** Converts a missing privilege or a name conflict into TrubaError BADCONFIG. */
-export function withRights<T>(
+export function withPrivilegeErrors<T>(
   { facts }: Primary,
   schema: string,
   work: () => Promise<T>,

@@ -9,7 +9,7 @@ import { inboxRightSql } from "./inbox-table.ts";
 import { ensureSchema } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
 import { ownerRemedy, quoted } from "./schema.ts";
-import { checkWholeSchema } from "./whole-schema.ts";
+import { checkSchemaComplete } from "./schema-completeness.ts";
 import type { Row } from "./session.ts";
 
 export class PostgresImport implements StoreImport {
@@ -27,7 +27,10 @@ export class PostgresImport implements StoreImport {
 
   async begin({ clusterId, clusterName, partitions }: StoreCluster): Promise<void> {
     this.#primary = await connectPrimary(this.#options, this.#clock);
-    await checkWholeSchema(this.#primary.session, { schema: this.#options.schema, mayBeNew: true });
+    await checkSchemaComplete(this.#primary.session, {
+      schema: this.#options.schema,
+      mayBeNew: true,
+    });
     await this.#query("BEGIN; SET LOCAL synchronous_commit = on");
     await ensureSchema(this.#primary, this.#options.schema);
     const founded = await this.#query(

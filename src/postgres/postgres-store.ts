@@ -17,14 +17,14 @@ import type {
 } from "../log/log-store.ts";
 import { CheckpointTables } from "./checkpoint-tables.ts";
 import { exchangeAnswer, exchangeArguments, inboxArguments } from "./exchange-call.ts";
-import { inboxNews } from "./inbox-schema.ts";
+import { inboxNotification } from "./inbox-schema.ts";
 import { InboxTable } from "./inbox-table.ts";
 import { Lane } from "./lane.ts";
-import { checkFormat, ensureSchema, withRights } from "./migration.ts";
+import { checkFormat, ensureSchema, withPrivilegeErrors } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary, readFacts } from "./primary.ts";
 import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
-import { checkWholeSchema } from "./whole-schema.ts";
+import { checkSchemaComplete } from "./schema-completeness.ts";
 
 /** Every heartbeat sends a notification. NOTIFY counts as working for this long after each one. */
 const notifiedMs = 2_500;
@@ -67,11 +67,12 @@ export class PostgresStore implements LogStore {
     const { schema } = this.#options;
     return this.#side.run(async (session) => {
       const primary = { session, facts: await readFacts(session, schema) };
-      const found = await withRights(primary, schema, () => this.#findCluster(primary));
+      const found = await withPrivilegeErrors(primary, schema, () => this.#findCluster(primary));
       check(found);
       await ensureSchema(primary, schema);
       const cluster =
-        found ?? (await withRights(primary, schema, () => this.#createCluster(session, founded)));
+        found ??
+        (await withPrivilegeErrors(primary, schema, () => this.#createCluster(session, founded)));
       this.#clusterId = cluster.clusterId;
       await this.inbox.detect(session);
       this.#warn(primary);
@@ -140,7 +141,7 @@ export class PostgresStore implements LogStore {
     const { session, facts } = await connectPrimary(this.#options, this.#clock);
     try {
       if (this.#clusterId !== undefined) {
-        await checkWholeSchema(session, { schema: this.#options.schema, mayBeNew: false });
+        await checkSchemaComplete(session, { schema: this.#options.schema, mayBeNew: false });
         await this.#checkCluster(session, this.#clusterId);
         await this.inbox.detect(session);
       }
@@ -161,7 +162,7 @@ export class PostgresStore implements LogStore {
   }
 
   async #findCluster(primary: Primary): Promise<(StoreCluster & { wallMs: number }) | undefined> {
-    await checkWholeSchema(primary.session, { schema: this.#options.schema, mayBeNew: true });
+    await checkSchemaComplete(primary.session, { schema: this.#options.schema, mayBeNew: true });
     if (!primary.facts.hasTables) return undefined;
     await checkFormat(primary, this.#options.schema);
     const cluster = await this.#readCluster(primary.session);
@@ -200,7 +201,7 @@ export class PostgresStore implements LogStore {
   async #listen(session: PostgresSession): Promise<void> {
     session.onNotification((payload) => {
       this.#notifiedAtMs = this.#clock.monotonicMs();
-      if (payload === inboxNews) this.inbox.listener();
+      if (payload === inboxNotification) this.inbox.listener();
       else if (payload !== "" && payload !== this.#ownPayload) this.#listener();
     });
     await session.query(`LISTEN ${this.#schema}`);

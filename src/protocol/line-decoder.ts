@@ -5,7 +5,7 @@
 
 import { asBuffer } from "../base/bytes.ts";
 import { limits } from "../base/limits.ts";
-import { Collection } from "./collection.ts";
+import { ChunkCollector } from "./chunk-collector.ts";
 
 /**
  * - `line`: `buffer` holds a line from `start` up to `end`, without its line ending, until the next
@@ -31,7 +31,7 @@ export class LineDecoder {
   /** The number of bytes of the chunk that have been consumed. */
   #position = 0;
   /** The beginning of a line that spans several chunks. */
-  readonly #collection = new Collection();
+  readonly #collection = new ChunkCollector();
   #workBytes = 0;
   #skipping = false;
 

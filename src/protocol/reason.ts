@@ -5,7 +5,7 @@ import { limits } from "../base/limits.ts";
 const causesMaxDepth = 4;
 
 /** Truncates a reason to `limits.reasonMaxBytes` of UTF-8, without splitting a character. */
-export function cutReason(reason: string): string {
+export function truncateReason(reason: string): string {
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(limits.reasonMaxBytes));
   return reason.slice(0, read);
 }
@@ -13,7 +13,7 @@ export function cutReason(reason: string): string {
 /** Returns the message of any thrown value, followed by its causes. Never throws. */
 export function reasonOf(thrown: unknown): string {
   try {
-    return cutReason(describe(thrown, 0));
+    return truncateReason(describe(thrown, 0));
   } catch {
     return "an error without a text";
   }

@@ -13,7 +13,7 @@
 import { assert, must } from "../base/assert.ts";
 import { asBuffer } from "../base/bytes.ts";
 import { limits } from "../base/limits.ts";
-import { Collection } from "./collection.ts";
+import { ChunkCollector } from "./chunk-collector.ts";
 import { expectedBulkError, respErrors } from "./resp-errors.ts";
 import { splitInline } from "./resp-inline.ts";
 import { RespSkipper } from "./resp-skipper.ts";
@@ -74,7 +74,7 @@ export class RespDecoder {
   #position = 0;
 
   #collecting = false;
-  readonly #collection = new Collection();
+  readonly #collection = new ChunkCollector();
   #skipper: RespSkipper | undefined;
   #workBytes = 0;
 

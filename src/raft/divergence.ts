@@ -9,7 +9,7 @@
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { RaftReplica } from "./replica.ts";
-import { type Index, type Message, type Term, nobody } from "./vocabulary.ts";
+import { type Index, type Message, type Term, noReplicaId } from "./vocabulary.ts";
 
 /**
  * Whether this replica may follow the sender of `message`, whose log has `term` at `index`. If the
@@ -27,13 +27,13 @@ export function agreesWithLeader(
   const own = log.termAt(index);
   // The term of a trimmed entry is unknown, but it cannot exceed the term of the log's base.
   if (own === undefined ? term <= must(log.termAt(log.base)) : term === own) return true;
-  const voter = log.hasUnappliedConfiguration ? nobody : replica.soleVoter;
+  const voter = log.hasUnappliedConfiguration ? noReplicaId : replica.soleVoter;
   if (voter === message.from) throw leaderIsOldCopy(index);
   if (voter === replica.id) throw thisIsOldCopy(index);
   // The other voters can elect another leader. Ignoring this one is safe, since Raft tolerates lost
   // messages.
   replica.refusedTerm = message.term;
-  if (replica.leader === message.from) replica.leader = nobody;
+  if (replica.leader === message.from) replica.leader = noReplicaId;
   return false;
 }
 

@@ -14,7 +14,7 @@ import {
   type Term,
   entryKinds,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
 } from "./vocabulary.ts";
 
@@ -59,13 +59,13 @@ function start(replica: RaftReplica, kind: CampaignKind): void {
  * Responds to a vote request of the current term, or a pre-vote request of any term. A candidate
  * from an earlier term is sent the current term; otherwise it might wait forever (thesis 9.6).
  */
-export function answerVote(replica: RaftReplica, message: Message): void {
+export function handleVoteRequest(replica: RaftReplica, message: Message): void {
   const pre = message.type === messageTypes.preVote;
   const later = pre && message.term > replica.term;
   const mayVote =
     message.term >= replica.term &&
     (replica.vote === message.from ||
-      (replica.vote === nobody && replica.leader === nobody) ||
+      (replica.vote === noReplicaId && replica.leader === noReplicaId) ||
       later);
   const type = pre ? messageTypes.preVoteResponse : messageTypes.voteResponse;
   // Grant one vote per term, and only to a candidate whose log is at least as up to date as ours,
@@ -122,13 +122,13 @@ export function countVote(replica: RaftReplica, message: Message): void {
   // Wait for this replica's own vote. The others may form a majority before its new term is on
   // disk. After a crash it could then win the same term again, and write different entries in it.
   if (result === "won" && replica.votes.has(replica.id)) lead(replica);
-  else if (result === "lost" && isCandidate) becomeFollower(replica, replica.term, nobody);
+  else if (result === "lost" && isCandidate) becomeFollower(replica, replica.term, noReplicaId);
 }
 
 function countPreVote(replica: RaftReplica, message: Message): void {
   const result = tally(replica, replica.preVotes, message);
   if (result === "won") start(replica, "vote");
-  else if (result === "lost") becomeFollower(replica, replica.term, nobody);
+  else if (result === "lost") becomeFollower(replica, replica.term, noReplicaId);
 }
 
 function tally({ members }: RaftReplica, votes: Map<ReplicaId, boolean>, message: Message) {

@@ -71,7 +71,7 @@ export class EntryWindow {
   }
 
   /** Evicts entries up to `index`, until the remaining ones occupy at most `bytes`. */
-  letGo(index: Index, bytes: number): void {
+  evictUpTo(index: Index, bytes: number): void {
     while (this.#first <= index && this.#entries.length > 0 && this.#bytes > bytes) {
       this.#bytes -= bytesOf(must(this.#entries.shift()));
       this.#first++;

@@ -17,7 +17,7 @@ import { TrubaError } from "../base/errors.ts";
 import { changeKinds, type ConfigurationChange, type MemberChange } from "./membership-change.ts";
 import type { Progress } from "./progress.ts";
 import { committedIndex, voteResult, type VoteResult } from "./quorum.ts";
-import { nobody, type Configuration, type Index, type ReplicaId } from "./vocabulary.ts";
+import { noReplicaId, type Configuration, type Index, type ReplicaId } from "./vocabulary.ts";
 
 /** Creates the Progress of a new member. */
 export type NewProgress = () => Progress;
@@ -221,7 +221,7 @@ function draftOf(configuration: Configuration): Draft {
 function applyAll(draft: Draft, changes: readonly MemberChange[], newProgress: NewProgress): void {
   for (const change of changes) {
     // A leader withdraws a change by setting its replica id to 0.
-    if (change.replica !== nobody) applyOne(draft, change, newProgress);
+    if (change.replica !== noReplicaId) applyOne(draft, change, newProgress);
   }
   if (draft.voters.size === 0) throw refused("removed all voters");
 }
@@ -271,7 +271,7 @@ function problemOf(draft: Draft): string | undefined {
   const { voters, outgoing, learners, learnersNext, progress } = draft;
   const members = new Set([...voters, ...outgoing, ...learners]);
   for (const id of members) {
-    if (!Number.isSafeInteger(id) || id <= nobody) return `${id} is not a valid replica id`;
+    if (!Number.isSafeInteger(id) || id <= noReplicaId) return `${id} is not a valid replica id`;
     if (!progress.has(id)) return `member ${id} has no progress`;
   }
   if (members.size !== progress.size) return "progress is tracked for a non-member";

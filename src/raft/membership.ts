@@ -9,7 +9,7 @@ import {
   leaveJoint,
 } from "./membership-change.ts";
 import { appendOwn, broadcastAppend, maybeCommit, sendAppend } from "./replication.ts";
-import { type Index, type Proposal, entryKinds, nobody, roles } from "./vocabulary.ts";
+import { type Index, type Proposal, entryKinds, noReplicaId, roles } from "./vocabulary.ts";
 
 /**
  * Returns the reason why a change cannot be proposed now, or `undefined` if it can. Only one change
@@ -71,19 +71,20 @@ export function applyChange(replica: RaftReplica, index: Index, change: Configur
   const { self } = replica;
   if (replica.role !== roles.leader) return;
   if (self === undefined || self.isLearner) {
-    if (replica.options.stepDownOnRemoval) becomeFollower(replica, replica.term, nobody);
+    if (replica.options.stepDownOnRemoval) becomeFollower(replica, replica.term, noReplicaId);
     return;
   }
   // A smaller quorum may allow more entries to commit, and new members need a first append.
   if (maybeCommit(replica)) broadcastAppend(replica);
   else for (const id of members.ids) if (id !== replica.id) sendAppend(replica, id, false);
-  if (replica.transferee !== nobody && !members.isVoter(replica.transferee)) abortTransfer(replica);
+  if (replica.transferee !== noReplicaId && !members.isVoter(replica.transferee))
+    abortTransfer(replica);
 }
 
 /** Proposes leaving an `autoLeave` joint configuration as soon as the leader has applied it. */
 export function maybeLeaveJoint(replica: RaftReplica): void {
   if (replica.role !== roles.leader || !replica.members.autoLeave) return;
-  if (replica.log.applied < replica.pendingConfigurationIndex || replica.transferee !== nobody)
+  if (replica.log.applied < replica.pendingConfigurationIndex || replica.transferee !== noReplicaId)
     return;
   replica.pendingConfigurationIndex = replica.log.last + 1;
   appendOwn(replica, [{ kind: entryKinds.configuration, data: encodeChange(leaveJoint) }]);

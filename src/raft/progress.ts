@@ -51,7 +51,7 @@ export class Progress implements ProgressView {
    */
   recentActive = true;
   /** Pauses appends until the member responds. Set after a probe, or when the window is full. */
-  awaitsAnswer = false;
+  awaitsResponse = false;
   /** The highest commit index sent to the member; initially 0. */
   sentCommit: Index = 0;
   /** Whether the entries for the next append are being read from disk. */
@@ -86,7 +86,7 @@ export class Progress implements ProgressView {
 
   /** Whether appends are paused: after a probe, with a full window, or during a snapshot. */
   get isPaused(): boolean {
-    return this.#state === "snapshot" || this.awaitsAnswer;
+    return this.#state === "snapshot" || this.awaitsResponse;
   }
 
   /**
@@ -141,7 +141,7 @@ export class Progress implements ProgressView {
     if (index <= this.#match) return false;
     this.#match = index;
     this.#next = Math.max(this.#next, index + 1);
-    this.awaitsAnswer = false;
+    this.awaitsResponse = false;
     return true;
   }
 
@@ -158,7 +158,7 @@ export class Progress implements ProgressView {
     }
     if (this.#next - 1 !== rejected) return false;
     this.#moveNext(Math.max(Math.min(rejected, hint + 1), this.#match + 1));
-    this.awaitsAnswer = false;
+    this.awaitsResponse = false;
     return true;
   }
 
@@ -170,10 +170,10 @@ export class Progress implements ProgressView {
         this.inflights.add(this.#next - 1, bytes);
       }
       // With a full window this append acts as a probe: its response reveals lost appends.
-      this.awaitsAnswer = this.inflights.full;
+      this.awaitsResponse = this.inflights.full;
     } else if (count > 0) {
       assert(this.#state === "probe", "cannot append to a member that is waiting for a snapshot");
-      this.awaitsAnswer = true;
+      this.awaitsResponse = true;
     }
   }
 
@@ -200,7 +200,7 @@ export class Progress implements ProgressView {
   #enter(state: ProgressState): void {
     this.#state = state;
     this.#pendingSnapshot = 0;
-    this.awaitsAnswer = false;
+    this.awaitsResponse = false;
     this.inflights.reset();
   }
 

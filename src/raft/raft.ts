@@ -19,8 +19,8 @@ import { broadcastHeartbeat } from "./heartbeats.ts";
 import { applyChange, changeRefusal, maybeLeaveJoint } from "./membership.ts";
 import type { ConfigurationChange } from "./membership-change.ts";
 import type { RaftOptions, RaftStatus, ProposalRefusal } from "./options.ts";
-import { read } from "./reading.ts";
-import { ReadyMaker } from "./ready.ts";
+import { read } from "./read-index.ts";
+import { ReadyBuilder } from "./ready.ts";
 import { checkQuorum, entriesArrived, transferTo } from "./replication.ts";
 import { propose, step } from "./step.ts";
 import type { TermRun } from "./term-runs.ts";
@@ -38,7 +38,7 @@ import {
   type SnapshotMeta,
   type Term,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
 } from "./vocabulary.ts";
 
@@ -46,11 +46,11 @@ export type { RaftOptions, RaftStart, RaftStatus, ProposalRefusal } from "./opti
 
 export class Raft {
   readonly #replica: RaftReplica;
-  readonly #ready: ReadyMaker;
+  readonly #ready: ReadyBuilder;
 
   constructor(options: RaftOptions) {
     this.#replica = new RaftReplica(options);
-    this.#ready = new ReadyMaker(this.#replica);
+    this.#ready = new ReadyBuilder(this.#replica);
   }
 
   // Input
@@ -102,7 +102,7 @@ export class Raft {
   forgetLeader(): void {
     const replica = this.#replica;
     if (replica.role === roles.follower && replica.options.readMode === "safe")
-      replica.leader = nobody;
+      replica.leader = noReplicaId;
   }
 
   /**
@@ -119,7 +119,7 @@ export class Raft {
   /** Makes a leader step down. For callers that detect a lost majority before CheckQuorum does. */
   stepDown(): void {
     const replica = this.#replica;
-    if (replica.role === roles.leader) becomeFollower(replica, replica.term, nobody);
+    if (replica.role === roles.leader) becomeFollower(replica, replica.term, noReplicaId);
   }
 
   /**
@@ -129,7 +129,7 @@ export class Raft {
   transferLeader(to: ReplicaId): void {
     const replica = this.#replica;
     if (replica.role === roles.leader) transferTo(replica, to);
-    else if (replica.role === roles.follower && replica.leader !== nobody)
+    else if (replica.role === roles.follower && replica.leader !== noReplicaId)
       replica.send(messageTypes.transferLeader, replica.leader, { from: to });
   }
 
@@ -143,7 +143,7 @@ export class Raft {
       read(replica, { from: replica.id, token });
       return undefined;
     }
-    if (replica.leader === nobody || replica.role !== roles.follower) return "no leader";
+    if (replica.leader === noReplicaId || replica.role !== roles.follower) return "no leader";
     replica.send(messageTypes.readIndex, replica.leader, { term: 0, context: token });
     return undefined;
   }
@@ -160,7 +160,7 @@ export class Raft {
     if (progress === undefined || progress.state !== "snapshot") return;
     progress.snapshotEnded(ok);
     // Pause appends until the member acknowledges the snapshot or responds to a heartbeat.
-    progress.awaitsAnswer = true;
+    progress.awaitsResponse = true;
   }
 
   /** Sets the newest checkpoint, which is sent to members that need trimmed entries. */
@@ -290,7 +290,7 @@ export class Raft {
   }
 
   /** Whether this replica is the only voter, and so forms a quorum on its own. */
-  get isAlone(): boolean {
+  get isOnlyVoter(): boolean {
     return this.#replica.soleVoter === this.id;
   }
 
@@ -301,7 +301,7 @@ export class Raft {
 
   /** Whether another replica is the only voter. */
   get followsSoleVoter(): boolean {
-    return this.#replica.soleVoter !== nobody && !this.isAlone;
+    return this.#replica.soleVoter !== noReplicaId && !this.isOnlyVoter;
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { RaftReplica } from "./replica.ts";
 import type { HardState, Ready, SoftState } from "./vocabulary.ts";
 
-export class ReadyMaker {
+export class ReadyBuilder {
   readonly #replica: RaftReplica;
   #hard: HardState;
   #soft: SoftState;

@@ -1,6 +1,6 @@
 /**
  * One replica's state and its role transitions. The rest of the core consists of functions over
- * this state: election.ts, replication.ts, following.ts, reading.ts and membership.ts. Code outside
+ * this state: election.ts, replication.ts, follower.ts, read-index.ts and membership.ts. Code outside
  * src/raft/ accesses it only through raft.ts.
  */
 import { assert } from "../base/assert.ts";
@@ -23,7 +23,7 @@ import {
   type SnapshotMeta,
   type Term,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
   unlimited,
 } from "./vocabulary.ts";
@@ -45,7 +45,7 @@ export class RaftReplica {
   term: Term;
   vote: ReplicaId;
   role: RaftRole = roles.follower;
-  leader: ReplicaId = nobody;
+  leader: ReplicaId = noReplicaId;
   #members: Members;
   /** The index of the entry as of which the configuration holds. */
   configurationIndex: Index;
@@ -55,7 +55,7 @@ export class RaftReplica {
   readonly votes = new Map<ReplicaId, boolean>();
   readonly preVotes = new Map<ReplicaId, boolean>();
   reads = new Reads();
-  transferee: ReplicaId = nobody;
+  transferee: ReplicaId = noReplicaId;
   uncommittedBytes = 0;
   electionElapsed = 0;
   heartbeatElapsed = 0;
@@ -65,7 +65,7 @@ export class RaftReplica {
   /** A term whose leader is ignored because it contradicts committed entries (divergence.ts). */
   refusedTerm: Term = 0;
   /** The trim limit most recently received from the leader. */
-  toldTrimLimit: Index;
+  leaderTrimLimit: Index;
   /** The newest checkpoint that can be sent to a lagging member. */
   checkpoint: SnapshotMeta | undefined;
   messages: Message[] = [];
@@ -89,8 +89,8 @@ export class RaftReplica {
     this.configurationIndex = start.configurationIndex;
     this.#members = Members.fromConfiguration(start.configuration, () => this.newProgress());
     this.members = this.#members;
-    this.toldTrimLimit = this.log.base;
-    becomeFollower(this, this.term, nobody);
+    this.leaderTrimLimit = this.log.base;
+    becomeFollower(this, this.term, noReplicaId);
   }
 
   get members(): Members {
@@ -128,7 +128,7 @@ export class RaftReplica {
   /** The group's only voter; 0 if it has several. */
   get soleVoter(): ReplicaId {
     const { isJoint, voters } = this.members;
-    return !isJoint && voters.length === 1 ? (voters[0] ?? nobody) : nobody;
+    return !isJoint && voters.length === 1 ? (voters[0] ?? noReplicaId) : noReplicaId;
   }
 
   get hasCommittedInTerm(): boolean {
@@ -198,7 +198,7 @@ export class RaftReplica {
 }
 
 export function becomeFollower(replica: RaftReplica, term: Term, leader: ReplicaId): void {
-  if (leader !== nobody) replica.electionFailed = false;
+  if (leader !== noReplicaId) replica.electionFailed = false;
   reset(replica, term);
   replica.role = roles.follower;
   replica.leader = leader;
@@ -217,7 +217,7 @@ export function becomeCandidate(replica: RaftReplica): void {
 export function becomePreCandidate(replica: RaftReplica): void {
   assert(replica.role !== roles.leader, "a leader must not campaign");
   replica.preVotes.clear();
-  replica.leader = nobody;
+  replica.leader = noReplicaId;
   replica.role = roles.preCandidate;
 }
 
@@ -243,17 +243,17 @@ export function becomeLeader(replica: RaftReplica): void {
 }
 
 export function abortTransfer(replica: RaftReplica): void {
-  replica.transferee = nobody;
+  replica.transferee = noReplicaId;
 }
 
 function reset(replica: RaftReplica, term: Term): void {
   if (replica.term !== term) {
     assert(term > replica.term, "the term must not decrease");
     replica.term = term;
-    replica.vote = nobody;
+    replica.vote = noReplicaId;
   }
   replica.role = roles.follower;
-  replica.leader = nobody;
+  replica.leader = noReplicaId;
   replica.electionElapsed = 0;
   replica.heartbeatElapsed = 0;
   chooseElectionTimeout(replica);
@@ -290,7 +290,7 @@ function chooseElectionTimeout(replica: RaftReplica): void {
  */
 export function trimLimitOf(replica: RaftReplica): Index {
   if (replica.members.ids.length <= 1) return unlimited;
-  if (replica.role !== roles.leader) return replica.toldTrimLimit;
+  if (replica.role !== roles.leader) return replica.leaderTrimLimit;
   let limit = unlimited;
   for (const id of replica.members.ids) {
     const progress = replica.members.progress.get(id);

@@ -6,14 +6,14 @@ import { must } from "../base/assert.ts";
 import { type RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
 import { bytesOf, dataBytesOf } from "./entry-window.ts";
 import type { Progress } from "./progress.ts";
-import { answerPostponedReads, confirmReads } from "./reading.ts";
+import { answerPostponedReads, confirmReads } from "./read-index.ts";
 import {
   type Entry,
   type Message,
   type Proposal,
   type ReplicaId,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
 } from "./vocabulary.ts";
 
@@ -140,7 +140,7 @@ function rejected(replica: RaftReplica, progress: Progress, message: Message): v
   // more.
   const hint =
     message.logTerm > 0
-      ? replica.log.conflictBelow(message.rejectHint, message.logTerm).index
+      ? replica.log.findConflictByTerm(message.rejectHint, message.logTerm).index
       : message.rejectHint;
   if (!progress.maybeDecrTo(message.index, hint)) return;
   if (progress.state === "replicate") progress.becomeProbe();
@@ -187,7 +187,7 @@ export function handleHeartbeatResponse(replica: RaftReplica, message: Message):
   const progress = replica.members.progress.get(message.from);
   if (progress === undefined) return;
   progress.recentActive = true;
-  progress.awaitsAnswer = false;
+  progress.awaitsResponse = false;
   if (progress.match < replica.log.last || progress.state === "probe")
     sendAppend(replica, message.from, true);
   if (message.context > 0) confirmReads(replica, message.from, message.context);
@@ -198,7 +198,7 @@ export function checkQuorum(replica: RaftReplica): void {
   const { self } = replica;
   if (self !== undefined) self.recentActive = true;
   if (!replica.members.isQuorumActive) {
-    becomeFollower(replica, replica.term, nobody);
+    becomeFollower(replica, replica.term, noReplicaId);
     return;
   }
   for (const id of replica.members.ids)

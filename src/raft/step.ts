@@ -1,11 +1,11 @@
 /** Handles proposals, and dispatches messages by term, type and the receiver's role. */
 import { type RaftReplica, becomeFollower, isVote } from "./replica.ts";
-import { answerVote, campaign, countVote, learnCommitted } from "./election.ts";
+import { handleVoteRequest, campaign, countVote, learnCommitted } from "./election.ts";
 import { dataBytesOf } from "./entry-window.ts";
-import { handleAppend, handleHeartbeat, handleSnapshot } from "./following.ts";
+import { handleAppend, handleHeartbeat, handleSnapshot } from "./follower.ts";
 import { admitChanges } from "./membership.ts";
 import type { ProposalRefusal } from "./options.ts";
-import { read } from "./reading.ts";
+import { read } from "./read-index.ts";
 import {
   appendOwn,
   broadcastAppend,
@@ -18,7 +18,7 @@ import {
   type MessageType,
   type Proposal,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
 } from "./vocabulary.ts";
 
@@ -33,7 +33,7 @@ export function step(replica: RaftReplica, message: Message): void {
     return;
   }
   if (message.commitTerm > 0) learnCommitted(replica, message);
-  if (isVote(message.type)) answerVote(replica, message);
+  if (isVote(message.type)) handleVoteRequest(replica, message);
   else if (replica.role === roles.leader) stepLeader(replica, message);
   else stepOther(replica, message);
 }
@@ -45,7 +45,7 @@ export function propose(
 ): ProposalRefusal | undefined {
   if (replica.role !== roles.leader) return forward(replica, proposals);
   if (replica.self === undefined) return "not a member";
-  if (replica.transferee !== nobody) return "transferring";
+  if (replica.transferee !== noReplicaId) return "transferring";
   const bytes = dataBytesOf(proposals);
   // A proposal larger than the limit is accepted if no other proposal is pending.
   if (
@@ -84,14 +84,14 @@ function stepHigherTerm(replica: RaftReplica, message: Message): boolean {
     // member cannot disrupt the group (thesis 4.2.3). A leadership transfer is exempt.
     const heard =
       replica.options.checkQuorum &&
-      replica.leader !== nobody &&
+      replica.leader !== noReplicaId &&
       replica.electionElapsed < replica.options.electionTicks;
     if (heard && message.context !== 1) return false;
   }
   // Neither a pre-vote request nor a granted pre-vote changes the term.
   if (type === messageTypes.preVote) return true;
   if (type === messageTypes.preVoteResponse && !message.reject) return true;
-  becomeFollower(replica, message.term, isFromLeader(type) ? message.from : nobody);
+  becomeFollower(replica, message.term, isFromLeader(type) ? message.from : noReplicaId);
   return true;
 }
 
@@ -138,9 +138,9 @@ function stepFollower(replica: RaftReplica, message: Message): void {
   // 3.10).
   if (type === messageTypes.timeoutNow) campaign(replica, "transfer");
   else if (type === messageTypes.propose) forward(replica, message.entries);
-  else if (type === messageTypes.transferLeader && leader !== nobody)
+  else if (type === messageTypes.transferLeader && leader !== noReplicaId)
     replica.messages.push({ ...message, to: leader, term: replica.term });
-  else if (type === messageTypes.readIndex && leader !== nobody)
+  else if (type === messageTypes.readIndex && leader !== noReplicaId)
     replica.messages.push({ ...message, to: leader });
   else if (type === messageTypes.readIndexResponse)
     replica.readStates.push({ token: message.context, index: message.index });
@@ -150,7 +150,7 @@ function forward(
   replica: RaftReplica,
   proposals: readonly Proposal[],
 ): ProposalRefusal | undefined {
-  if (replica.leader === nobody || replica.role !== roles.follower) return "no leader";
+  if (replica.leader === noReplicaId || replica.role !== roles.follower) return "no leader";
   if (!replica.options.forwardProposals) return "not the leader";
   const entries = proposals.map(({ kind, data }) => ({ index: 0, term: 0, kind, data }));
   replica.send(messageTypes.propose, replica.leader, { term: 0, entries });

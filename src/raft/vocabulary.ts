@@ -10,7 +10,7 @@ export type Term = number;
 /** Identifies a replica in its group. Never reused: a replica that lost its disk gets a new id. */
 export type ReplicaId = number;
 
-export const nobody: ReplicaId = 0;
+export const noReplicaId: ReplicaId = 0;
 /** The trim limit that allows any entry to be trimmed. */
 export const unlimited: Index = Number.MAX_SAFE_INTEGER;
 

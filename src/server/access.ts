@@ -79,7 +79,7 @@ export class Access {
 
   /** The current grant for an earlier grant's secret; `undefined` if it has lost any right. */
   renewed(grant: Grant): Grant | undefined {
-    if (!this.required) return this.unasked;
+    if (!this.required) return this.anonymousGrant;
     const hash = this.#hashes.get(grant);
     return this.#tokens.findLast((token) => hash?.equals(token.hash) && covers(token.grant, grant))
       ?.grant;
@@ -91,7 +91,7 @@ export class Access {
   }
 
   /** The grant of a client without a token; `undefined`: no access. */
-  get unasked(): Grant | undefined {
+  get anonymousGrant(): Grant | undefined {
     return this.required ? undefined : { name: anyName, role: "admin" };
   }
 
@@ -107,7 +107,7 @@ export class Access {
    * hashes are compared, each in constant time, so timing does not reveal a match.
    */
   grantOf(secret: Uint8Array, name: string = anyName): Grant | undefined {
-    if (!this.required) return this.unasked;
+    if (!this.required) return this.anonymousGrant;
     const hash = hashOf(secret);
     let found: Grant | undefined;
     for (const token of this.#tokens) {

@@ -36,7 +36,7 @@ export class Admission {
     this.#access = access;
     this.#logger = logger;
     this.#remote = remote;
-    this.grant = access.unasked;
+    this.grant = access.anonymousGrant;
   }
 
   /** Whether the connection has used up its attempts and must close after the pending replies. */
@@ -90,7 +90,7 @@ export class Admission {
 
   /** Resets the grant to that of a new connection, but keeps the failure count. */
   reset(): void {
-    this.grant = this.#access.unasked;
+    this.grant = this.#access.anonymousGrant;
   }
 }
 

@@ -123,7 +123,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /** Whether an incomplete request is buffered. A paused connection's input does not count. */
-  get holds(): boolean {
+  get hasPartialRequest(): boolean {
     return this.arrivingSinceMs !== undefined;
   }
 
@@ -200,7 +200,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
 
   /** Whether a held write may proceed: the node has capacity and no earlier read is waiting. */
   mayWrite(): boolean {
-    return !this.order.holds("all") && this.admits();
+    return !this.order.blocksWrite("all") && this.admits();
   }
 
   /** Like {@link hold}, until {@link mayWrite} is true. */

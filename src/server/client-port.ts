@@ -2,7 +2,7 @@
  * The client port: accepts connections, detects their protocol from the first bytes, and flushes
  * replies at the end of each turn.
  */
-import { type Clock, type Timer, delay, standstillMs } from "../base/time/clock.ts";
+import { type Clock, type Timer, delay, processStallMs } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import {
   type Address,
@@ -304,7 +304,7 @@ export class ClientPort {
       return;
     }
     this.#large.fed(client);
-    if (this.#context.heldBytes <= this.#context.heldMaxBytes || !client.holds) return;
+    if (this.#context.heldBytes <= this.#context.heldMaxBytes || !client.hasPartialRequest) return;
     this.#context.logger.warn(
       { session: client.id, heldBytes: this.#context.heldBytes },
       "closed connection: incomplete requests use too much memory",
@@ -331,7 +331,7 @@ export class ClientPort {
     this.#sweep = clock.after(sweepEveryMs, () => {
       const nowMs = clock.monotonicMs();
       // After a stall of this process every client looks slow, so restart their timeouts.
-      if (nowMs - dueMs > standstillMs) this.#resumedMs = nowMs;
+      if (nowMs - dueMs > processStallMs) this.#resumedMs = nowMs;
       const before = (maxMs: number): number =>
         nowMs - this.#resumedMs < maxMs ? -Infinity : nowMs - maxMs;
       this.#closeSlow(before(limits.requestArrivalMaxMs));

@@ -64,7 +64,7 @@ export class ForwardedReads {
     const waiting: WaitingRead = { read, tag: 0, records: [] };
     this.#waiting.push(waiting);
     order.writeAnywhere();
-    order.beginWaits(scope);
+    order.blockWrites(scope);
     waiting.tag = queue.expectInTurn(this.#begin, (outcome) => {
       order.readDone(scope);
       if (outcome.kind === "error") this.#client.writeError(outcome);

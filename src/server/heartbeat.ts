@@ -2,7 +2,7 @@
 import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
-import { unready } from "../node/readiness.ts";
+import { readinessError } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
 import { isStaying } from "./members.ts";
@@ -26,7 +26,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     timeMs: node.requests.logTimeMs,
     ...(warning === undefined ? {} : { warning }),
     clusterId: node.identity.clusterId,
-    ready: unready(node) === undefined,
+    ready: readinessError(node) === undefined,
     level: node.requests.level,
     ...present({ schema: node.cluster.database?.schema }),
     ...(node.cluster.placement === "spread" ? { placement: node.cluster.placementVersion } : {}),

@@ -7,7 +7,7 @@ import { createSecureContext } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { limits } from "../base/limits.ts";
 import type { TlsTrust } from "../base/network/node-tls-network.ts";
-import type { Endpoint, Post, Reply, Sending } from "../delivery/endpoint.ts";
+import type { Endpoint, Post, Reply, SendAttempt } from "../delivery/endpoint.ts";
 
 export interface EndpointSettings {
   readonly url: URL;
@@ -43,7 +43,7 @@ export class HttpEndpoint implements Endpoint {
     this.#transport = transportOf({ url: this.#url, headers, trust });
   }
 
-  post(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply> {
+  post(post: Post, signal: AbortSignal, sending: SendAttempt): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const transport = this.#transport;
       const headers = { ...transport.headers, ...post.headers, "content-length": post.body.length };

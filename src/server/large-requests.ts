@@ -4,7 +4,7 @@
  */
 import type { ClientConnection } from "./client-connection.ts";
 
-type Sender = Pick<ClientConnection, "holds" | "heldBytes" | "closed" | "isPaused" | "holdUntil">;
+type Sender = Pick<ClientConnection, "hasPartialRequest" | "heldBytes" | "closed" | "isPaused" | "holdUntil">;
 
 /** Larger than a single socket read. */
 const largeBytes = 131_072;
@@ -20,7 +20,7 @@ export class LargeRequests {
 
   /** Called after a client has received input. */
   fed(client: Sender): void {
-    if (client.holds && client.heldBytes > largeBytes && !this.#arriving.has(client)) {
+    if (client.hasPartialRequest && client.heldBytes > largeBytes && !this.#arriving.has(client)) {
       if (this.#waiting.size === 0 && this.#arriving.size < this.#maxCount)
         this.#arriving.add(client);
       else client.holdUntil(new Promise((resolve) => this.#waiting.set(client, resolve)), () => {});

@@ -155,7 +155,7 @@ export class LineConnection extends ClientConnection {
     const requestId = idEnd > idStart ? Buffer.from(buffer.subarray(idStart, idEnd)) : undefined;
     if (requestId !== undefined) checkRequestId(requestId);
     const { idRoom } = this.context.node.requests;
-    if (this.order.holds(operation.slot) || !this.admits())
+    if (this.order.blocksWrite(operation.slot) || !this.admits())
       this.holdWrite(this.#retry(line, hasWaited));
     else if (requestId !== undefined && idRoom.isFull(requestId) && !hasWaited)
       this.holdUntil(idRoom.wait(), this.#retry(line, true));

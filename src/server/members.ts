@@ -33,7 +33,7 @@ export async function beginRemoval(
 }
 
 /** Logs a warning if the replication factor leaves one voter among several members. */
-export function warnOfFactor({ node: { cluster }, logger }: ServerContext): void {
+export function warnIfSingleVoter({ node: { cluster }, logger }: ServerContext): void {
   const membersCount =
     cluster.database === undefined ? cluster.nodes().filter(isStaying).length : 0;
   const warning = factorWarning(cluster.replicationFactor, membersCount, cluster.placement);

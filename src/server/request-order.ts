@@ -55,12 +55,12 @@ export class RequestOrder {
     if (hasBarrier) this.writeAnywhere();
     if (scope !== "all" && partitionOfSlot(scope, this.#partitions) === this.#writesOn)
       return false;
-    this.beginWaits(scope);
+    this.blockWrites(scope);
     return true;
   }
 
   /** Holds writes to `scope` for another queued request. Call {@link readDone} once it begins. */
-  beginWaits(scope: ReadScope): void {
+  blockWrites(scope: ReadScope): void {
     this.#waiting.set(scope, (this.#waiting.get(scope) ?? 0) + 1);
   }
 
@@ -71,7 +71,7 @@ export class RequestOrder {
   }
 
   /** Whether a write to `scope` must be held, because a waiting read must not see it. */
-  holds(scope: ReadScope): boolean {
+  blocksWrite(scope: ReadScope): boolean {
     if (this.#waiting.size === 0) return false;
     return scope === "all" || this.#waiting.has(scope) || this.#waiting.has("all");
   }

@@ -1,5 +1,5 @@
 /** Parses arguments by the types of protocol/field.ts. Errors name the field, value and limit. */
-import { durationExamples, meantDuration, readDuration } from "../base/time/duration.ts";
+import { durationExamples, durationSuggestion, readDuration } from "../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";
@@ -92,7 +92,7 @@ export function millisecondsOf(call: Call, index: number, label: string): number
   if (ms !== undefined && ms < (secondsMax + 1) * 1_000) return ms;
   throw new TrubaError(
     "BADVALUE",
-    `${label} is ${quoted(call, index)}; it must be seconds from 0 to ${secondsMax}, such as 5 or 0.25, or a duration with units, such as ${durationExamples}${meantDuration(text, "s")}`,
+    `${label} is ${quoted(call, index)}; it must be seconds from 0 to ${secondsMax}, such as 5 or 0.25, or a duration with units, such as ${durationExamples}${durationSuggestion(text, "s")}`,
   );
 }
 

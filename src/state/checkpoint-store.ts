@@ -23,7 +23,7 @@ import type { RowSink, RowSource, RunInfo } from "./run-format.ts";
 import { mergeRuns, planMerge } from "./run-merge.ts";
 import { RunReader } from "./run-reader.ts";
 import { encodeRows, RunWriter } from "./run-writer.ts";
-import { lookAround, makeDirectoryDurably } from "./store-directory.ts";
+import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
 import { StrayFiles } from "./stray-files.ts";
 import { TimeSlice } from "./time-slice.ts";
 
@@ -89,7 +89,11 @@ export class CheckpointStore {
   ): Promise<{ store: CheckpointStore; manifest: Manifest | undefined }> {
     const { files, directory, partition } = options;
     makeDirectoryDurably(files, directory);
-    const { manifest, nextRun, leftovers } = lookAround(files, directory, partition);
+    const { manifest, nextRun, leftovers } = inspectCheckpointDirectory(
+      files,
+      directory,
+      partition,
+    );
     // A killed process may have left the manifest's or the directory's name unsynced. Sync it now:
     // startup trims the log on the assumption that the checkpoint is durable.
     await files.syncDirectory(manifest === undefined ? dirname(directory) : directory);
@@ -279,8 +283,8 @@ export class CheckpointStore {
       const reader = new RunReader(this.#files, this.#directory, this.#partition, run);
       try {
         while (await reader.nextBlock()) {
-          while (!reader.deliver(sink, slice)) await slice.rest();
-          if (slice.isOver()) await slice.rest();
+          while (!reader.deliver(sink, slice)) await slice.yieldToEventLoop();
+          if (slice.isOver()) await slice.yieldToEventLoop();
         }
       } finally {
         await reader.close();

@@ -82,7 +82,7 @@ export class FrozenRows implements RowSource {
     const ends = new Uint32Array(bucketCount + 1);
     let rows = 0;
     for (let i = 0; i < addresses.length; i++) {
-      if ((i & 255) === 255 && slice.isOver()) await slice.rest();
+      if ((i & 255) === 255 && slice.isOver()) await slice.yieldToEventLoop();
       const address = addresses[i] as number;
       if (address <= 0) continue;
       const hash = this.#hashOf(address);
@@ -96,7 +96,7 @@ export class FrozenRows implements RowSource {
     /** Indexes into `addresses`, grouped by bucket. */
     const grouped = new Uint32Array(rows);
     for (let i = 0; i < addresses.length; i++) {
-      if ((i & 255) === 255 && slice.isOver()) await slice.rest();
+      if ((i & 255) === 255 && slice.isOver()) await slice.yieldToEventLoop();
       if ((addresses[i] as number) <= 0) continue;
       const bucket = (hashes[i] as number) >>> 24;
       const target = next[bucket] as number;
@@ -109,7 +109,7 @@ export class FrozenRows implements RowSource {
       const to = ends[bucket + 1] as number;
       if (from === to) continue;
       this.#sortBucket(grouped.subarray(from, to), hashes, addresses, sorted, from);
-      if (slice.isOver()) await slice.rest();
+      if (slice.isOver()) await slice.yieldToEventLoop();
     }
     return sorted;
   }

@@ -65,7 +65,7 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
   for (;;) {
     if (merge.isCancelled()) return false;
     await heads.refill();
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
     if (!heads.writeSome(merge)) return true;
     // Check this even if a reader ran out of rows: with large rows, that happens after every row.
     if (!writer.isFull()) continue;

@@ -217,7 +217,7 @@ export async function encodeRows(encoding: Encoding): Promise<boolean> {
       await writer.flush();
       slice.restart();
     } else {
-      await slice.rest();
+      await slice.yieldToEventLoop();
     }
   }
   return writer.hasRows();

@@ -118,7 +118,7 @@ export class State {
       let hash = 0;
       do {
         hash = table.touch(hash, 1_024);
-        if (slice.isOver()) await slice.rest();
+        if (slice.isOver()) await slice.yieldToEventLoop();
       } while (hash !== 0);
     }
   }
@@ -137,7 +137,7 @@ export class State {
         do {
           if (this.#frozen) return;
           hash = table.evacuate(hash, 256);
-          if (slice.isOver()) await slice.rest();
+          if (slice.isOver()) await slice.yieldToEventLoop();
         } while (hash !== 0);
       }
     } finally {
@@ -165,9 +165,9 @@ export class State {
         const to = Math.min(from + 1_024, addresses.length);
         table.thaw({ durable, from, to });
         from = to;
-        if (slice.isOver()) await slice.rest();
+        if (slice.isOver()) await slice.yieldToEventLoop();
       } while (from < addresses.length);
-      while (table.reclaim(1_024)) if (slice.isOver()) await slice.rest();
+      while (table.reclaim(1_024)) if (slice.isOver()) await slice.yieldToEventLoop();
     }
     this.#frozen = false;
   }

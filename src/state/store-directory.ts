@@ -17,7 +17,7 @@ export interface FoundCheckpoint {
 /**
  * Changes nothing. Throws TrubaError DATADAMAGED (naming the file), DATAVERSION, or system errors.
  */
-export function lookAround(
+export function inspectCheckpointDirectory(
   files: FileSystem,
   directory: string,
   partition: number,

@@ -20,7 +20,7 @@ export class TimeSlice {
   }
 
   /** Resolves in a later turn of the event loop, at the start of a new slice. */
-  async rest(): Promise<void> {
+  async yieldToEventLoop(): Promise<void> {
     await nextTurn(this.#clock);
     this.restart();
   }

@@ -36,7 +36,7 @@ export interface SegmentSource extends Place {
   readonly length: number;
 }
 
-export type Walked =
+export type BatchReadResult =
   | {
       readonly state: "whole";
       readonly sequence: number;
@@ -55,7 +55,11 @@ export type Walked =
     };
 
 /** Reads the batch that should start at `start`. */
-export function walkBatch(source: SegmentSource, start: number, entryBodies: boolean): Walked {
+export function walkBatch(
+  source: SegmentSource,
+  start: number,
+  entryBodies: boolean,
+): BatchReadResult {
   const records: ScannedRecord[] = [];
   const identities = new IdentityList();
   let at = start;
@@ -91,7 +95,7 @@ export function walkBatch(source: SegmentSource, start: number, entryBodies: boo
     at = end;
   }
 
-  function broken(detail: string): Walked {
+  function broken(detail: string): BatchReadResult {
     return { state: "broken", offset: at, detail, records };
   }
 }

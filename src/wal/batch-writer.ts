@@ -22,7 +22,7 @@ import {
   saltOf,
   segmentHeaderBytes,
 } from "./format.ts";
-import { type DiskStep, type DiskWrite, mayPass } from "./log-step.ts";
+import { type DiskStep, type DiskWrite, isRetryableStep } from "./log-step.ts";
 import { pathOf, segmentFile } from "./segment.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 import { SyncMode } from "./sync-mode.ts";
@@ -351,7 +351,7 @@ export class BatchWriter {
       }
       step.handle.writeSync(step.bytes, step.position);
     } catch (error) {
-      if (!mayPass(error, step)) throw error;
+      if (!isRetryableStep(error, step)) throw error;
       return false;
     }
     step.handle.syncDataSync();
@@ -369,12 +369,12 @@ export class BatchWriter {
         else await step.handle.write(step.bytes, step.position);
         break;
       } catch (error) {
-        if (!mayPass(error, step)) throw error;
-        await pool.tryAgain(error);
+        if (!isRetryableStep(error, step)) throw error;
+        await pool.waitForRetry(error);
         start = clock.monotonicMs();
       }
     }
-    pool.wentOn();
+    pool.retrySucceeded();
     if ("act" in step) return;
     await step.handle.syncData();
     this.#measured(clock.monotonicMs() - start);

@@ -1,14 +1,14 @@
 /** Searches later segments for evidence about a missing batch, and describes damage for errors. */
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { firstDamaged, survey } from "./batch-reader.ts";
-import type { SegmentSource, Survey, Walked } from "./batch-reader.ts";
+import type { SegmentSource, Survey, BatchReadResult } from "./batch-reader.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./format.ts";
 import type { SegmentHeader } from "./format.ts";
 import { describe } from "./replay.ts";
 import { FileWindow, pathOf, segmentFile } from "./segment.ts";
 
 /** Evidence from later segments. */
-export interface Following {
+export interface LaterEvidence {
   readonly ids: readonly number[];
   /** The reason why the batch must have been synced, if there is one. */
   readonly proof: string | undefined;
@@ -17,13 +17,13 @@ export interface Following {
 }
 
 /** Searches the segments `ids` for proof that the earlier batch `expected` was synced. */
-export function lookBehind(
+export function searchLaterSegments(
   files: FileSystem,
   directory: string,
   ids: readonly number[],
   salt: number,
   expected: number,
-): Following {
+): LaterEvidence {
   let proof: string | undefined;
   let batches = 0;
   let records = 0;
@@ -69,7 +69,7 @@ export function readHeader(handle: FileHandle): Buffer {
 /** Describes which acknowledged record is damaged, as far as that can be determined. */
 export function damageText(
   source: SegmentSource,
-  walked: Extract<Walked, { state: "broken" }>,
+  walked: Extract<BatchReadResult, { state: "broken" }>,
   rest: Survey,
 ): string {
   if (rest.own !== undefined) {
@@ -87,7 +87,11 @@ export function damageText(
 }
 
 /** Explains why the batch must have been acknowledged, and what truncating the log would lose. */
-export function followsText(rest: Survey, following: Following, predecessorGone: boolean): string {
+export function followsText(
+  rest: Survey,
+  following: LaterEvidence,
+  predecessorGone: boolean,
+): string {
   const batches = rest.laterBatches + following.batches;
   const records = rest.laterRecords + following.records;
   if (batches > 0)

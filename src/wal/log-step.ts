@@ -20,7 +20,7 @@ interface FileAction {
 export type DiskStep = DiskWrite | FileAction;
 
 /** Whether a retry is safe and may succeed. After a failed sync the disk's state is unknown. */
-export function mayPass(error: unknown, step: DiskStep): boolean {
+export function isRetryableStep(error: unknown, step: DiskStep): boolean {
   if (isOutOfFiles(error)) return true;
   return isOutOfSpace(error) && !("syncs" in step);
 }

@@ -107,7 +107,7 @@ function refuseDamaged(finding: Finding): void {
  *
  * It is safe to interrupt this at any point and run it again.
  */
-export function mendLog(files: FileSystem, directory: string, log: RecoveredLog): void {
+export function repairLog(files: FileSystem, directory: string, log: RecoveredLog): void {
   const current = log.segments.at(-1);
   if (log.lastBatch !== undefined) {
     const { segment, offset, bytes } = log.lastBatch;

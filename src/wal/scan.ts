@@ -5,11 +5,11 @@
 import { must } from "../base/assert.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { recoverBatch, survey, walkBatch } from "./batch-reader.ts";
-import type { ScannedRecord, SegmentSource, Walked } from "./batch-reader.ts";
-import { damageText, followsText, headerOf, lookBehind, readHeader } from "./evidence.ts";
+import type { ScannedRecord, SegmentSource, BatchReadResult } from "./batch-reader.ts";
+import { damageText, followsText, headerOf, searchLaterSegments, readHeader } from "./evidence.ts";
 import { decodeSegmentHeader, formatVersion, kinds, saltOf, segmentHeaderBytes } from "./format.ts";
-import { wayOn } from "./onward.ts";
-import type { Broken, Onward, Way } from "./onward.ts";
+import { findResumePoint } from "./resume-point.ts";
+import type { BrokenBatch, ScanLocation, ResumePoint } from "./resume-point.ts";
 import { decide } from "./recovery-table.ts";
 import type { Found } from "./recovery-table.ts";
 import { Replay } from "./replay.ts";
@@ -188,7 +188,7 @@ class Scan {
         this.#sequence = walked.sequence - 1;
         this.#continuous = true;
       }
-      let onward: Onward | undefined;
+      let onward: ScanLocation | undefined;
       if (walked.state === "whole" && walked.sequence === this.#sequence + 1) {
         const establish = oldest && at === segmentHeaderBytes;
         onward = yield* this.#accept(at, walked.end, walked.records, establish);
@@ -207,7 +207,7 @@ class Scan {
     end: number,
     records: readonly ScannedRecord[],
     establish: boolean,
-  ): Generator<ScanEvent, Onward | undefined> {
+  ): Generator<ScanEvent, ScanLocation | undefined> {
     const { id } = this.#segment;
     const problems = this.#replay.apply({ segment: id, establish }, records);
     if (!(yield* this.#problems(problems))) return undefined;
@@ -242,8 +242,8 @@ class Scan {
   *#ending(
     source: SegmentSource,
     at: number,
-    walked: Walked,
-  ): Generator<ScanEvent, Onward | undefined> {
+    walked: BatchReadResult,
+  ): Generator<ScanEvent, ScanLocation | undefined> {
     const { id, oldest } = this.#segment;
     const expected = this.#continuous ? this.#sequence + 1 : 1;
     if (walked.state === "newer") {
@@ -252,7 +252,7 @@ class Scan {
     }
     const rest = survey(source, at, expected);
     const ids = this.#ids.filter((other) => other > id);
-    const following = lookBehind(this.#files, this.#directory, ids, this.#salt, expected);
+    const following = searchLaterSegments(this.#files, this.#directory, ids, this.#salt, expected);
     const whole = walked.state === "whole";
     // A segment is recycled only after the next one's first batch is durable, so that is evidence.
     const predecessorGone = oldest && id > 1 && at === segmentHeaderBytes;
@@ -277,7 +277,7 @@ class Scan {
   }
 
   /** Handles an acknowledged batch that is damaged or missing. */
-  *#damage(broken: Broken): Generator<ScanEvent, Onward | undefined> {
+  *#damage(broken: BrokenBatch): Generator<ScanEvent, ScanLocation | undefined> {
     const { id, oldest } = this.#segment;
     const { source, at, walked, found, rest, detail } = broken;
     const way = this.#retires ? this.#resumeAt(broken) : undefined;
@@ -311,11 +311,11 @@ class Scan {
     return way;
   }
 
-  #resumeAt(broken: Broken): Way | undefined {
+  #resumeAt(broken: BrokenBatch): ResumePoint | undefined {
     const { id, oldest } = this.#segment;
     const next = this.#ids.includes(id + 1);
     const nextHeader = next ? headerOf(this.#files, this.#directory, id + 1) : undefined;
-    return wayOn(broken, { oldest, continuous: this.#continuous, nextHeader });
+    return findResumePoint(broken, { oldest, continuous: this.#continuous, nextHeader });
   }
 
   /** Ends the scan at offset `at`, after which nothing was acknowledged. */

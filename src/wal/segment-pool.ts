@@ -135,7 +135,7 @@ export class SegmentPool {
   }
 
   /** Resolves when a step that lacked space or descriptors should be retried. `stop` rejects it. */
-  tryAgain(error: unknown): Promise<void> {
+  waitForRetry(error: unknown): Promise<void> {
     const { logger, directory } = this.#options;
     logger.warn(
       { directory, error: errorText(error) },
@@ -152,7 +152,7 @@ export class SegmentPool {
   }
 
   /** Reports that the retried step has succeeded. */
-  wentOn(): void {
+  retrySucceeded(): void {
     if (!this.#blocked) return;
     this.#blocked = false;
     this.#updateLevel();

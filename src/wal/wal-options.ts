@@ -70,7 +70,7 @@ export interface WalStatistics {
 }
 
 /** Selects the options that the log's components share. */
-export function seams(options: WalOptions) {
+export function sharedWalOptions(options: WalOptions) {
   const { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace } = options;
   return { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace };
 }

@@ -17,12 +17,12 @@ import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
-import { type RecoveredLog, mendLog, readLog } from "./recovery.ts";
+import { type RecoveredLog, repairLog, readLog } from "./recovery.ts";
 import { pathOf, segmentFile } from "./segment.ts";
 import { SegmentList } from "./segment-list.ts";
 import { SegmentPool } from "./segment-pool.ts";
 import { StagedBatches } from "./staged-batches.ts";
-import { type WalOptions, type WalStatistics, seams } from "./wal-options.ts";
+import { type WalOptions, type WalStatistics, sharedWalOptions } from "./wal-options.ts";
 
 export type { StoredHardState, WalEntry, WalGroup };
 export type { DiskSpace, WalOptions, WalStatistics } from "./wal-options.ts";
@@ -59,9 +59,9 @@ export class Wal {
     for (const group of this.#groups.values()) group.stageFromDurable();
     const onFailure = (error: Error) => this.#fail(error);
     const roomBytes = (): number => this.#writer.roomBytes;
-    this.#pool = new SegmentPool({ ...seams(options), onFailure, roomBytes });
+    this.#pool = new SegmentPool({ ...sharedWalOptions(options), onFailure, roomBytes });
     this.#writer = new BatchWriter({
-      ...seams(options),
+      ...sharedWalOptions(options),
       nodeId: options.nodeId,
       pool: this.#pool,
       restate: (batch) => this.#restate(batch),
@@ -342,7 +342,7 @@ export class Wal {
 
   async #resume(log: RecoveredLog): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
-    mendLog(files, directory, log);
+    repairLog(files, directory, log);
     this.#pool.adopt(true);
     const { position, sequence, newSegment } = log;
     const last = must(log.segments.at(-1));

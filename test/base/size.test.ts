@@ -1,7 +1,7 @@
 /** The one reader of sizes and whole numbers, and what it makes of nearly right ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { meantSize, readSize, readWhole, sizeText } from "../../src/base/size.ts";
+import { sizeSuggestion, readSize, readWholeNumber, sizeText } from "../../src/base/size.ts";
 
 suite("sizes as text", () => {
   test("one byte is singular", () => {
@@ -33,13 +33,13 @@ suite("sizes as text", () => {
       "1 B",
     ])
       assert.equal(readSize(text), undefined, text);
-    assert.equal(readWhole("1,024"), 1_024);
-    assert.equal(readWhole("1KiB"), undefined);
+    assert.equal(readWholeNumber("1,024"), 1_024);
+    assert.equal(readWholeNumber("1KiB"), undefined);
   });
 
   test("what is nearly a size is told with the one that is meant", () => {
     for (const text of ["64M", "64m", "64mb", "64 MiB", "64Mi", '"64mib"'])
-      assert.equal(meantSize(text), "; did you mean 64MiB?", text);
-    for (const text of ["64MiB", "many", "", "1e9"]) assert.equal(meantSize(text), "", text);
+      assert.equal(sizeSuggestion(text), "; did you mean 64MiB?", text);
+    for (const text of ["64MiB", "many", "", "1e9"]) assert.equal(sizeSuggestion(text), "", text);
   });
 });

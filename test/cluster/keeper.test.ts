@@ -1,7 +1,7 @@
 /** The next change of a partition's configuration, as a table of cases. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type Seat, nextChange } from "../../src/cluster/keeper.ts";
+import { type AssignedReplica, nextChange } from "../../src/cluster/reconciler.ts";
 import { changeKinds } from "../../src/raft/membership-change.ts";
 import type { RaftStatus } from "../../src/raft/options.ts";
 
@@ -37,13 +37,13 @@ function changeOf(text: string, due: number, options: Options = {}): string {
     configuration: { voters: ids("voter"), learners: ids("learner"), outgoing },
     progress: new Map(progress),
   } as unknown as RaftStatus;
-  const seats = replicas
+  const assigned = replicas
     .filter(({ has }) => !has.includes("lost"))
-    .map(({ id, has }): Seat => {
+    .map(({ id, has }): AssignedReplica => {
       const state = (["silent", "dead"] as const).find((each) => has.includes(each)) ?? "up";
       return { replica: id, state, isLeaving: has.includes("leaving") };
     });
-  const change = nextChange(status, { seats, voters: due, preferred, nextReplica });
+  const change = nextChange(status, { replicas: assigned, voters: due, preferred, nextReplica });
   const changes = change?.changes.map(({ kind, replica }) => `${kindNames.get(kind)} ${replica}`);
   return changes?.join(", ") ?? "none";
 }

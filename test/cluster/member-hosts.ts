@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
 import { MemberWorld } from "../../simulator/members/member-world.ts";
 import { must } from "../../src/base/assert.ts";
-import { unready } from "../../src/node/readiness.ts";
+import { readinessError } from "../../src/node/readiness.ts";
 
 export class World extends MemberWorld {
   /** `join`: the numbers of the hosts that `--join` names. */
@@ -41,7 +41,7 @@ export class World extends MemberWorld {
   }
 }
 
-export const why = ({ node }: MemberHost): string => unready(must(node))?.message ?? "ready";
+export const why = ({ node }: MemberHost): string => readinessError(must(node))?.message ?? "ready";
 
 export function wipe(host: MemberHost): void {
   host.end("kill");

@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { type Random, randomBelow } from "../../src/base/random.ts";
-import { nextChange } from "../../src/cluster/keeper.ts";
+import { nextChange } from "../../src/cluster/reconciler.ts";
 import { type NodeHealth, type Survey, planned } from "../../src/cluster/planner.ts";
 import {
   type Member,
   type NodeFacts,
   type Roster,
   isLeaving,
-  loneRoster,
+  standaloneRoster,
   nextRoster,
   noAddress,
   stayingMembers,
-  votersDue,
+  targetVoterCount,
 } from "../../src/cluster/roster.ts";
 import { changeKinds } from "../../src/raft/membership-change.ts";
 import type { RaftStatus } from "../../src/raft/options.ts";
@@ -42,7 +42,7 @@ export class PlannedCluster {
   #nextNode = 2;
 
   constructor(random: Random, { partitions, factor }: Record<"partitions" | "factor", number>) {
-    const lone = loneRoster(factsOf(1), { partitions, factor, level: 2 });
+    const lone = standaloneRoster(factsOf(1), { partitions, factor, level: 2 });
     this.roster = { ...lone, placement: "spread" };
     this.#random = random;
     this.#groups = Array.from({ length: partitions }, () => ({
@@ -125,7 +125,7 @@ export class PlannedCluster {
 
   #keep(group: Group, partition: number): boolean {
     const { roster } = this;
-    const seats = roster.members
+    const assigned = roster.members
       .filter(({ replicas }) => replicas[partition] !== 0)
       .map(({ node, replicas }) => {
         const replica = must(replicas[partition]);
@@ -133,7 +133,7 @@ export class PlannedCluster {
         const goes = isLeaving(roster, node) || this.#isDraining(partition, replica);
         return { replica, state: state === "lost" ? "dead" : state, isLeaving: goes } as const;
       });
-    const up = seats.filter(({ state }) => state === "up");
+    const up = assigned.filter(({ state }) => state === "up");
     const voting = up.filter(({ replica }) => group.voters.includes(replica));
     const staying = voting.filter((seat) => !seat.isLeaving);
     const heir = staying.find(({ replica }) => replica === group.leader) ?? staying[0] ?? voting[0];
@@ -146,8 +146,8 @@ export class PlannedCluster {
     );
     for (const { replica } of empty) group.filled.add(replica);
     if (empty.length > 0) return true;
-    const due = votersDue(roster);
-    const counts = [staying.length, seats.length, group.voters.length + group.learners.length];
+    const due = targetVoterCount(roster);
+    const counts = [staying.length, assigned.length, group.voters.length + group.learners.length];
     if (counts.every((count) => count === due)) return false;
     const progress = [...group.filled].map((id) => [id, { state: "replicate", match: 1 }] as const);
     const status = {
@@ -157,7 +157,7 @@ export class PlannedCluster {
       progress: new Map(progress),
     } as unknown as RaftStatus;
     const { nextReplica } = roster;
-    const seating = { seats, voters: due, preferred: [leader], nextReplica };
+    const seating = { replicas: assigned, voters: due, preferred: [leader], nextReplica };
     const { changes = [] } = nextChange(status, seating) ?? {};
     // Two voters are a sole voter and its successor.
     const least = Math.min((group.voters.length - 1) | 1, seating.voters);
@@ -191,7 +191,7 @@ export class PlannedCluster {
         bytes: 1,
         isDrained: drained.has(at) && !voters.includes(must(drained.get(at))),
       })),
-      isCalm: members.every(({ node }) => this.#isUp(node)),
+      isStable: members.every(({ node }) => this.#isUp(node)),
     };
   }
 

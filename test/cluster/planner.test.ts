@@ -6,7 +6,12 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { evenLeaders } from "../../src/cluster/leader-balance.ts";
 import { type NodeHealth, planned } from "../../src/cluster/planner.ts";
-import { type Roster, replicasDue, stayingMembers, votersDue } from "../../src/cluster/roster.ts";
+import {
+  type Roster,
+  targetReplicaCount,
+  stayingMembers,
+  targetVoterCount,
+} from "../../src/cluster/roster.ts";
 import { PlannedCluster, factsOf } from "./planned-cluster.ts";
 import { byRound } from "../round.ts";
 
@@ -59,7 +64,7 @@ function planOf(layout: string, { isCalm = false, nodes = "", ...changes }: Opti
       bytes: 100,
       isDrained: word.includes("x"),
     })),
-    isCalm,
+    isStable: isCalm,
   });
 }
 
@@ -190,9 +195,9 @@ function playRandomly(random: SeededRandom): void {
   cluster.settle(2_000);
   const { roster, replicaCounts, voterCounts } = cluster;
   assert.deepEqual([roster.draining ?? [], roster.leaving ?? []], [[], []]);
-  assert.deepEqual(new Set(voterCounts), new Set([votersDue(roster)]));
+  assert.deepEqual(new Set(voterCounts), new Set([targetVoterCount(roster)]));
   const total = replicaCounts.reduce((sum, count) => sum + count);
-  assert.equal(total, voterCounts.length * replicasDue(roster));
+  assert.equal(total, voterCounts.length * targetReplicaCount(roster));
   assert.ok(spreadOf(replicaCounts) <= 1, `replicas: ${replicaCounts.join()}`);
   if (roster.leaders !== undefined)
     assert.ok(spreadOf(cluster.leaderCounts) <= 1, `leaders: ${cluster.leaderCounts.join()}`);

@@ -6,7 +6,7 @@ import type { PartitionPlace } from "../../src/cluster/cluster-view.ts";
 import { dialTargets } from "../../src/cluster/dial-targets.ts";
 import { checkMovable, checkRemoval } from "../../src/cluster/removal-check.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "../../src/cluster/roster.ts";
-import { nextRoster, votersDue } from "../../src/cluster/roster.ts";
+import { nextRoster, targetVoterCount } from "../../src/cluster/roster.ts";
 
 function factsOf(node: number, changes: Partial<NodeFacts> = {}): NodeFacts {
   const address = { host: `h${node}`, port: 1 };
@@ -189,7 +189,7 @@ suite("cluster: the next roster", () => {
 
   test("leaving members do not count towards the voters that are due", () => {
     const rosters = [rosterOf(3), rosterOf(3, { leaving: [1] }), rosterOf(4, { factor: 5 })];
-    assert.deepEqual(rosters.map(votersDue), [3, 1, 3]);
+    assert.deepEqual(rosters.map(targetVoterCount), [3, 1, 3]);
   });
 });
 

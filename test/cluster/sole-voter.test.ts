@@ -16,7 +16,7 @@ test("P7: the factor rises while the voters shrink to one, and that voter keeps 
     const raised = cluster.setReplicationFactor(3);
     for (let ms = 0; ms < 300; ms++) {
       await world.pass(1);
-      if (groups[0]?.raft.isAlone !== true) continue;
+      if (groups[0]?.raft.isOnlyVoter !== true) continue;
       timesAlone++;
       assert.equal(identity.membership?.isReplaceable, false, `after a gap of ${gapMs} ms`);
     }

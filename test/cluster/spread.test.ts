@@ -5,7 +5,7 @@ import type { HostOptions, MemberHost } from "../../simulator/members/member-hos
 import { must } from "../../src/base/assert.ts";
 import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.ts";
 import { partitionDirectory } from "../../src/node/disk-replicas.ts";
-import { unhealthy } from "../../src/node/readiness.ts";
+import { healthError } from "../../src/node/readiness.ts";
 import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
 import { World, why, wipe } from "./member-hosts.ts";
 
@@ -51,7 +51,7 @@ class SpreadWorld extends World {
   async settle(...counts: number[]): Promise<void> {
     const isSettled = (host: MemberHost): boolean =>
       host.node !== undefined &&
-      unhealthy(host.node) === undefined &&
+      healthError(host.node) === undefined &&
       counts.includes(host.node.replicas.length) &&
       placesOf(host).every(
         ({ wanted, replicas }) => replicas.length === wanted && replicas.every(({ move }) => !move),
@@ -134,7 +134,7 @@ suite("cluster: a member without replicas", () => {
     const [a, b] = [world.host(0), world.host(1)];
     a.end("kill");
     await world.pass(8_000);
-    assert.equal(must(unhealthy(must(b.node))).code, "NOQUORUM");
+    assert.equal(must(healthError(must(b.node))).code, "NOQUORUM");
     assert.deepEqual(world.counts, [0, 0]);
     a.start();
     await world.until(() => world.running.length === 3 && b.isReady && a.isReady);
@@ -215,7 +215,7 @@ suite("cluster: spread placement", () => {
     lost.end("kill");
     await world.pass(8_000);
     assert.deepEqual([why(first), holdersOf(first, 3)], ["ready", [lost.name]]);
-    assert.match(must(unhealthy(must(first.node))).message, /partition 3 has no leader/);
+    assert.match(must(healthError(must(first.node))).message, /partition 3 has no leader/);
     await assert.rejects(world.get(first, keys[3]), { code: "NOQUORUM" });
     await assert.rejects(world.remove(first, lost), { code: "BADCHANGE", message: /partition 3/ });
     first.end("kill");
@@ -233,7 +233,7 @@ suite("cluster: spread placement", () => {
     dead.end("powerLoss");
     await world.pass(6_000);
     assert.deepEqual([world.counts, why(b)], [[3, 3, 3], "ready"]);
-    assert.match(must(unhealthy(must(b.node))).message, /has 2 of 3 voters up/);
+    assert.match(must(healthError(must(b.node))).message, /has 2 of 3 voters up/);
     await world.settle(4);
     await world.write(b, "second");
     assert.equal(storedOn(dead).length, 3);

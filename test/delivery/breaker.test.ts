@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
-import { Breaker, type Trouble } from "../../src/delivery/breaker.ts";
+import { Breaker, type HandlerFault } from "../../src/delivery/breaker.ts";
 import { FailedReply } from "../../src/delivery/failed-reply.ts";
 
 function breakerOf() {
   const clock = new VirtualClock();
   const breaker = new Breaker(clock, () => {});
   const begin = async (key: string) => (await clock.advance(1), breaker.sent(key));
-  const fail = async (key: string, trouble: Trouble = "unavailable", retryAfterMs = 0) =>
+  const fail = async (key: string, trouble: HandlerFault = "unavailable", retryAfterMs = 0) =>
     breaker.failed(await begin(key), { trouble, retryAfterMs, reason: trouble });
   const succeed = async (key: string) => breaker.answered(await begin(key), true);
   return { clock, breaker, begin, fail, succeed };

@@ -6,7 +6,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
-import { loneRoster, noAddress } from "../../src/cluster/roster.ts";
+import { standaloneRoster, noAddress } from "../../src/cluster/roster.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -96,7 +96,7 @@ const cluster = {
 /** Marks the node's directory as that of a member whose replicas the others can replace. */
 function makeMember({ identity }: Node): void {
   const facts = { node: identity.nodeId, name: identity.name, address: noAddress, http: noAddress };
-  const roster = { ...loneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
+  const roster = { ...standaloneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
   identity.storeMembership({ roster, isReplaceable: true });
 }
 

@@ -7,7 +7,7 @@ import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import type { EmbeddedTruba } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { knownMs } from "../../src/partition/forgetting.ts";
+import { requestIdRetentionMs } from "../../src/partition/request-id-expiry.ts";
 
 const { d: dayMs, h: hourMs } = unitsMs;
 const trial = session("trial");
@@ -132,7 +132,7 @@ suite("idle time on a virtual clock", () => {
     const push = async (): Promise<number> =>
       (await world.db.queue("default").push("x", { requestId: "once" })).task;
     const first = await push();
-    await world.clock.advance(knownMs());
+    await world.clock.advance(requestIdRetentionMs());
     assert.equal(await push(), first);
     await world.clock.advance(10_000);
     assert.notEqual(await push(), first);

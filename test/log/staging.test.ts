@@ -1,7 +1,7 @@
 /** What of the core's hard state goes to disk, and before what. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { Staging } from "../../src/log/staging.ts";
+import { WalStager } from "../../src/log/wal-stager.ts";
 import { encodeChange } from "../../src/raft/membership-change.ts";
 import { type Entry, type Ready, entryKinds } from "../../src/raft/vocabulary.ts";
 import { LogDisk } from "./log-disk.ts";
@@ -30,7 +30,7 @@ function entry(index: number, kind: Entry["kind"], data: Buffer): Entry {
 async function staged(readies: readonly Partial<Ready>[]) {
   const disk = new LogDisk();
   await disk.openOnly([]);
-  const staging = new Staging(disk.wal, 5);
+  const staging = new WalStager(disk.wal, 5);
   const records = readies.map((ready) => {
     const before = disk.wal.stagedRecords;
     staging.stage({ ...nothing, ...ready });

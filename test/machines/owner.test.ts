@@ -79,7 +79,7 @@ suite("Holdings: what each owner holds", () => {
           ),
         );
         assert.deepEqual(
-          holdings.ofEarlier(by.node, by.run, count),
+          holdings.ofOtherRuns(by.node, by.run, count),
           numbers((each) => each.node === by.node && each.run !== by.run),
         );
       }

@@ -101,7 +101,7 @@ suite("a set of numbers", () => {
         assert.equal(set.size, expected.length);
         assert.equal(set.first, expected[0] ?? 0);
         assert.deepEqual(set.lowest(3), expected.slice(0, 3));
-        assert.equal(set.above(2), expected.find((each) => each > 2) ?? Infinity);
+        assert.equal(set.nextAbove(2), expected.find((each) => each > 2) ?? Infinity);
       }
     });
   });

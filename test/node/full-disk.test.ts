@@ -1,7 +1,7 @@
 /** P8: on a full disk new data is refused, and the backlog can be worked off. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { growthOf, growths } from "../../src/machines/growth.ts";
+import { growthOf, growthRanks } from "../../src/machines/growth.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
 import { enough, none, short } from "./disk-space.ts";
 import { RequestsWorld } from "./requests-world.ts";
@@ -68,7 +68,8 @@ suite("a full disk (P8)", () => {
     const { recordSet, queueCreate, queueAlter, queuePush, sessionNew } = operationCodes;
     const { sessionAppend, sessionReplace } = operationCodes;
     for (const code of [recordSet, queueCreate, queueAlter, queuePush, sessionNew])
-      assert.ok(growthOf(code) > growths.none);
-    for (const code of [sessionAppend, sessionReplace]) assert.ok(growthOf(code) > growths.none);
+      assert.ok(growthOf(code) > growthRanks.none);
+    for (const code of [sessionAppend, sessionReplace])
+      assert.ok(growthOf(code) > growthRanks.none);
   });
 });

@@ -6,7 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { budgetOf, fillRatio, withResident } from "../../src/node/memory-budget.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
-import { unready } from "../../src/node/readiness.ts";
+import { readinessError } from "../../src/node/readiness.ts";
 import { Machines } from "../cluster/machines.ts";
 import { RequestsWorld, codeOf, kinds } from "./requests-world.ts";
 
@@ -70,7 +70,7 @@ suite("a node whose memory is full", () => {
       world.node.documents.put("notes", "{}"),
     ])
       assert.equal(await codeOf(refused), "MEMORYFULL");
-    assert.deepEqual([world.node.condition, unready(world.node)], ["serving", undefined]);
+    assert.deepEqual([world.node.condition, readinessError(world.node)], ["serving", undefined]);
     assert.equal((await world.call("queue.count", { queue })).waiting, pushed);
     await world.call("queue.create", { queue: "created-by-a-worker" });
     const { tasks } = await world.call("queue.pop", { queue, count: 40 });

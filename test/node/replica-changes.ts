@@ -81,7 +81,7 @@ export async function settleWithout(
   };
   await clock.drive(disk.openStores(plans.length, true));
   assert.deepEqual(
-    await clock.drive(disk.settle({ wal, plans, damage: wal.damaged, flush })),
+    await clock.drive(disk.reconcileWithPlans({ wal, plans, damage: wal.damaged, flush })),
     plans,
   );
   await clock.drive(disk.close());

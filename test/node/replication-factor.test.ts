@@ -12,7 +12,7 @@ import {
 
 const among = (stored: StoredReplicationFactor): number[] => {
   const factor = new ReplicationFactor(stored, () => {});
-  return [1, 2, 3, 4, 7].map((nodes) => factor.among(nodes));
+  return [1, 2, 3, 4, 7].map((nodes) => factor.effectiveFor(nodes));
 };
 
 suite("the replication factor", () => {
@@ -48,10 +48,10 @@ suite("the replication factor", () => {
       stored = changed;
     });
     assert.throws(() => factor.set(readReplicationFactor("5")), { code: "DISKFULL" });
-    assert.equal(factor.among(1), 2);
+    assert.equal(factor.effectiveFor(1), 2);
     full = false;
     factor.set(readReplicationFactor("5"));
-    assert.equal(factor.among(1), 5);
+    assert.equal(factor.effectiveFor(1), 5);
     assert.deepEqual(among(laterReplicationFactor(stored, 2)), [5, 5, 5, 5, 5]);
     assert.deepEqual(among(laterReplicationFactor(stored, undefined)), [5, 5, 5, 5, 5]);
     assert.throws(() => laterReplicationFactor(stored, 3), { code: "BADCONFIG" });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import { Room } from "../../src/node/room.ts";
+import { Backpressure } from "../../src/node/backpressure.ts";
 
 const notCalled = (): void => assert.fail("it has given up");
 
@@ -11,7 +11,7 @@ suite("room for operations in hand (P8)", () => {
 
   test("who comes while there is none goes on when there is, first come first served, and nobody overtakes", () => {
     const load = { bytes: 0, operations: full, committed: 0 };
-    const room = new Room(load, () => false);
+    const room = new Backpressure(load, () => false);
     const done: string[] = [];
     const caller = (name: string): (() => void) => {
       const goOn = (): void => {
@@ -39,7 +39,7 @@ suite("room for operations in hand (P8)", () => {
   test("bytes count as operations do; who gives up is not called; nobody waits to be refused", () => {
     const load = { bytes: limits.pipelineMaxBytes + 1, operations: 1, committed: 0 };
     let refuses = false;
-    const room = new Room(load, () => refuses);
+    const room = new Backpressure(load, () => refuses);
     assert.equal(room.admits(notCalled), false);
     room.leave(notCalled);
     refuses = true;

@@ -18,7 +18,7 @@ function world({ writeMs = 0 }) {
     for (const answer of waiting.splice(0)) answer();
   };
   const schedule = new TurnSchedule({ clock, turn, gathered: () => waiting.length });
-  schedule.asked = false;
+  schedule.isScheduled = false;
   const write = (): Promise<void> =>
     new Promise((resolve) => {
       nowMs += writeMs;

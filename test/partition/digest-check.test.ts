@@ -54,7 +54,7 @@ class Replicas {
         reader.open(bytes, 0);
         const said = { node: from, replicas: this.#checks.length };
         try {
-          if (reader.code === operationCodes.digestSaid) check.applySaid(reader, said);
+          if (reader.code === operationCodes.digestSaid) check.applyReport(reader, said);
           else check.apply(reader, said, { number, digest: this.#digests[index] ?? 0 });
         } catch (error) {
           this.gone.set(node, String(error));

@@ -1,7 +1,7 @@
 /** Batches that another writer, or nobody sane, has put into the log. */
 import { OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../src/partition/batch.ts";
-import { writeBeginning } from "../../src/partition/writers.ts";
+import { writeWriterRegistration } from "../../src/partition/writers.ts";
 import { keyOf } from "../node/node-world.ts";
 
 export function foreignBatch(
@@ -42,7 +42,7 @@ export function digestBatch(sequence: number, number: number, digest: number): B
 export function beginning({ node, name }: { node: number; name: number }): Buffer {
   const batch = foreignBatch({ writer: 0, sequence: 0 }, (writer) => {
     writer.begin(operationCodes.begin, undefined);
-    writeBeginning(writer, node, name);
+    writeWriterRegistration(writer, node, name);
     writer.end();
   });
   batch[0] = 3;

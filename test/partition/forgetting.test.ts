@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import type { Once } from "../../src/machines/once/once.ts";
 import { OperationWriter } from "../../src/machines/operation.ts";
-import { Forgetting } from "../../src/partition/forgetting.ts";
-import type { Proposing } from "../../src/partition/proposing.ts";
+import { RequestIdExpiry } from "../../src/partition/request-id-expiry.ts";
+import type { ProposalTarget } from "../../src/partition/proposal-target.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { versionSeven } from "../machines/replica.ts";
 import { set } from "../node/node-world.ts";
@@ -106,7 +106,7 @@ suite("the ten minutes of a request id (P3)", () => {
     const clock = new SimulatedClock();
     const writer = new OperationWriter();
     let proposed = 0;
-    const forgetting = new Forgetting({
+    const forgetting = new RequestIdExpiry({
       clock,
       moment: { timestamp: 0, position: 1, number: 1, seed: 0 },
       once: { count: 1 } as Once,
@@ -114,7 +114,7 @@ suite("the ten minutes of a request id (P3)", () => {
         mayPropose: true,
         open: () => writer,
         enqueue: () => proposed++,
-      } as unknown as Proposing,
+      } as unknown as ProposalTarget,
     });
     forgetting.applied();
     clock.advance(13 * minuteMs);

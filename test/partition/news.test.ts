@@ -25,7 +25,7 @@ suite("a partition has news", () => {
     const log = new RefusingLog(clock);
     const world = await PartitionWorld.over(log, clock);
     await world.send(set(1));
-    assert.equal(world.partition.hasNews, false);
+    assert.equal(world.partition.hasPendingWork, false);
     log.refusals = 1;
     const { number } = world.partition;
     world.partition.propose(disconnected({ node: 1, run: 1, connection: 7 }));
@@ -33,6 +33,6 @@ suite("a partition has news", () => {
     assert.deepEqual([log.refusals, world.partition.number], [0, number]);
     await world.clock.advanceSettled(1_000);
     assert.equal(world.partition.number, number + 1);
-    assert.equal(world.partition.hasNews, false);
+    assert.equal(world.partition.hasPendingWork, false);
   });
 });

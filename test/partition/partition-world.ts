@@ -7,11 +7,11 @@ import { MemoryLog } from "../log/memory-log.ts";
 import type { SharedLog } from "../../src/log/shared-log.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { OutcomeSink } from "../../src/partition/answer.ts";
-import type { PipelineLoad } from "../../src/partition/gather.ts";
-import { LogClock, logClockLookMs } from "../../src/partition/log-clock.ts";
+import type { PipelineLoad } from "../../src/partition/batch-builder.ts";
+import { LogClock, logClockTickMs } from "../../src/partition/log-clock.ts";
 import { Partition } from "../../src/partition/partition.ts";
-import { RequestIdRoom } from "../../src/partition/request-id-room.ts";
-import type { NodeWatch } from "../../src/partition/silence.ts";
+import { RequestIdBudget } from "../../src/partition/request-id-budget.ts";
+import type { NodeWatch } from "../../src/partition/failure-detector.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import { decodeBatch, encodeOperation } from "../../simulator/node-operations.ts";
 import type { LoggedBatch, PlainOperation } from "../../simulator/node-operations.ts";
@@ -23,7 +23,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   readonly log: L;
   readonly files: SimulatedFileSystem;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
-  readonly idRoom: RequestIdRoom;
+  readonly idRoom: RequestIdBudget;
   /** This run of the node. */
   readonly writer: number;
   /** All that was answered, in order: tag and outcome. */
@@ -47,7 +47,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     this.writer = writer;
     this.#node = node;
     this.clock = parts.clock;
-    this.idRoom = new RequestIdRoom(parts.clock, limits.requestIdsBytes);
+    this.idRoom = new RequestIdBudget(parts.clock, limits.requestIdsBytes);
     this.log = parts.log;
     this.files = parts.files;
   }
@@ -172,9 +172,9 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   #logClock(): LogClock {
     const logClock = new LogClock(this.clock);
     const look = (): void => {
-      this.clock.after(logClockLookMs, look);
+      this.clock.after(logClockTickMs, look);
       logClock.now();
-      this.#partition?.look();
+      this.#partition?.tick();
     };
     look();
     return logClock;
@@ -187,7 +187,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       this.#woken = false;
       if (this.sealing) this.partition.seal();
       // As the node's turns do.
-      if (this.partition.hasNews) this.partition.applyCommitted(Infinity);
+      if (this.partition.hasPendingWork) this.partition.applyCommitted(Infinity);
     });
   }
 }

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { keyOf, set } from "../node/node-world.ts";
 import { foreignBatch, writeDelete } from "./foreign-batch.ts";
-import { logClockLookMs } from "../../src/partition/log-clock.ts";
+import { logClockTickMs } from "../../src/partition/log-clock.ts";
 import { PartitionWorld } from "./partition-world.ts";
 import { pluck } from "../lists.ts";
 
@@ -175,7 +175,7 @@ suite("log time and deadlines", () => {
     await world.send(set(1, 10, 16_000));
     world.clock.jumpWall(24 * 3_600_000);
     // The next regular look finds it; then there is a rest of 100 ms.
-    await world.clock.advanceSettled(logClockLookMs + 99);
+    await world.clock.advanceSettled(logClockTickMs + 99);
     assert.equal(world.partition.stack.records.count, 1);
     await world.clock.advanceSettled(2);
     assert.equal(world.partition.stack.records.count, 0);

@@ -11,7 +11,7 @@ import { CommonLog, CommonStore } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 const queue = "default";
-const deadAfterLooks = 10;
+const deadAfterTicks = 10;
 
 class Nodes {
   readonly clock = new SimulatedClock();
@@ -21,7 +21,7 @@ class Nodes {
   static async open(count: number): Promise<Nodes> {
     const nodes = new Nodes();
     const store = new CommonStore(nodes.clock, new SeededRandom(1));
-    const watch = { heard: (node: number) => !nodes.#silent.has(node), deadAfterLooks };
+    const watch = { heard: (node: number) => !nodes.#silent.has(node), deadAfterTicks };
     for (let node = 1; node <= count; node++) {
       const log = new CommonLog(store);
       nodes.worlds.push(await PartitionWorld.over(log, nodes.clock, node * 100, node, watch));
@@ -75,7 +75,7 @@ suite("nodes of which nothing is heard (P4)", () => {
     await nodes.push(1);
     assert.equal((await nodes.pop(3)).length, 1);
     nodes.cut(3);
-    await nodes.clock.advanceSettled((deadAfterLooks - 2) * 1_000);
+    await nodes.clock.advanceSettled((deadAfterTicks - 2) * 1_000);
     assert.deepEqual(await nodes.pop(1), []);
     await nodes.clock.advanceSettled(3_000);
     assert.equal((await nodes.pop(1)).length, 1);
@@ -87,7 +87,7 @@ suite("nodes of which nothing is heard (P4)", () => {
     const [lease] = await nodes.pop(2);
     for (let i = 0; i < 3; i++) {
       nodes.cut(2);
-      await nodes.clock.advanceSettled((deadAfterLooks - 2) * 1_000);
+      await nodes.clock.advanceSettled((deadAfterTicks - 2) * 1_000);
       nodes.cut(2, false);
       await nodes.clock.advanceSettled(1_500);
     }
@@ -100,7 +100,7 @@ suite("nodes of which nothing is heard (P4)", () => {
     await nodes.push(1);
     const [lease] = await nodes.pop(3);
     nodes.cut(3);
-    await nodes.clock.advanceSettled((deadAfterLooks + 2) * 1_000);
+    await nodes.clock.advanceSettled((deadAfterTicks + 2) * 1_000);
     nodes.cut(3, false);
     await nodes.clock.advanceSettled(3_000);
     const late = await nodes.ack(3, must(lease));

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { connect, open, workflow } from "../../src/index.ts";
-import { isAt } from "../../src/server/http/route.ts";
+import { matchesPath } from "../../src/server/http/route.ts";
 import { longRoundOnly } from "../round.ts";
 import { checkPage, launch, noChromium, overflowOf } from "./fixtures/chromium.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
@@ -92,7 +92,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     const known = [...Object.keys(paths), "/page.js", "/page.css", "/icon.svg"];
     const others = urls.filter(
       ({ origin, pathname }) =>
-        origin !== server.url || !known.some((each) => isAt(each, pathname)),
+        origin !== server.url || !known.some((each) => matchesPath(each, pathname)),
     );
     assert.deepEqual(others, []);
   });

@@ -12,7 +12,7 @@ import {
 import {
   entryKinds,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
   type AppendAck,
   type Configuration,
@@ -140,7 +140,7 @@ export function describeAppendWork(work: AppendWork, responses: readonly Letter[
     type: "MsgStorageAppend",
     term: hard?.term ?? 0,
     commit: hard?.commit ?? 0,
-    vote: hard?.vote ?? nobody,
+    vote: hard?.vote ?? noReplicaId,
     entries,
     snapshot,
     responses,
@@ -176,7 +176,7 @@ function describeLine(line: Line, indent = ""): string {
   let text = `${indent}${from}->${to} ${type} Term:${term} Log:${logTerm}/${index}`;
   if (line.reject === true) text += ` Rejected (Hint: ${line.rejectHint ?? 0})`;
   if (line.commit !== undefined && line.commit > 0) text += ` Commit:${line.commit}`;
-  if (line.vote !== undefined && line.vote !== nobody) text += ` Vote:${line.vote}`;
+  if (line.vote !== undefined && line.vote !== noReplicaId) text += ` Vote:${line.vote}`;
   const entries = (line.entries ?? []).map(describeEntry);
   if (entries.length === 1) text += ` Entries:[${entries.join("")}]`;
   if (entries.length > 1) {
@@ -239,7 +239,7 @@ function describeSoftState({ leader, role }: SoftState): string {
 }
 
 function describeHardState({ term, vote, commit }: HardState): string {
-  return `Term:${term}${vote === nobody ? "" : ` Vote:${vote}`} Commit:${commit}`;
+  return `Term:${term}${vote === noReplicaId ? "" : ` Vote:${vote}`} Commit:${commit}`;
 }
 
 function describeSnapshot({ index, term, configuration }: SnapshotMeta): string {

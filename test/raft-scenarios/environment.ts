@@ -12,7 +12,7 @@ import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import {
   entryKinds,
   messageTypes,
-  nobody,
+  noReplicaId,
   roles,
   type Configuration,
   type Entry,
@@ -316,7 +316,7 @@ function step(raft: Raft, message: Message): string | undefined {
   raft.step(message);
   if (peerResponses.has(message.type) && stranger) return "raft: cannot step as peer not found";
   if (message.type !== messageTypes.propose) return undefined;
-  const taken = raft.role === roles.leader ? raft.lastIndex > lastIndex : leader !== nobody;
+  const taken = raft.role === roles.leader ? raft.lastIndex > lastIndex : leader !== noReplicaId;
   return taken ? undefined : proposalDropped;
 }
 

@@ -148,7 +148,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     progress.sentEntries(1, 10);
     assert.equal(progress.isPaused, true);
     // A heartbeat was answered: one more may go out, in case all of the window was lost.
-    progress.awaitsAnswer = false;
+    progress.awaitsResponse = false;
     progress.sentEntries(0, 0);
     assert.equal(progress.describe(), "StateReplicate match=1 next=3 paused inflight=1[full]");
   });

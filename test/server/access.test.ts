@@ -24,14 +24,14 @@ suite("Access", () => {
   test("without tokens everybody may do everything", () => {
     const access = new Access([]);
     assert.equal(access.required, false);
-    assert.deepEqual(access.unasked, { name: "default", role: "admin" });
+    assert.deepEqual(access.anonymousGrant, { name: "default", role: "admin" });
     assert.deepEqual(access.authenticate(bytes("anything")), { name: "default", role: "admin" });
   });
 
   test("with tokens nobody may do anything before one is shown", () => {
     const access = new Access(all);
     assert.equal(access.required, true);
-    assert.equal(access.unasked, undefined);
+    assert.equal(access.anonymousGrant, undefined);
     assert.deepEqual(access.authenticate(bytes("secret of app")), { name: "app", role: "write" });
     for (const wrong of ["", "secret of", "secret of app ", "app", all[1]?.sha256 ?? ""]) {
       assert.equal(access.authenticate(bytes(wrong)), undefined, wrong);

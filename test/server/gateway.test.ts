@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { ClusterNews } from "../../src/cli/repl/cluster-news.ts";
+import { ClusterMessages } from "../../src/cli/repl/cluster-messages.ts";
 import { CommandSender } from "../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../src/cli/repl/line-runner.ts";
 import { pluck, until } from "../checks.ts";
@@ -58,7 +58,10 @@ suite("through a node without any replica", () => {
     await using server = await TestServer.start({ gateway: true, network: "simulated" });
     const { clock, network } = server;
     const options = { clock, network, random: new SeededRandom(1), addresses: [advertised] };
-    const sender = new CommandSender({ ...options, token: undefined, patience }, new ClusterNews());
+    const sender = new CommandSender(
+      { ...options, token: undefined, patience },
+      new ClusterMessages(),
+    );
     await clock.drive(sender.connected);
     const runner = new LineRunner(sender, { isTerminal: false, hasColors: false });
     const key = keyOf(1);

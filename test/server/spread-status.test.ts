@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { responseIn, textIn } from "../../src/client/resp/resp-responses.ts";
-import { unhealthy, unready } from "../../src/node/readiness.ts";
+import { healthError, readinessError } from "../../src/node/readiness.ts";
 import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
 import type { KeyPlace } from "../../src/protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
@@ -147,14 +147,14 @@ suite("six nodes at replication factor 2", () => {
     const spared = keys.findIndex((_, partition) => !world.holders(partition).includes(victim));
     const { node } = world.context("a");
     assert.equal(typeof heartbeatOf(world.context("a")).placement, "number");
-    assert.equal(unhealthy(node), undefined);
+    assert.equal(healthError(node), undefined);
     world.kill(victim);
     await world.pass(3_000);
     const weakened = (await world.status("a")).placement?.warnings.join() ?? "";
     assert.match(weakened, new RegExp(`too few replicas \\(down: ${victim}\\)`));
     assert.match(await world.metrics("a"), /^truba_partitions_under_replicated 2$/m);
     assert.equal((await world.where("a", must(keys[1]))).length, 2);
-    assert.deepEqual([unready(node)?.code, unhealthy(node)?.code], [undefined, "LOADING"]);
+    assert.deepEqual([readinessError(node)?.code, healthError(node)?.code], [undefined, "LOADING"]);
     assert.equal(heartbeatOf(world.context("a")).warning, undefined, "two voters are up");
     const waited = async (partition: number) =>
       (

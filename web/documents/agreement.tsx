@@ -47,7 +47,7 @@ export function Agreement({ status, links, isStale }: Peers & { isStale: boolean
 }
 
 /** Lists the first three items, as in `a, b, c and 2 more`. */
-export function firstOf(items: readonly string[]): string {
+export function abbreviatedList(items: readonly string[]): string {
   const more = items.length > 3 ? ` and ${countText(items.length - 3)} more` : "";
   return items.slice(0, 3).join(", ") + more;
 }
@@ -96,7 +96,7 @@ function reasonText(status: DocumentStatus, links: Peers["links"]): string {
   }
   if (agreement === "catching up") {
     const lags = others.flatMap((member) => lagTexts(member, view.vclock));
-    return `${firstOf(lags) || "Not all members have reported what they hold"}.${silence}`;
+    return `${abbreviatedList(lags) || "Not all members have reported what they hold"}.${silence}`;
   }
   if (agreement === "not heard") {
     const known = reporting === 0 ? "No other member has reported what it holds." : same;

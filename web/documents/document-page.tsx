@@ -1,6 +1,6 @@
 /** The live page of one document: state, history, conflicts, members and patch editor. */
 import { useState } from "preact/hooks";
-import { readWhole } from "../../src/base/size.ts";
+import { readWholeNumber } from "../../src/base/size.ts";
 import { href } from "../address.ts";
 import { useRole, useStatus } from "../node-context.ts";
 import { Badge, Loaded, Title } from "../parts/layout.tsx";
@@ -44,7 +44,7 @@ export function DocumentPage({ name, at = "" }: { name: string; at: string | und
         {name}
       </Title>
       <Loaded polled={polled}>
-        {(live) => <Cards live={live} at={readWhole(at)} isLost={isLost} />}
+        {(live) => <Cards live={live} at={readWholeNumber(at)} isLost={isLost} />}
       </Loaded>
     </div>
   );

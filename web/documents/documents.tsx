@@ -5,7 +5,7 @@ import { type Address, href, queryText } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { useRole } from "../node-context.ts";
 import { Badge, Card, Empty, Loaded, Notice, Title } from "../parts/layout.tsx";
-import { Pager, Table, pageCount } from "../parts/table.tsx";
+import { Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, sum } from "../text.ts";
 import { DocumentPage } from "./document-page.tsx";
@@ -63,7 +63,7 @@ function NameForm({ invalidName }: { invalidName: string | undefined }) {
 }
 
 function DocumentList({ after }: { after: string | undefined }) {
-  const url = `/v1/documents${queryText({ after, count: pageCount })}`;
+  const url = `/v1/documents${queryText({ after, count: rowsPerPage })}`;
   const polled = usePolled((signal) => sendForJson<Listing>(url, { signal }), [url]);
   return (
     <Loaded polled={polled}>

@@ -5,7 +5,7 @@ import { useNowMs } from "../node-context.ts";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Card, Empty, Loaded } from "../parts/layout.tsx";
 import { counted, countText, spanText, timeText } from "../text.ts";
-import { firstOf } from "./agreement.tsx";
+import { abbreviatedList } from "./agreement.tsx";
 import type { Propose } from "./composer.tsx";
 import { excerpt, operationText, patchText, pathText, transactionName } from "./document-text.ts";
 import type { LiveDocument } from "./live.ts";
@@ -109,7 +109,7 @@ function Transactions(
   const late = (status?.members ?? [])
     .filter(({ kind, clock }) => kind === "truba" && (clock === null || clock.ms < dueMs))
     .map(({ source }) => source);
-  const waiting = late.length === 0 ? "" : `; waiting for ${firstOf(late)}`;
+  const waiting = late.length === 0 ? "" : `; waiting for ${abbreviatedList(late)}`;
   const item = (transaction: PlacedTransaction) => {
     const name = transactionName(transaction);
     const keep = (isOpen: boolean): void =>

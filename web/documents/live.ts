@@ -8,7 +8,7 @@ import type { Json } from "../../src/base/json.ts";
 import { EventStreamDecoder } from "../../src/client/http/event-stream.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import type { DocumentEvent } from "../../src/protocol/documents.ts";
-import { NoAnswer, type Problem, Refusal, send } from "../http.ts";
+import { NoResponseError, type Problem, ResponseError, send } from "../http.ts";
 import { useStatus } from "../node-context.ts";
 import { type Polled, useLoading } from "../polling.ts";
 import { maybeApply, operationsOf } from "./operations.ts";
@@ -96,11 +96,11 @@ async function* eventsOf(name: string, signal: AbortSignal): AsyncGenerator<Docu
     const decoder = new EventStreamDecoder();
     for (;;) {
       const bytes = (await reader.read().catch(() => undefined))?.value;
-      if (bytes === undefined) throw new NoAnswer("the stream of events has ended");
+      if (bytes === undefined) throw new NoResponseError("the stream of events has ended");
       clearTimeout(silence);
       silence = watch();
       for (const { event, data } of decoder.push(bytes)) {
-        if (event === "ended") throw new Refusal(503, JSON.parse(data) as Problem);
+        if (event === "ended") throw new ResponseError(503, JSON.parse(data) as Problem);
         if (event === "snapshot" || event === "change") yield JSON.parse(data) as DocumentEvent;
       }
     }

@@ -1,7 +1,7 @@
 /** Shows the node's response to a patch or a dry run. */
 import type { Json } from "../../src/base/json.ts";
 import type { Accepted, Rejection } from "../../src/protocol/documents.ts";
-import { NoAnswer, Refusal, errorText } from "../http.ts";
+import { NoResponseError, ResponseError, errorText } from "../http.ts";
 import { countText } from "../text.ts";
 import { indented } from "../values.ts";
 import { differenceOf } from "./difference.ts";
@@ -82,11 +82,13 @@ export function PatchOutcome({ outcome, markOperation }: OutcomeProps) {
 
 function Failure(props: { error: unknown; isDryRun: boolean; markOperation(at: number): void }) {
   const { error, isDryRun } = props;
-  if (!(error instanceof Refusal))
+  if (!(error instanceof ResponseError))
     return (
       <p class="bad">
         {errorText(error)}
-        {error instanceof NoAnswer && !isDryRun && " Check the history before you retry the patch."}
+        {error instanceof NoResponseError &&
+          !isDryRun &&
+          " Check the history before you retry the patch."}
       </p>
     );
   const { operation, op, path = "", reason } = error.problem;

@@ -4,7 +4,7 @@
  */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { NoAnswer, errorText } from "../http.ts";
+import { NoResponseError, errorText } from "../http.ts";
 import { useRole } from "../node-context.ts";
 import { reloadAll } from "../polling.ts";
 import type { Field, Fields, ValuesOf } from "./fields.ts";
@@ -187,6 +187,6 @@ function Input({ name, field }: { name: string; field: Field<unknown> }) {
 }
 
 function failureText(error: unknown): string {
-  if (!(error instanceof NoAnswer)) return errorText(error);
+  if (!(error instanceof NoResponseError)) return errorText(error);
   return "The node did not respond, so this may or may not have happened. Check before you retry.";
 }

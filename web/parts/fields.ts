@@ -1,6 +1,6 @@
 /** Form fields. Each parses its text into a value, or throws an error that names the field. */
 import { durationExamples, durationText, readDuration } from "../../src/base/time/duration.ts";
-import { readSize, readWhole, sizeExamples } from "../../src/base/size.ts";
+import { readSize, readWholeNumber, sizeExamples } from "../../src/base/size.ts";
 
 export interface Field<Value> {
   readonly label: string;
@@ -44,7 +44,7 @@ function parsedField<Value>(expected: string, parse: (text: string) => Value | u
 }
 
 export const wordField = parsedField("text", (text) => text);
-export const wholeField = parsedField("a whole number", readWhole);
+export const wholeNumberField = parsedField("a whole number", readWholeNumber);
 export const sizeField = parsedField(`a size such as ${sizeExamples}`, readSize);
 export const durationField = parsedField(`a duration such as ${durationExamples}`, (text) =>
   readDuration(text, "s"),

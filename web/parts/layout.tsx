@@ -1,7 +1,7 @@
 /** Titles, cards, tabs and messages. */
 import type { ComponentChildren } from "preact";
 import { useContext, useLayoutEffect } from "preact/hooks";
-import { NoAnswer, errorText, isNotFound } from "../http.ts";
+import { NoResponseError, errorText, isNotFound } from "../http.ts";
 import { NodeContext } from "../node-context.ts";
 import type { Polled } from "../polling.ts";
 import { countText } from "../text.ts";
@@ -132,7 +132,7 @@ interface LoadedProps<Value> {
 export function Loaded<Value>({ polled: { value, error }, children, missing }: LoadedProps<Value>) {
   if (missing && isNotFound(error)) return <>{missing}</>;
   // The frame reports a lost connection, once for all parts of the page.
-  const isReported = error instanceof NoAnswer && value !== undefined;
+  const isReported = error instanceof NoResponseError && value !== undefined;
   return (
     <>
       {error !== undefined && !isReported && (

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { countText } from "../text.ts";
 
 /** Rows on one page of a list. */
-export const pageCount = 25;
+export const rowsPerPage = 25;
 
 export interface Column<Row> {
   readonly title: string;

@@ -6,7 +6,7 @@ import {
   durationField,
   initialDuration,
   sizeField,
-  wholeField,
+  wholeNumberField,
   wordField,
 } from "../parts/fields.ts";
 import { Facts } from "../parts/layout.tsx";
@@ -71,7 +71,7 @@ function fieldsOf(stats: Stats) {
       "Lease",
       detailsOf(initialDuration(leaseMs), "How long a worker holds a task.", true),
     ),
-    maxDeliveries: wholeField(
+    maxDeliveries: wholeNumberField(
       "Max deliveries",
       detailsOf(stats.maxDeliveries, "Deliveries before a task is dead; 0 for no limit.", true),
     ),
@@ -80,12 +80,15 @@ function fieldsOf(stats: Stats) {
       "Keep history",
       detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
     ),
-    maxSize: wholeField("Max tasks", detailsOf(stats.maxSize, "Further pushes are rejected.")),
+    maxSize: wholeNumberField(
+      "Max tasks",
+      detailsOf(stats.maxSize, "Further pushes are rejected."),
+    ),
     maxPayloadBytes: sizeField(
       "Max payload",
       detailsOf(stats.maxPayloadBytes, "In bytes, or with a unit: 64KiB."),
     ),
-    concurrency: wholeField(
+    concurrency: wholeNumberField(
       "Concurrency",
       detailsOf(stats.concurrency, "Maximum leased tasks across all workers."),
     ),
@@ -93,7 +96,7 @@ function fieldsOf(stats: Stats) {
       "Dedup window",
       detailsOf(initialDuration(dedupMs), "How long a dedup id is remembered.", true),
     ),
-    rate: wholeField("Rate limit", detailsOf(stats.rate, "Maximum deliveries per period.")),
+    rate: wholeNumberField("Rate limit", detailsOf(stats.rate, "Maximum deliveries per period.")),
     ratePeriodMs: durationField(
       "Rate period",
       detailsOf(initialDuration(ratePeriodMs), "For example 1m.", true),

@@ -1,9 +1,9 @@
 /** One queue: its tasks by state, its events, and its settings. */
 import type { TaskState } from "../../src/protocol/requests.ts";
-import { type Address, href, oneOf, wholeOf } from "../address.ts";
+import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
-import { type Column, Pager, Table, pageCount } from "../parts/table.tsx";
+import { type Column, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { Find } from "../parts/search.tsx";
 import { BytesLine, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
@@ -52,7 +52,9 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
               }))}
             />
             {tab === "settings" && <QueueSettings stats={loaded} />}
-            {tab === "history" && <History stats={loaded} before={wholeOf(query["before"])} />}
+            {tab === "history" && (
+              <History stats={loaded} before={wholeNumberOf(query["before"])} />
+            )}
             {tab !== "settings" && tab !== "history" && (
               <Tasks stats={loaded} state={tab} query={query} />
             )}
@@ -78,10 +80,14 @@ function Tasks({
   query: Address["query"];
 }) {
   const { queue } = stats;
-  const after = wholeOf(query["after"]);
+  const after = wholeNumberOf(query["after"]);
   const polled = usePolled(
     async (signal) => {
-      const { tasks } = await call("queue.peek", { queue, state, after, count: pageCount }, signal);
+      const { tasks } = await call(
+        "queue.peek",
+        { queue, state, after, count: rowsPerPage },
+        signal,
+      );
       const last = tasks.at(-1)?.task;
       // A page of large tasks can be short without being the last, so probe for one more task.
       const probe = { queue, state, after: last, count: 1 };
@@ -181,10 +187,10 @@ function Events({ queue, before }: { queue: string; before: number | undefined }
   const polled = usePolled(
     async (signal) => {
       const last = before ?? (await call("queue.events", { queue }, signal)).last;
-      const after = Math.max(0, last - pageCount);
+      const after = Math.max(0, last - rowsPerPage);
       const { events, missed } = await call(
         "queue.events",
-        { queue, after, count: pageCount },
+        { queue, after, count: rowsPerPage },
         signal,
       );
       const page = events.filter(({ event }) => event <= last).toReversed();

@@ -6,14 +6,14 @@ import {
   queueFilters,
   queueSorts,
 } from "../../src/protocol/node-status.ts";
-import { type Address, href, oneOf, queryText, wholeOf } from "../address.ts";
+import { type Address, href, oneOf, queryText, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { sendForJson } from "../http.ts";
 import { Action } from "../parts/action.tsx";
 import { choiceField, textField } from "../parts/fields.ts";
 import { Badge, Card, Empty, Loaded, Notice, Tabs, Title } from "../parts/layout.tsx";
 import { Filter } from "../parts/search.tsx";
-import { type Column, CountLink, Pager, Table, pageCount } from "../parts/table.tsx";
+import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, countText, counted } from "../text.ts";
@@ -44,10 +44,10 @@ function QueueList({ query }: Pick<Address, "query">) {
     only: oneOf(queueFilters, query["only"]),
     sort: oneOf(queueSorts, query["sort"]),
     reverse: query["reverse"] === "true" || undefined,
-    offset: wholeOf(query["offset"]),
+    offset: wholeNumberOf(query["offset"]),
   };
   const polled = usePolled(
-    (signal) => searchQueues({ ...search, count: pageCount }, signal),
+    (signal) => searchQueues({ ...search, count: rowsPerPage }, signal),
     [search],
   );
   const to = (changes: QueueSearch): string =>
@@ -90,13 +90,13 @@ function QueueList({ query }: Pick<Address, "query">) {
               )}
               <Pager
                 note={
-                  total > pageCount && queues.length > 0
+                  total > rowsPerPage && queues.length > 0
                     ? `${countText(offset + 1)} to ${countText(offset + queues.length)} of ${counted(total, "queue")}`
                     : undefined
                 }
                 links={{
-                  Previous: offset > 0 && to({ offset: Math.max(0, offset - pageCount) }),
-                  Next: offset + pageCount < total && to({ offset: offset + pageCount }),
+                  Previous: offset > 0 && to({ offset: Math.max(0, offset - rowsPerPage) }),
+                  Next: offset + rowsPerPage < total && to({ offset: offset + rowsPerPage }),
                 }}
               />
             </>

@@ -1,13 +1,13 @@
 /** The list of record keys, and a single record. Edits are conditional on the displayed version. */
 import { fromBase64 } from "../../src/client/http/base64.ts";
-import { type Address, href, queryText, wholeOf } from "../address.ts";
+import { type Address, href, queryText, wholeNumberOf } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { useClock, useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { type Field, durationField, textField } from "../parts/fields.ts";
 import { Card, Empty, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
 import { Filter, Find } from "../parts/search.tsx";
-import { Pager, pageCount } from "../parts/table.tsx";
+import { Pager, rowsPerPage } from "../parts/table.tsx";
 import { BytesBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { counted } from "../text.ts";
@@ -27,7 +27,7 @@ export function Records({ path: [key], query }: Address) {
 function Keys({ query }: Pick<Address, "query">) {
   const { records } = useStatus();
   const { match } = query;
-  const from = wholeOf(query["cursor"]) ?? 0;
+  const from = wholeNumberOf(query["cursor"]) ?? 0;
   const polled = usePolled((signal) => scan(match, from, signal), [match, from], listEveryMs);
   return (
     <>
@@ -83,7 +83,7 @@ function noKeysText(records: number, cursor: number): string {
 /** Scans until it has a page of keys. The keys are sorted only within that page. */
 async function scan(text: string | undefined, from: number, signal: AbortSignal) {
   const match = text === undefined || /[*?[\\]/.test(text) ? text : `*${text}*`;
-  const count = match === undefined ? 2 * pageCount : scanCount;
+  const count = match === undefined ? 2 * rowsPerPage : scanCount;
   const keys = new Set<string>();
   let cursor = from;
   for (let scans = 0; scans < scansMaxCount; scans++) {
@@ -91,7 +91,7 @@ async function scan(text: string | undefined, from: number, signal: AbortSignal)
     const page = await sendForJson<{ cursor: number; keys: string[] }>(url, { signal });
     for (const key of page.keys) keys.add(key);
     cursor = page.cursor;
-    if (cursor === 0 || keys.size >= 2 * pageCount) break;
+    if (cursor === 0 || keys.size >= 2 * rowsPerPage) break;
   }
   return { keys: [...keys].toSorted(), cursor };
 }

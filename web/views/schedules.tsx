@@ -3,7 +3,7 @@ import type { ScheduleInfo } from "../../src/protocol/schedule-verbs.ts";
 import { type Address, href, oneOf, scheduleHref, targetOf, targetTypes } from "../address.ts";
 import { Action } from "../parts/action.tsx";
 import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
-import { type Column, Pager, Table, pageCount } from "../parts/table.tsx";
+import { type Column, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { BytesBlock, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, timeText } from "../text.ts";
@@ -19,9 +19,9 @@ export function Schedules({ path: [type, target, schedule], query }: Address) {
 function ScheduleList({ after }: { after: string | undefined }) {
   const polled = usePolled(
     async (signal) => {
-      const { schedules } = await call("schedule.list", { after, count: pageCount }, signal);
+      const { schedules } = await call("schedule.list", { after, count: rowsPerPage }, signal);
       // A page includes every schedule that shares its last name, so it may exceed `count`.
-      const last = schedules.length < pageCount ? undefined : schedules.at(-1)?.schedule;
+      const last = schedules.length < rowsPerPage ? undefined : schedules.at(-1)?.schedule;
       return { schedules, last };
     },
     [after],

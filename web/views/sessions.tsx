@@ -4,7 +4,7 @@ import { type Address, href, oneOf } from "../address.ts";
 import { useStatus } from "../node-context.ts";
 import { Badge, Card, Empty, Loaded, Tabs, Title } from "../parts/layout.tsx";
 import { Find } from "../parts/search.tsx";
-import { type Column, CountLink, Pager, Table, pageCount } from "../parts/table.tsx";
+import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, sum } from "../text.ts";
@@ -63,7 +63,7 @@ function SessionList({ query }: Pick<Address, "query">) {
   const state = oneOf(states, query["state"]);
   const counts =
     kind === undefined ? status.sessions : status.kinds.find((each) => each.kind === kind);
-  const request = { kind, state, after, count: pageCount + 1 };
+  const request = { kind, state, after, count: rowsPerPage + 1 };
   const polled = usePolled((signal) => call("session.list", request, signal), [request]);
   const to = (page: { after?: string | undefined }) => href(["sessions"], { kind, state, ...page });
   return (
@@ -89,7 +89,7 @@ function SessionList({ query }: Pick<Address, "query">) {
             ) : (
               <Table
                 label="Sessions"
-                rows={sessions.slice(0, pageCount)}
+                rows={sessions.slice(0, rowsPerPage)}
                 keyOf={(row) => row.session}
                 columns={columns}
               />
@@ -98,7 +98,8 @@ function SessionList({ query }: Pick<Address, "query">) {
               links={{
                 First: after !== undefined && to({}),
                 Next:
-                  sessions.length > pageCount && to({ after: sessions[pageCount - 1]?.session }),
+                  sessions.length > rowsPerPage &&
+                  to({ after: sessions[rowsPerPage - 1]?.session }),
               }}
             />
           </>

@@ -1,5 +1,5 @@
 /** One task: its payload, failures, progress and result. */
-import { href, wholeOf } from "../address.ts";
+import { href, wholeNumberOf } from "../address.ts";
 import { Card, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
 import { BytesBlock, State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
@@ -8,7 +8,7 @@ import { TaskActions } from "./queue-actions.tsx";
 
 export function Task({ queue, task: typed }: { queue: string; task: string }) {
   // Map a non-numeric id to an unused number, so that the node reports a missing task.
-  const number = wholeOf(typed) ?? Number.MAX_SAFE_INTEGER;
+  const number = wholeNumberOf(typed) ?? Number.MAX_SAFE_INTEGER;
   const polled = usePolled(
     (signal) => call("queue.task", { queue, task: number }, signal),
     [queue, number],

@@ -7,7 +7,7 @@ import { Action } from "../parts/action.tsx";
 import { jsonField, wordField } from "../parts/fields.ts";
 import { Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { Find } from "../parts/search.tsx";
-import { type Column, CountLink, Pager, Table, pageCount } from "../parts/table.tsx";
+import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized, spanText, sum } from "../text.ts";
@@ -73,7 +73,7 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
   const counts = workflows.find((each) => each.workflow === workflow);
   const state = oneOf(runStates, query["state"]);
   const { after } = query;
-  const request = { workflow, state, after, newest: true, count: pageCount + 1 };
+  const request = { workflow, state, after, newest: true, count: rowsPerPage + 1 };
   const polled = usePolled((signal) => call("workflow.list", request, signal), [request]);
   const to = (page: { after?: string | undefined }) =>
     href(["workflows", workflow], { state, ...page });
@@ -107,7 +107,7 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
                 ) : (
                   <Table
                     label="Runs"
-                    rows={runs.slice(0, pageCount)}
+                    rows={runs.slice(0, rowsPerPage)}
                     keyOf={({ id }) => id}
                     columns={runColumns}
                   />
@@ -115,7 +115,8 @@ function Runs({ workflow, query }: { workflow: string; query: Address["query"] }
                 <Pager
                   links={{
                     Newest: after !== undefined && to({}),
-                    Older: runs.length > pageCount && to({ after: runs[pageCount - 1]?.cursor }),
+                    Older:
+                      runs.length > rowsPerPage && to({ after: runs[rowsPerPage - 1]?.cursor }),
                   }}
                 />
               </>

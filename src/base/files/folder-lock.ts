@@ -22,7 +22,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode, TrubaError } from "../errors.ts";
 import type { LockListener } from "./file-system.ts";
-import { claimFolder, ownerFile, ownerText, type Paces, usualPaces } from "./folder-owner.ts";
+import {
+  claimFolder,
+  ownerFile,
+  ownerText,
+  type HeartbeatTiming,
+  defaultHeartbeatTiming,
+} from "./folder-owner.ts";
 
 /** A release function; `busy`: another process has the lock; `missing`: not available here. */
 type LockResult = (() => void) | "busy" | "missing";
@@ -36,13 +42,17 @@ export interface LockOptions {
   /** Lets tests exercise the locking methods of other platforms. */
   readonly platform?: NodeJS.Platform;
   readonly listener?: LockListener | undefined;
-  readonly paces?: Paces;
+  readonly paces?: HeartbeatTiming;
 }
 
 /** Throws TrubaError DATALOCKED with a message that names the owner. */
 export async function lockFolder(
   directory: string,
-  { platform = process.platform, listener = silent, paces = usualPaces }: LockOptions = {},
+  {
+    platform = process.platform,
+    listener = silent,
+    paces = defaultHeartbeatTiming,
+  }: LockOptions = {},
 ): Promise<{ release(): void }> {
   const held: (() => void)[] = [];
   const release = (): void => {

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { TrubaError } from "../errors.ts";
 import type { LockListener } from "./file-system.ts";
 
-export interface Paces {
+export interface HeartbeatTiming {
   /** The interval between heartbeats. */
   readonly beatMs: number;
   /** How long an owner may go without a heartbeat before it loses the directory. */
@@ -23,7 +23,11 @@ export interface Paces {
   readonly settleMs: number;
 }
 
-export const usualPaces: Paces = { beatMs: 5_000, silentMs: 20_000, settleMs: 500 };
+export const defaultHeartbeatTiming: HeartbeatTiming = {
+  beatMs: 5_000,
+  silentMs: 20_000,
+  settleMs: 500,
+};
 
 const fileBytes = 512;
 
@@ -47,7 +51,7 @@ export interface FolderClaim {
   readonly platform: NodeJS.Platform;
   readonly system: boolean;
   readonly listener: LockListener;
-  readonly paces: Paces;
+  readonly paces: HeartbeatTiming;
 }
 
 export function ownerFile(directory: string): string {

@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorText } from "../errors.ts";
-import { readText } from "../files/given-text.ts";
+import { readText } from "../files/user-text.ts";
 
 /** PEM that OpenSSL can read completely, or a problem phrased to complete "FILE …". */
 export type PemReading = { readonly pem: string } | { readonly problem: string };

@@ -39,7 +39,7 @@ export function checkAfter(
 }
 
 /** A timer this late means that the process stalled: SIGSTOP, a paused container, a migration. */
-export const standstillMs = 1_000;
+export const processStallMs = 1_000;
 
 /**
  * Like {@link Clock.after}, for idle timeouts. The timer restarts after a stall of this process,
@@ -48,7 +48,7 @@ export const standstillMs = 1_000;
 export function afterSilence(clock: Clock, maxMs: number, task: () => void): Timer {
   const dueMs = clock.monotonicMs() + maxMs;
   let timer = clock.after(maxMs, () => {
-    if (clock.monotonicMs() - dueMs > standstillMs) timer = afterSilence(clock, maxMs, task);
+    if (clock.monotonicMs() - dueMs > processStallMs) timer = afterSilence(clock, maxMs, task);
     else task();
   });
   return { cancel: () => timer.cancel() };

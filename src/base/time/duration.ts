@@ -66,7 +66,7 @@ const spelledUnits: readonly (readonly [RegExp, string])[] = [
  * Returns a hint, `; did you mean 30s?`, for spellings such as `30 sec`, `1,5h` or `PT30S`, or else
  * "". `plain` has the same meaning as in {@link readDuration}.
  */
-export function meantDuration(given: string, plain?: DurationUnit): string {
+export function durationSuggestion(given: string, plain?: DurationUnit): string {
   if (given.length > textMaxLength) return "";
   let text = given
     .normalize("NFKC")

@@ -3,7 +3,7 @@
  * 1 ms. After a stall (SIGSTOP, a paused machine) an overdue task waits one more event loop turn.
  * Otherwise an idle timeout would fire before the sockets were read.
  */
-import { type Timer, standstillMs } from "./clock.ts";
+import { type Timer, processStallMs } from "./clock.ts";
 
 const stepMaxMs = 2 ** 31 - 1;
 
@@ -41,7 +41,7 @@ export class ExactTimer implements Timer {
     const leftMs = this.#dueMs - this.#host.monotonicMs();
     if (leftMs > 0)
       this.#step = this.#host.start(stepOf(leftMs), this.#onTimeout, this.#keepsAlive);
-    else if (leftMs < -standstillMs) this.#host.soon(() => this.#run());
+    else if (leftMs < -processStallMs) this.#host.soon(() => this.#run());
     else this.#run();
   }
 

@@ -11,12 +11,12 @@ export class ProcessHold {
   }
 
   /** Marks the start of work that must keep the process alive. */
-  take(): void {
+  acquire(): void {
     if (this.#count++ === 0) this.#timer.ref();
   }
 
   /** Marks the end of that work. Call it once for each acquisition. */
-  give(): void {
+  release(): void {
     if (--this.#count === 0) this.#timer.unref();
   }
 
@@ -36,13 +36,13 @@ export class HeldSet<Item> extends Set<Item> {
   }
 
   override add(item: Item): this {
-    if (!this.has(item)) this.#hold?.take();
+    if (!this.has(item)) this.#hold?.acquire();
     return super.add(item);
   }
 
   override delete(item: Item): boolean {
     const was = super.delete(item);
-    if (was) this.#hold?.give();
+    if (was) this.#hold?.release();
     return was;
   }
 }

@@ -12,7 +12,7 @@
  * checks run on time for a few seconds after each event, and are then postponed until the next one.
  */
 import type { Clock, Timer } from "./clock.ts";
-import { durationExamples, meantDuration, readDuration } from "./duration.ts";
+import { durationExamples, durationSuggestion, readDuration } from "./duration.ts";
 import { TrubaError } from "../errors.ts";
 import { shown } from "../shown-value.ts";
 
@@ -145,6 +145,6 @@ function advanceMs(duration: number | string): number {
   if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
   throw new TrubaError(
     "BADVALUE",
-    `the time to advance is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? meantDuration(duration) : ""}`,
+    `the time to advance is ${shown(duration)}; it must be a non-negative number of milliseconds, or a duration such as ${durationExamples}${isText ? durationSuggestion(duration) : ""}`,
   );
 }

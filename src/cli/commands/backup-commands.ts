@@ -1,7 +1,7 @@
 /** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 import { withClusterFlags } from "../address-flag.ts";
-import { withReachFlags } from "../reach-flags.ts";
+import { withConnectionFlags } from "../connection-flags.ts";
 
 export function addBackupCommands(program: Command): void {
   const backup = program
@@ -68,7 +68,7 @@ export function addBackupCommands(program: Command): void {
       "after",
       "\nThe connection options are used to check whether the old members are still running.",
     );
-  withReachFlags(withShapeFlags(recover)).action(async (options) => {
+  withConnectionFlags(withShapeFlags(recover)).action(async (options) => {
     const { runRecover } = await import("./recover.ts");
     await runRecover(options);
   });

@@ -5,8 +5,8 @@ import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { encodeRequest } from "../../protocol/resp-request-writer.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { failureOf, replyTo } from "./node-commands.ts";
-import type { NodeFlags } from "../reach-flags.ts";
-import { RespSocket, reachOf } from "../resp-connection.ts";
+import type { NodeFlags } from "../connection-flags.ts";
+import { RespSocket, connectionTargetOf } from "../resp-connection.ts";
 
 /** The number of requests kept in flight, so that round trips do not limit throughput. */
 const windowCount = 8;
@@ -15,7 +15,7 @@ const windowCount = 8;
 export async function* backupOfNode(flags: NodeFlags): BackupStream {
   // Detect a wrong address or token early, because the backup's first bytes may take minutes.
   await replyTo(["PING"], flags);
-  const { network, address, login } = reachOf(flags);
+  const { network, address, login } = connectionTargetOf(flags);
   const replies: RespReply[] = [];
   let lost: string | undefined;
   let wake: (() => void) | undefined;

@@ -19,8 +19,8 @@ import { badConfigurationExitCode, processConfiguration } from "../config/config
 import { findDataDirectory } from "./data-directory.ts";
 import { print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import type { NodeFlags } from "../reach-flags.ts";
-import { firstAnswering } from "../resp-connection.ts";
+import type { NodeFlags } from "../connection-flags.ts";
+import { firstReachableAddress } from "../resp-connection.ts";
 import { systemEnvironment } from "../system-environment.ts";
 
 interface BackupFlags
@@ -57,7 +57,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
 async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
   const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined)
-    return backupOfNode({ ...flags, address: await firstAnswering(flags) });
+    return backupOfNode({ ...flags, address: await firstReachableAddress(flags) });
   if (hasAddress) throw badUsage("--address cannot be combined with --data or --log");
   return data === undefined
     ? backupOfDatabase(flags, notes)

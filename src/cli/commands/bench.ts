@@ -16,8 +16,8 @@ import {
 import { CommandFailure } from "../command-failure.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
 import { jsonLine, numberColumns, ProgressLine, tableText } from "../output.ts";
-import { networkOf, tokenOf } from "../reach.ts";
-import type { ReachFlags } from "../reach-flags.ts";
+import { networkOf, tokenOf } from "../connection-options.ts";
+import type { ConnectionFlags } from "../connection-flags.ts";
 import { RespSocket } from "../resp-connection.ts";
 
 /** The network and token used to connect to the node. */
@@ -49,7 +49,7 @@ interface BenchResult {
  * Sets exit code 1 if the node answered with errors. Throws CommandFailure for bad options, an
  * unreachable node or a lost connection.
  */
-export async function runBench(texts: BenchTexts & ReachFlags): Promise<void> {
+export async function runBench(texts: BenchTexts & ConnectionFlags): Promise<void> {
   const options = parseBenchOptions(texts);
   const reach: ConnectionSettings = { network: networkOf(texts), token: tokenOf(texts) };
   const results: BenchResult[] = [];

@@ -6,7 +6,7 @@ import { addressText } from "../../client/addresses.ts";
 import type { KindSettings } from "../../machines/sessions/kinds.ts";
 import { type LoadedConfiguration, processConfiguration } from "../config/configuration.ts";
 import type { ConfiguredHandler } from "../config/handler-settings.ts";
-import { endOfCertificate } from "../config/named-files.ts";
+import { certificateExpiry } from "../config/named-files.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "../config/options.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 
@@ -78,7 +78,7 @@ function effectiveText(loaded: LoadedConfiguration): string {
   const settingRows = settings.map(({ name, value, source }) => [name, value, source]);
   const parts = [tableText(["Setting", "Value", "Source"], settingRows)];
   if (loaded.tls !== undefined) {
-    const ends = endOfCertificate(loaded.tls.certificate).toISOString();
+    const ends = certificateExpiry(loaded.tls.certificate).toISOString();
     parts.push(`The certificate expires at ${ends}.\n`);
   }
   const tokenRows = tokens.map(({ name, role }) => [name, role]);

@@ -3,7 +3,7 @@ import { errorText } from "../../base/errors.ts";
 import { TrubaError } from "../../index.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { openShop } from "../demo/shop.ts";
-import { tokenOf } from "../reach.ts";
+import { tokenOf } from "../connection-options.ts";
 
 const accessCodes = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
 

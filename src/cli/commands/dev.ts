@@ -157,7 +157,7 @@ function start(node: DevNode, detached: boolean): RunningNode {
   );
   createInterface(child.stderr).on("line", (line) => {
     // Nodes that stop together report each other as unreachable, which is only noise.
-    if (child.killed && line.includes('"a node is not reached"')) return;
+    if (child.killed && line.includes('"cannot reach a peer"')) return;
     process.stderr.write(`${node.name} | ${line}\n`);
   });
   const ready = new Promise<string | undefined>((resolve) => {

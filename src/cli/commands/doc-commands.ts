@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { buffer as bytesOfStream } from "node:stream/consumers";
 import { errorText, TrubaError } from "../../base/errors.ts";
-import { readText } from "../../base/files/given-text.ts";
+import { readText } from "../../base/files/user-text.ts";
 import type { Json } from "../../base/json.ts";
 import { shown } from "../../base/shown-value.ts";
 import { SystemClock } from "../../base/time/system-clock.ts";
@@ -24,8 +24,8 @@ import {
 } from "./doc-text.ts";
 import { cellText, jsonLine, print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import { networkOf, refusalHint, silenceText, tokenOf } from "../reach.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import { networkOf, accessErrorHint, connectionErrorText, tokenOf } from "../connection-options.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 
 interface ChangeFlags extends NodeFlags {
   readonly file?: string | undefined;
@@ -202,13 +202,13 @@ function failureOf(error: unknown, address: string): Error {
   if (!(error instanceof TrubaError)) return error as Error;
   const text = cellText(errorText(error));
   if (error.code === "NOCONNECTION")
-    return new CommandFailure(silenceText(text), noConnectionExitCode);
+    return new CommandFailure(connectionErrorText(text), noConnectionExitCode);
   if (connectionRefusedCodes.has(error.code))
     return new CommandFailure(
-      `the node at ${address} refused the connection: ${text}${refusalHint(error.code)}`,
+      `the node at ${address} refused the connection: ${text}${accessErrorHint(error.code)}`,
       noConnectionExitCode,
     );
-  return new CommandFailure(`${error.code} ${text}${refusalHint(error.code)}`);
+  return new CommandFailure(`${error.code} ${text}${accessErrorHint(error.code)}`);
 }
 
 async function readJsonInput(

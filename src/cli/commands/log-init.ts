@@ -4,7 +4,7 @@ import { SystemClock } from "../../base/time/system-clock.ts";
 import { ensureSchema, migrationScript } from "../../postgres/migration.ts";
 import { connectPrimary, type PostgresOptions } from "../../postgres/primary.ts";
 import { ownerRemedy } from "../../postgres/schema.ts";
-import { checkWholeSchema } from "../../postgres/whole-schema.ts";
+import { checkSchemaComplete } from "../../postgres/schema-completeness.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "../config/configuration.ts";
 
@@ -34,7 +34,7 @@ export async function runLogInit(flags: { readonly print: boolean }): Promise<vo
 async function create(options: PostgresOptions): Promise<void> {
   const primary = await connectPrimary(options, new SystemClock());
   try {
-    await checkWholeSchema(primary.session, { schema: options.schema, mayBeNew: true });
+    await checkSchemaComplete(primary.session, { schema: options.schema, mayBeNew: true });
     const result = await ensureSchema(primary, options.schema);
     const name = `schema ${options.schema} of ${options.address.text}`;
     if (result === "outdated") {

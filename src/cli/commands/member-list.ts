@@ -4,7 +4,7 @@ import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
 import { failureOf } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { askNode } from "../resp-connection.ts";
 
 /** Works without a majority, because the node replies from memory. */

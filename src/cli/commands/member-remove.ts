@@ -5,9 +5,9 @@ import { shown } from "../../base/shown-value.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { MemberRemoval } from "./member-removal.ts";
 import { cellText, jsonLine } from "../output.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { askNode } from "../resp-connection.ts";
-import { duration, refusalOf } from "../config/value-kinds.ts";
+import { duration, invalidReason } from "../config/value-kinds.ts";
 
 interface RemoveFlags extends NodeFlags {
   readonly force: boolean;
@@ -53,7 +53,7 @@ function timeoutOf({ timeout }: RemoveFlags): number | undefined {
   const kind = duration({ minMs: 1, maxMs: 7 * unitsMs.d });
   const timeoutMs = kind.parse(timeout);
   if (timeoutMs !== undefined) return timeoutMs;
-  throw badUsage(`--timeout is ${shown(timeout)}; it ${refusalOf(kind, timeout, timeout)}`);
+  throw badUsage(`--timeout is ${shown(timeout)}; it ${invalidReason(kind, timeout, timeout)}`);
 }
 
 function nextStepsText(name: string, removal: MemberRemoval): string {

@@ -6,8 +6,8 @@ import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { factorWarning } from "../../server/voter-warnings.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine } from "../output.ts";
-import { refusalHint } from "../reach.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import { accessErrorHint } from "../connection-options.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { askNode } from "../resp-connection.ts";
 
 /** Sends a command and returns its RESP3 reply. Throws CommandFailure for an error or no reply. */
@@ -23,7 +23,7 @@ export function failureOf(
   { code, text }: RespError,
   { address }: Pick<NodeFlags, "address">,
 ): CommandFailure {
-  if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
+  if (!text.startsWith("unknown command")) return new CommandFailure(text + accessErrorHint(code));
   return new CommandFailure(
     `the node at ${address} does not support this command; upgrade it first`,
   );

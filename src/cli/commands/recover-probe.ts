@@ -8,9 +8,9 @@ import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { encodeRequest } from "../../protocol/resp-request-writer.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText } from "../output.ts";
-import { refusalHint } from "../reach.ts";
-import type { NodeFlags, ReachFlags } from "../reach-flags.ts";
-import { RespSocket, reachOf } from "../resp-connection.ts";
+import { accessErrorHint } from "../connection-options.ts";
+import type { NodeFlags, ConnectionFlags } from "../connection-flags.ts";
+import { RespSocket, connectionTargetOf } from "../resp-connection.ts";
 
 export interface OldMember {
   readonly name: string;
@@ -41,9 +41,9 @@ const noAnswer: Answer = { replies: [], isClosed: false };
  * node's. Throws CommandFailure if a member is ready, or if one may be running but cannot be
  * probed.
  */
-export async function askOldMembers(
+export async function probeOldMembers(
   { clusterId, membership }: StoredIdentity,
-  flags: ReachFlags,
+  flags: ConnectionFlags,
 ): Promise<readonly OldMember[]> {
   const members = await Promise.all(
     (membership?.roster.members ?? []).map(async ({ name, address: place }) => {
@@ -80,7 +80,9 @@ async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["
     .find(({ code }) => accessErrorCodes.includes(code));
   if (refusal !== undefined) {
     const hint = refusal.text.includes("TLS") ? "\nAdd --tls, or --ca FILE" : "";
-    throw inDoubt(`${refusal.code} ${cellText(refusal.text)}${refusalHint(refusal.code)}${hint}`);
+    throw inDoubt(
+      `${refusal.code} ${cellText(refusal.text)}${accessErrorHint(refusal.code)}${hint}`,
+    );
   }
   const usesTls = flags.tls || (flags.ca ?? flags.cert) !== undefined;
   if (usesTls && isClosed && replies.length === 0)
@@ -100,7 +102,7 @@ async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["
  */
 function ask(flags: NodeFlags): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const { network, address, login } = reachOf(flags);
+    const { network, address, login } = connectionTargetOf(flags);
     const commands = [...login, ["PING"], ["HELLO", "3"], ["HEARTBEAT"]];
     const replies: RespReply[] = [];
     let socket: RespSocket | undefined;

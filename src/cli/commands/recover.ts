@@ -3,7 +3,7 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { TrubaError } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
-import type { StoppedFolder } from "../../node/backup/folder-backup.ts";
+import type { StoppedDirectory } from "../../node/backup/folder-backup.ts";
 import { type Recovery, newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
 import type { NewMembers } from "../../node/backup/restored-members.ts";
 import { counted, withProgress } from "./backup-progress.ts";
@@ -11,13 +11,13 @@ import { CommandFailure, badUsage } from "../command-failure.ts";
 import { findDataDirectory } from "./data-directory.ts";
 import { cellText, numberColumns, tableText } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import type { ReachFlags } from "../reach-flags.ts";
-import { type OldMember, askOldMembers } from "./recover-probe.ts";
+import type { ConnectionFlags } from "../connection-flags.ts";
+import { type OldMember, probeOldMembers } from "./recover-probe.ts";
 import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
-import { Target, mustBeEmpty } from "./restore.ts";
+import { RestoreTarget, mustBeEmpty } from "./restore.ts";
 import { systemEnvironment } from "../system-environment.ts";
 
-interface RecoverFlags extends ReachFlags, ShapeFlags {
+interface RecoverFlags extends ConnectionFlags, ShapeFlags {
   readonly data: string;
   readonly to: string;
   readonly with?: readonly string[];
@@ -38,10 +38,10 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
     for (const other of paths) mustBeOutside({ flag: "--with", path: other, to });
     mustBeEmpty(to);
     const folder = await lockSurvivor(path);
-    const folders: StoppedFolder[] = [];
+    const folders: StoppedDirectory[] = [];
     for (const other of paths) folders.push(await lockSurvivor(other));
-    const members = await askOldMembers(newestIdentity([folder, ...folders]), flags);
-    if (flags.acceptDataLoss) (await Target.take(environment, to)).begin();
+    const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
+    if (flags.acceptDataLoss) (await RestoreTarget.take(environment, to)).begin();
     const directory = flags.acceptDataLoss ? to : undefined;
     const options = { ...shape, folder, folders, backups, directory, onProgress };
     const recovery = await recoverCluster(environment, options);
@@ -55,7 +55,7 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
 }
 
 /** Locks the data directory until the process exits, so that no node can start on it. */
-async function lockSurvivor(given: string): Promise<StoppedFolder> {
+async function lockSurvivor(given: string): Promise<StoppedDirectory> {
   const { path } = findDataDirectory(given);
   const lock = await holdFolder(path).catch((error: unknown) => {
     if (!(error instanceof TrubaError)) throw error;

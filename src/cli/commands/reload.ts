@@ -3,7 +3,7 @@ import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ReloadReport } from "../../protocol/reload-report.ts";
 import { replyTo } from "./node-commands.ts";
 import { cellText, jsonLine } from "../output.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 
 export async function runReload(flags: NodeFlags): Promise<void> {
   const report = responseIn(await replyTo(["TRUBA.RELOAD"], flags)) as ReloadReport;

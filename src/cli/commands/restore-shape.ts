@@ -1,14 +1,20 @@
 /** The flags shared by `truba restore` and `truba recover` that set the new cluster's layout. */
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { readWhole } from "../../base/size.ts";
+import { readWholeNumber } from "../../base/size.ts";
 import { addressText } from "../../client/addresses.ts";
 import type { RestoreOptions, Restored } from "../../node/backup/restore.ts";
 import { type NewMembers, checkMembers } from "../../node/backup/restored-members.ts";
 import { counted } from "./backup-progress.ts";
 import { badUsage } from "../command-failure.ts";
 import { cellText } from "../output.ts";
-import { type ValueKind, address, machineName, refusalOf, whole } from "../config/value-kinds.ts";
+import {
+  type ValueKind,
+  address,
+  machineName,
+  invalidReason,
+  wholeNumberKind,
+} from "../config/value-kinds.ts";
 
 export type ShapeFlags = Readonly<
   Partial<Record<"bump" | "partitions" | "members" | "name" | "clusterId", string>>
@@ -21,7 +27,7 @@ export type ShapeFlags = Readonly<
 export function shapeOf(
   flags: ShapeFlags,
 ): Pick<RestoreOptions, "bump" | "partitions" | "members"> {
-  const count = whole({ min: 1, max: limits.partitionsMaxCount });
+  const count = wholeNumberKind({ min: 1, max: limits.partitionsMaxCount });
   return {
     bump: bumpOf(flags.bump),
     partitions:
@@ -47,7 +53,7 @@ export function listenText(members: NewMembers | undefined): string {
 
 function bumpOf(given: string | undefined): number | undefined {
   if (given === undefined) return undefined;
-  const bump = readWhole(given);
+  const bump = readWholeNumber(given);
   if (bump !== undefined && bump > 0) return bump;
   throw badUsage(`--bump is ${shown(given)}; it must be a whole number from 1 to 2^47`);
 }
@@ -77,5 +83,5 @@ function membersOf({ members, name, clusterId }: ShapeFlags): NewMembers | undef
 function read<Value>(subject: string, given: string, kind: ValueKind<Value>): Value {
   const value = kind.parse(given);
   if (value !== undefined) return value;
-  throw badUsage(`${subject} is ${shown(given)}; it ${refusalOf(kind, given)}`);
+  throw badUsage(`${subject} is ${shown(given)}; it ${invalidReason(kind, given)}`);
 }

@@ -77,7 +77,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   let warning = "";
   const text = await withProgress("Restore", async (onProgress) => {
     const chunks = inputOf(file);
-    const target = await Target.take(environment, directory);
+    const target = await RestoreTarget.take(environment, directory);
     if (postgres !== undefined && (await isCommitted(environment, directory, postgres))) {
       finishRestore(environment.files, directory);
       return "completed the earlier restore, which the database had already committed\n";
@@ -132,7 +132,7 @@ async function isCommitted(
 }
 
 /** The locked target directory. If the restore does not finish, its files are removed on exit. */
-export class Target {
+export class RestoreTarget {
   readonly #path: string;
   #isWritten = false;
 
@@ -143,8 +143,8 @@ export class Target {
   /**
    * Creates and locks the directory. Throws CommandFailure if not empty, or TrubaError DATALOCKED.
    */
-  static async take({ files }: Environment, path: string): Promise<Target> {
-    const target = new Target(path);
+  static async take({ files }: Environment, path: string): Promise<RestoreTarget> {
+    const target = new RestoreTarget(path);
     mustBeEmpty(path);
     const made: string[] = [];
     for (let each = resolve(path); !existsSync(each); each = dirname(each)) made.push(each);

@@ -9,7 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import { meantPath } from "../../base/files/given-path.ts";
+import { intendedPath } from "../../base/files/user-path.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { machineBytes } from "../../base/machine-memory.ts";
@@ -27,7 +27,7 @@ import { ClientPort } from "../../server/client-port.ts";
 import { CommandIndex } from "../../server/command-index.ts";
 import { commandTable } from "../../server/command-table.ts";
 import { HttpPort } from "../../server/http/http-port.ts";
-import { warnOfFactor } from "../../server/members.ts";
+import { warnIfSingleVoter } from "../../server/members.ts";
 import { connectionBounds, openFilesMax } from "../../server/open-files.ts";
 import { processFacts } from "../../server/process-facts.ts";
 import { ServerContext } from "../../server/server-context.ts";
@@ -41,7 +41,7 @@ import {
   processConfiguration,
 } from "../config/configuration.ts";
 import { createLogger } from "../log.ts";
-import { endOfCertificate } from "../config/named-files.ts";
+import { certificateExpiry } from "../config/named-files.ts";
 import { NodeCredentials } from "../node-credentials.ts";
 import { NodeDeliveries } from "../node-deliveries.ts";
 import { type ReloadParts, reloadNode } from "../node-reload.ts";
@@ -197,7 +197,7 @@ async function serve(parts: ServeParts): Promise<void> {
   let httpAddress: Address | undefined;
   const graceMs = (values.shutdownSeconds * 1_000) / 2;
   const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
-  signals.stopBy((waitFor) => stopGracefully(running, logger, waitFor));
+  signals.setStopProcedure((waitFor) => stopGracefully(running, logger, waitFor));
   node.peers.own.departure = {
     finishWork: () => finishWork(running),
     removed: () => signals.stop(),
@@ -221,7 +221,7 @@ async function serve(parts: ServeParts): Promise<void> {
     throw error;
   }
   warnOfUpgrade(node, logger);
-  warnOfFactor(context);
+  warnIfSingleVoter(context);
   deliveries.run();
   node.onFatal((error) => {
     running.failed = true;
@@ -299,7 +299,7 @@ function hints(parts: {
 
 /** Earlier versions took quotes and `~` in paths literally. Such a directory is still used. */
 function warnOfLiteralPath(logger: Logger, data: string): void {
-  const meant = meantPath(data);
+  const meant = intendedPath(data);
   if ("path" in meant && meant.path === data) return;
   const text =
     "the data directory's path is used literally; stop the node and move the data to a plain path";
@@ -324,7 +324,7 @@ function warnOfExposure(
     logger.warn({ exposed }, "TLS is off; tokens and data are sent unencrypted");
   }
   if (tls === undefined) return;
-  const ends = endOfCertificate(tls.certificate);
+  const ends = certificateExpiry(tls.certificate);
   const daysLeft = Math.floor((ends.getTime() - Date.now()) / 86_400_000);
   if (daysLeft < 30)
     logger.warn({ ends, daysLeft }, "the TLS certificate expires soon or has expired");

@@ -11,8 +11,8 @@ import type { ClusterStatus } from "../../server/cluster-status.ts";
 import { downVotersWarning } from "../../server/voter-warnings.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine, numberColumns, pairsText, tableText } from "../output.ts";
-import { refusalHint } from "../reach.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import { accessErrorHint } from "../connection-options.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { textOf } from "../repl/reply-fields.ts";
 import { askNode } from "../resp-connection.ts";
 import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
@@ -53,7 +53,7 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
   for (const [at, reply] of replies.slice(0, -later.length).entries()) {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
-    const hint = refusalHint(reply.code);
+    const hint = accessErrorHint(reply.code);
     if (hint !== "")
       throw new CommandFailure(`the node at ${given} denied access: ${answer}${hint}`);
     const [command] = commands.at(at - replies.length) ?? ["AUTH"];

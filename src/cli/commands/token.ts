@@ -6,7 +6,7 @@ import { shown } from "../../base/shown-value.ts";
 import { hashOf, roles, type TokenSettings } from "../../server/access.ts";
 import { badUsage } from "../command-failure.ts";
 import { jsonLine } from "../output.ts";
-import { secretStart } from "../config/secret.ts";
+import { tokenPrefix } from "../config/secret.ts";
 import { choice, listedName, type ValueKind } from "../config/value-kinds.ts";
 
 interface TokenOptions {
@@ -22,7 +22,7 @@ const secretBytes = 32;
 export function runToken(options: TokenOptions): void {
   const name = valueOf("name", options.name, listedName({ maxBytes: limits.nameMaxBytes }));
   const role = valueOf("role", options.role, choice(roles));
-  const secret = secretStart + randomBytes(secretBytes).toString("base64url");
+  const secret = tokenPrefix + randomBytes(secretBytes).toString("base64url");
   const token: TokenSettings = { name, role, sha256: hashOf(Buffer.from(secret)).toString("hex") };
   if (options.json) process.stdout.write(jsonLine({ ...token, secret }));
   else process.stdout.write(tokenText(token, secret));

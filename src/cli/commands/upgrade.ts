@@ -1,6 +1,6 @@
 /** `truba upgrade finish`: raises the feature level of a running cluster. */
 import { replyTo } from "./node-commands.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 
 export async function runFinishUpgrade(
   flags: NodeFlags & { readonly without?: readonly string[] },

@@ -14,7 +14,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { errorText, systemErrorCode } from "../../base/errors.ts";
-import { readText } from "../../base/files/given-text.ts";
+import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
@@ -219,7 +219,7 @@ class NodeReader {
   }
 
   #filled(written: string, source: string, key: string): string {
-    const filled = this.#variables.fill(written);
+    const filled = this.#variables.substitute(written);
     if ("text" in filled) return filled.text;
     this.#problems.push({ source, text: `${key} ${filled.problem}` });
     this.isFilled = false;

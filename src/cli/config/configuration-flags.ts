@@ -1,6 +1,6 @@
 /** Turns the option table into command-line flags. */
 import { Option as Flag } from "@commander-js/extra-typings";
-import { type ConfigurationProblem, meantOption } from "./configuration-problem.ts";
+import { type ConfigurationProblem, optionSuggestion } from "./configuration-problem.ts";
 import { environmentNameOf, keyOf, type OptionName, optionNames, options } from "./options.ts";
 
 /** One flag per option. Defaults appear only in the help, so they cannot override other sources. */
@@ -28,14 +28,15 @@ export function flagTexts(given: Readonly<Record<string, unknown>>): Map<OptionN
 }
 
 /** Turns arguments unknown to commander into problems, to be reported with all the others. */
-export function unplacedProblems(unplaced: readonly string[]): ConfigurationProblem[] {
+export function unknownArgumentProblems(unplaced: readonly string[]): ConfigurationProblem[] {
   const known = optionNames.map((name) => `--${keyOf(name)}`);
   const problems: ConfigurationProblem[] = [];
   let afterUnknown = false;
   for (const argument of unplaced) {
     const flag = argument.startsWith("-") && argument !== "-";
     const name = argument.replace(/=.*/s, "");
-    if (flag) problems.push({ source: name, text: `unknown option${meantOption(name, known)}` });
+    if (flag)
+      problems.push({ source: name, text: `unknown option${optionSuggestion(name, known)}` });
     // The argument after an unknown option is most likely its value.
     else if (!afterUnknown) problems.push({ source: argument, text: "unexpected argument" });
     afterUnknown = flag && name === argument;

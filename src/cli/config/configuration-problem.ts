@@ -17,7 +17,7 @@ export function problemsText(problems: readonly ConfigurationProblem[]): string 
 }
 
 /** Like {@link suggestion}, but a name such as `port` or `host` suggests an address option. */
-export function meantOption(given: string, known: readonly string[]): string {
+export function optionSuggestion(given: string, known: readonly string[]): string {
   if (/(^|[-_])(port|host|bind|address)$/i.test(given)) {
     const wanted = /http/i.test(given) ? "http" : "listen";
     const option = known.find((one) => one.toLowerCase().endsWith(wanted));

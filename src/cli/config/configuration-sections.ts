@@ -17,11 +17,11 @@ import {
   choice,
   duration,
   listedName,
-  refusalOf,
+  invalidReason,
   sha256,
   size,
   type ValueKind,
-  whole,
+  wholeNumberKind,
 } from "./value-kinds.ts";
 
 export interface Sections {
@@ -62,11 +62,11 @@ const kindName = listedName({ maxBytes: limits.kindNameMaxBytes });
 const delayKind = duration({ minMs: 0, maxMs: limits.delayMaxMs });
 
 const kindParts = {
-  number: whole({ min: 1, max: kindNumberMax }),
+  number: wholeNumberKind({ min: 1, max: kindNumberMax }),
   delay: { ...delayKind, default: kindDefaults.delayMs },
   spread: { ...delayKind, default: kindDefaults.spreadMs },
   repeats: {
-    ...whole({ min: 0, max: limits.deliveriesMaxCount }),
+    ...wholeNumberKind({ min: 0, max: limits.deliveriesMaxCount }),
     default: kindDefaults.maxRepeats,
   },
   length: {
@@ -209,7 +209,8 @@ class SectionReader {
         continue;
       }
       const parsed = value.kind === "plain" ? part.parse(value.text) : undefined;
-      if (parsed === undefined) this.#reject(value, `${key} of ${title} ${whatIs(value, part)}`);
+      if (parsed === undefined)
+        this.#reject(value, `${key} of ${title} ${invalidValueText(value, part)}`);
       // An invalid setting is not also reported as missing.
       values.set(key, parsed);
     }
@@ -248,10 +249,10 @@ function isEmpty(section: FileNode): boolean {
 }
 
 /** Builds `is "x"; it must be …`, omitting the value if it is hidden. */
-export function whatIs(value: FileNode, part: Part<unknown>): string {
+export function invalidValueText(value: FileNode, part: Part<unknown>): string {
   if (value.kind !== "plain")
     return `is ${value.kind === "other" ? "an alias" : `a ${value.kind}`}; it must be ${part.range}`;
-  const why = refusalOf(part, value.text, value.written);
+  const why = invalidReason(part, value.text, value.written);
   if (value.text === "") return `is empty; it ${why}`;
   return part.hidden === true ? `is invalid; it ${why}` : `is ${shown(value.written)}; it ${why}`;
 }

@@ -3,7 +3,7 @@
  * precedence, and checks it against the option table. One pass finds all problems and their
  * locations; invalid input never throws.
  */
-import { bareText } from "../../base/files/given-text.ts";
+import { bareText } from "../../base/files/user-text.ts";
 import type { TlsFiles } from "../../base/network/node-tls.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
@@ -18,9 +18,18 @@ import {
   readConfigurationFile,
   systemConfigurationFiles,
 } from "./configuration-file.ts";
-import { flagTexts, unplacedProblems } from "./configuration-flags.ts";
-import { type ConfigurationProblem, meantOption, problemsText } from "./configuration-problem.ts";
-import { type Sections, readSections, sectionNames, whatIs } from "./configuration-sections.ts";
+import { flagTexts, unknownArgumentProblems } from "./configuration-flags.ts";
+import {
+  type ConfigurationProblem,
+  optionSuggestion,
+  problemsText,
+} from "./configuration-problem.ts";
+import {
+  type Sections,
+  readSections,
+  sectionNames,
+  invalidValueText,
+} from "./configuration-sections.ts";
 import { type NamedFile, NamedFiles } from "./named-files.ts";
 import {
   type OptionValues,
@@ -32,10 +41,10 @@ import {
   options,
 } from "./options.ts";
 import { passwordReader } from "./password-file.ts";
-import { tokenVariable } from "../reach.ts";
-import { addressVariable } from "../reach-flags.ts";
+import { tokenVariable } from "../connection-options.ts";
+import { addressVariable } from "../connection-flags.ts";
 import { readSecrets } from "./secret.ts";
-import { type ValueKind, refusalOf } from "./value-kinds.ts";
+import { type ValueKind, invalidReason } from "./value-kinds.ts";
 import { Variables } from "./variables.ts";
 
 /** The exit code for an invalid configuration. */
@@ -113,7 +122,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   readEnvironment(layers, given.environment, variables.used);
   checkLogFlag(layers, flags.get("log"));
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
-  layers.problems.push(...unplacedProblems(given.unplaced ?? []));
+  layers.problems.push(...unknownArgumentProblems(given.unplaced ?? []));
   checkExposure(layers, sections);
   return {
     sections,
@@ -146,7 +155,7 @@ class Layers {
       this.#invalid.add(name);
       const value = text === "" ? "empty" : shown(written);
       const subject = kind.hidden === true && text !== "" ? key : `${key} is ${value}; it`;
-      this.problems.push({ source, text: `${subject} ${refusalOf(kind, text, written)}` });
+      this.problems.push({ source, text: `${subject} ${invalidReason(kind, text, written)}` });
       return;
     }
     this.#values.set(name, parsed);
@@ -224,7 +233,7 @@ class FileReader {
     const name = fileNames.get(setting.key);
     if (name !== undefined) return this.#apply(name, setting);
     const known = [...fileNames.keys(), ...sectionNames, documentSection];
-    const hint = meantOption(setting.key, known);
+    const hint = optionSuggestion(setting.key, known);
     return this.#reject(
       setting,
       `${shown(setting.key)} is not a valid option in the configuration file${hint}`,
@@ -271,7 +280,7 @@ class FileReader {
     for (const item of items) {
       if (item.kind === "plain" && kind.parse(item.text) !== undefined)
         texts.push(bareText(item.text));
-      else this.#reject(item, `an item of ${key} ${whatIs(item, kind)}`);
+      else this.#reject(item, `an item of ${key} ${invalidValueText(item, kind)}`);
     }
     return this.#layers.problems.length === before ? texts : undefined;
   }
@@ -302,7 +311,7 @@ function readEnvironment(
       const { named } = options[name];
       if (bareText(text) !== "" || named === true) layers.set(name, text, variable);
     } else if (!isServiceVariable(variable, text) && !used.has(variable)) {
-      const hint = meantOption(variable, [...names.keys()]);
+      const hint = optionSuggestion(variable, [...names.keys()]);
       layers.problems.push({ source: variable, text: `unknown option${hint}` });
     }
   }

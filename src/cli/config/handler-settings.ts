@@ -6,7 +6,7 @@ import { base64Bytes } from "../../delivery/webhook.ts";
 import type { EndpointSettings } from "../../server/http-endpoint.ts";
 import type { FileSetting } from "./configuration-file.ts";
 import type { NamedFile, NamedFiles } from "./named-files.ts";
-import { duration, httpUrl, path, whole } from "./value-kinds.ts";
+import { duration, httpUrl, path, wholeNumberKind } from "./value-kinds.ts";
 
 export type ConfiguredHandler = DeliveryRoute & EndpointSettings & ShownUrl;
 
@@ -31,7 +31,7 @@ export const handlerParts = {
     default: limits.handlerTimeoutDefaultMs,
   },
   concurrency: {
-    ...whole({ min: 1, max: limits.handlerSlotsMaxCount }),
+    ...wholeNumberKind({ min: 1, max: limits.handlerSlotsMaxCount }),
     default: limits.handlerSlotsDefaultCount,
   },
 };
@@ -135,7 +135,7 @@ export class HandlerReader {
     const values: T[] = [];
     for (const [index, line] of text.split("\n").entries()) {
       if (/^\s*(#|$)/.test(line)) continue;
-      const filled = this.#files.variables.fill(line);
+      const filled = this.#files.variables.substitute(line);
       const value = "text" in filled ? read(filled.text.trim()) : filled.problem;
       if (typeof value === "string") return refuse(`line ${index + 1} ${value}`);
       values.push(value);

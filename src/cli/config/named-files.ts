@@ -2,13 +2,13 @@
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { errorText } from "../../base/errors.ts";
-import { readText } from "../../base/files/given-text.ts";
+import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import { chainOf, readCertificates, readKey } from "../../base/network/pem.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
-import { readSecret, secretStart } from "./secret.ts";
+import { readSecret, tokenPrefix } from "./secret.ts";
 import type { Variables } from "./variables.ts";
 
 /** A path, and where the configuration names it. */
@@ -21,7 +21,7 @@ export interface NamedFile {
 
 type Reading<Value> = Value | { readonly problem: string };
 
-const pastedToken = new RegExp(`^${secretStart}[\\w-]{43}$`);
+const pastedToken = new RegExp(`^${tokenPrefix}[\\w-]{43}$`);
 
 /** Methods never throw. They return `undefined` if no file is given or they record a problem. */
 export class NamedFiles {
@@ -106,6 +106,6 @@ export class NamedFiles {
 }
 
 /** The expiry time of the first certificate in a PEM text. */
-export function endOfCertificate(pem: string): Date {
+export function certificateExpiry(pem: string): Date {
   return new Date(new X509Certificate(pem).validTo);
 }

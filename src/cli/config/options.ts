@@ -24,7 +24,7 @@ import {
   size,
   trueOrFalse,
   type ValueKind,
-  whole,
+  wholeNumberKind,
 } from "./value-kinds.ts";
 
 export interface Option extends ValueKind {
@@ -159,7 +159,7 @@ const table = {
     advanced: true,
   },
   replicationFactor: {
-    ...whole({ min: 1, max: limits.replicationFactorMax }),
+    ...wholeNumberKind({ min: 1, max: limits.replicationFactorMax }),
     argument: "N",
     help: "number of voting members; 1 tolerates no failure of the voter; defaults to the number of nodes, up to 3",
   },
@@ -169,7 +169,7 @@ const table = {
     help: "data placement of a new cluster: full (the default) keeps all data on every member; spread keeps each partition only on its voters",
   },
   partitions: {
-    ...whole({ min: 1, max: limits.partitionsMaxCount }),
+    ...wholeNumberKind({ min: 1, max: limits.partitionsMaxCount }),
     argument: "N",
     default: "4",
     help: "number of partitions of a new cluster; only a restore can increase it later",

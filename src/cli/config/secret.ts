@@ -6,7 +6,7 @@ const secretMaxBytes = 1_024;
 export type SecretReading = { readonly secret: string } | { readonly problem: string };
 
 /** The prefix of secrets from `truba token`, which lets secret scanners recognise them. */
-export const secretStart = "truba_";
+export const tokenPrefix = "truba_";
 
 /** Reads one secret, or two during a rotation. Input and result have one secret per line. */
 export function readSecrets(given: string): SecretReading {

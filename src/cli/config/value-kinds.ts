@@ -3,14 +3,14 @@ import {
   durationExamples,
   durationText,
   type DurationUnit,
-  meantDuration,
+  durationSuggestion,
   readDuration,
   unitsMs,
 } from "../../base/time/duration.ts";
-import { readPath } from "../../base/files/given-path.ts";
-import { bareText } from "../../base/files/given-text.ts";
+import { readPath } from "../../base/files/user-path.ts";
+import { bareText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
-import { meantSize, readSize, readWhole, sizeExamples } from "../../base/size.ts";
+import { sizeSuggestion, readSize, readWholeNumber, sizeExamples } from "../../base/size.ts";
 import type { PeerAddress } from "../../documents/links/message-link.ts";
 import { readPostgresAddress, readSchemaName } from "../../postgres/address.ts";
 import { originOf } from "../../server/http/origin.ts";
@@ -37,7 +37,7 @@ export interface ValueKind<Value = unknown> {
 }
 
 /** Why a text is invalid, completing "it …". `written` is the text before variable substitution. */
-export function refusalOf(
+export function invalidReason(
   { problem, range, meant }: ValueKind,
   given: string,
   written = given,
@@ -71,15 +71,15 @@ function between(value: number | undefined, min: number, max: number): number | 
   return value !== undefined && value >= min && value <= max ? value : undefined;
 }
 
-export function whole({ min, max }: { min: number; max: number }) {
+export function wholeNumberKind({ min, max }: { min: number; max: number }) {
   const range = `a whole number from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")}`;
-  return kind(range, (given) => between(readWhole(given), min, max));
+  return kind(range, (given) => between(readWholeNumber(given), min, max));
 }
 
 /** A size in bytes. */
 export function size({ min, max }: { min: number; max: number }) {
   const range = `a size from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")} bytes, such as ${sizeExamples}`;
-  return { ...kind(range, (given) => between(readSize(given), min, max)), meant: meantSize };
+  return { ...kind(range, (given) => between(readSize(given), min, max)), meant: sizeSuggestion };
 }
 
 export function choice<const Word extends string>(words: readonly Word[]) {
@@ -182,7 +182,7 @@ export function duration(bounds: {
   const { minMs, maxMs, plain = "s", unit = "ms" } = bounds;
   return {
     range: `a duration from ${durationText(minMs)} to ${durationText(maxMs)}${unit === "ms" ? "" : `, in whole ${unitNames[unit]}`}, such as ${durationExamples}; a plain number is ${unitNames[plain]}`,
-    meant: (given: string) => meantDuration(given, plain),
+    meant: (given: string) => durationSuggestion(given, plain),
     parse: (given: string) => {
       const ms = between(readDuration(bareText(given), plain), minMs, maxMs);
       return ms !== undefined && ms % unitsMs[unit] === 0 ? ms / unitsMs[unit] : undefined;

@@ -20,7 +20,7 @@ export class Variables {
   }
 
   /** Substitutes the variables in a text. A problem completes "it …" and never shows a value. */
-  fill(written: string): { readonly text: string } | { readonly problem: string } {
+  substitute(written: string): { readonly text: string } | { readonly problem: string } {
     const problems: string[] = [];
     const text = written.replaceAll(reference, (found) => {
       if (found.startsWith("$$")) return found.slice(1);

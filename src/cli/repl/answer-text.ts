@@ -11,7 +11,7 @@ import { runStates } from "../../protocol/workflow-verbs.ts";
 import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText } from "../output.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
-import { cut, runDetailsText, runListText, runResultText } from "./run-text.ts";
+import { truncateCell, runDetailsText, runListText, runResultText } from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface PrintedAnswer {
@@ -166,7 +166,7 @@ function listText(
     const value = row.get(name) ?? null;
     if (screen.isCompact !== true || !longFields.has(name)) return fieldText(name, value, screen);
     // A cell has space for only the last of several failures.
-    return cut(fieldText(name, Array.isArray(value) ? value.slice(-1) : value, screen));
+    return truncateCell(fieldText(name, Array.isArray(value) ? value.slice(-1) : value, screen));
   };
   const names = (chosen ?? [...all]).filter(
     (name) => screen.isCompact !== true || rows.some((row) => cell(row, name) !== "-"),

@@ -9,22 +9,22 @@ import { pause } from "../../client/backoff.ts";
 import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
 import { LeaderLinks } from "../../client/resp/leader-links.ts";
 import { RequestIds } from "../../client/request-ids.ts";
-import type { Patience, RespLink } from "../../client/resp/resp-link.ts";
+import type { LinkTimeouts, RespLink } from "../../client/resp/resp-link.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import type { ClusterNews } from "./cluster-news.ts";
+import type { ClusterMessages } from "./cluster-messages.ts";
 import { slotOfCommand } from "./command-slot.ts";
 import { fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
-export interface SenderPatience extends Patience {
+export interface SenderTimeouts extends LinkTimeouts {
   /** A command fails if no node has accepted it for this long. */
   readonly unreachableMs: number;
   /** The longer timeout for a write that was already sent, whose outcome is worth waiting for. */
   readonly outcomeMs: number;
 }
 
-export const personsPatience: SenderPatience = {
+export const interactiveTimeouts: SenderTimeouts = {
   connectMs: 2_000,
   beatMs: 1_000,
   silentBeats: 3,
@@ -33,7 +33,7 @@ export const personsPatience: SenderPatience = {
 };
 
 /** Thrown when a command gets no reply. */
-export class Unanswered extends Error {
+export class NoReplyError extends Error {
   override readonly name = "Unanswered";
   readonly reason: "unreachable" | "interrupted";
   /** Whether the command is a write that may have been applied. */
@@ -41,7 +41,7 @@ export class Unanswered extends Error {
   /** Set if a node responded but is unusable, for example because it is in another cluster. */
   readonly detail: string | undefined;
 
-  constructor(reason: Unanswered["reason"], wasSent: boolean, detail?: string) {
+  constructor(reason: NoReplyError["reason"], wasSent: boolean, detail?: string) {
     super(reason);
     this.detail = detail;
     this.reason = reason;
@@ -60,7 +60,7 @@ const retryEveryMs = 50;
 const lossesMaxCount = 8;
 
 type SentCommand = Omit<TypedRequest, "kind" | "verb">;
-type SenderOptions = FailoverOptions & { readonly patience: SenderPatience };
+type SenderOptions = FailoverOptions & { readonly patience: SenderTimeouts };
 
 export class CommandSender {
   /** Rejects with TrubaError if the first connection fails or is refused. */
@@ -83,7 +83,7 @@ export class CommandSender {
   /** The error text, if a node of another cluster responded in the last such round. */
   #foreignClusterError: string | undefined;
 
-  constructor(options: SenderOptions, news: ClusterNews) {
+  constructor(options: SenderOptions, news: ClusterMessages) {
     this.#options = options;
     this.#ids = new RequestIds(options.random);
     let settle: (error?: TrubaError) => void;
@@ -118,7 +118,7 @@ export class CommandSender {
     });
   }
 
-  /** Runs a command on any reachable node, one at a time. Rejects with {@link Unanswered}. */
+  /** Runs a command on any reachable node, one at a time. Rejects with {@link NoReplyError}. */
   async call(command: SentCommand, signal: AbortSignal): Promise<RespReply> {
     const id = command.takesRequestId ? ["REQUEST", this.#ids.next()] : [];
     const hangUp = (): void => {
@@ -149,7 +149,7 @@ export class CommandSender {
   /** Sends a request on the heartbeat connection. Rejects if there is none, or if it is lost. */
   async ask(words: readonly string[]): Promise<RespReply> {
     const reply = await this.#failover.link?.ask(words);
-    if (reply === undefined) throw new Unanswered("unreachable", false);
+    if (reply === undefined) throw new NoReplyError("unreachable", false);
     return reply;
   }
 
@@ -206,7 +206,7 @@ export class CommandSender {
       } else return reply;
       await pause(clock, retryEveryMs);
     }
-    throw new Unanswered(
+    throw new NoReplyError(
       signal.aborted ? "interrupted" : "unreachable",
       wasSent,
       this.#foreignClusterError,

@@ -10,7 +10,7 @@ import {
   type TypedVerb,
   factsOf,
   findVerb,
-  placedFields,
+  positionalFields,
   typedVerbNames,
   verbGroups,
   wordField,
@@ -74,7 +74,7 @@ export class Completer {
 
   async #fieldWords(verb: TypedVerb, given: readonly string[]): Promise<readonly string[]> {
     const facts = factsOf(verb);
-    const placed = placedFields(facts);
+    const placed = positionalFields(facts);
     const next = placed[given.length];
     if (next !== undefined) return this.#values(next);
     const last = wordField(facts, given.at(-1) ?? "");

@@ -6,10 +6,10 @@ import { addressText } from "../../client/addresses.ts";
 import { addressesOf } from "../address.ts";
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
 import { cellText } from "../output.ts";
-import { networkOf, refusalHint, silenceText, tokenOf } from "../reach.ts";
-import type { NodeFlags } from "../reach-flags.ts";
-import { ClusterNews } from "./cluster-news.ts";
-import { CommandSender, personsPatience } from "./command-sender.ts";
+import { networkOf, accessErrorHint, connectionErrorText, tokenOf } from "../connection-options.ts";
+import type { NodeFlags } from "../connection-flags.ts";
+import { ClusterMessages } from "./cluster-messages.ts";
+import { CommandSender, interactiveTimeouts } from "./command-sender.ts";
 
 /**
  * `name` appears in the node's list of clients. The caller closes the sender. Throws
@@ -18,7 +18,7 @@ import { CommandSender, personsPatience } from "./command-sender.ts";
 export async function connectSender(
   flags: NodeFlags,
   name: string,
-  news = new ClusterNews(),
+  news = new ClusterMessages(),
 ): Promise<CommandSender> {
   const addresses = addressesOf(flags.address);
   const options = {
@@ -28,7 +28,7 @@ export async function connectSender(
     addresses,
     token: tokenOf(flags),
     name,
-    patience: personsPatience,
+    patience: interactiveTimeouts,
   };
   const sender = new CommandSender(options, news);
   try {
@@ -41,8 +41,8 @@ export async function connectSender(
     const address = addresses.map(addressText).join(" or ");
     // The node's text for NOAUTH explains HELLO, which the user did not send.
     const reason = code === "NOAUTH" ? "authentication is required" : cellText(message);
-    let text = `the node at ${address} refused the connection: ${reason}${refusalHint(code)}`;
-    if (code === "NOCONNECTION") text = silenceText(cellText(message));
+    let text = `the node at ${address} refused the connection: ${reason}${accessErrorHint(code)}`;
+    if (code === "NOCONNECTION") text = connectionErrorText(cellText(message));
     if (code === "BADANSWER") text = `the server at ${address} is not a Truba node`;
     throw new CommandFailure(text, noConnectionExitCode);
   }

@@ -8,7 +8,7 @@ import {
   type TypedVerb,
   factsOf,
   findVerb,
-  placeOf,
+  placeholderOf,
   typedName,
   typedVerbNames,
   usageOf,
@@ -83,7 +83,7 @@ function verbHelp(verb: TypedVerb): string {
   const { answer } =
     recordVerbs.find(({ command }) => command === verb.toUpperCase()) ?? factsOf(verb);
   const pairs = fields.map((field): [string, string] => [
-    field.word === undefined ? placeOf(field) : wordUsage(field),
+    field.word === undefined ? placeholderOf(field) : wordUsage(field),
     field.help,
   ]);
   const usage = usageOf(verb);

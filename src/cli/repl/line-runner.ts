@@ -3,7 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
 import { cellText } from "../output.ts";
 import { answerOf, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
-import { type CommandSender, Unanswered } from "./command-sender.ts";
+import { type CommandSender, NoReplyError } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
 
@@ -69,7 +69,7 @@ export class LineRunner {
     try {
       return answered(await work(this.#running.signal));
     } catch (error) {
-      if (!(error instanceof Unanswered)) throw error;
+      if (!(error instanceof NoReplyError)) throw error;
       const rest = error.wasSent ? unknownOutcomeText : "";
       if (error.reason === "interrupted") return answered(errorAnswer(`interrupted${rest}`));
       const text = `Failed to ${request?.writes === true ? "write" : "read"} an entry`;

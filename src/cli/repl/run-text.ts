@@ -49,7 +49,7 @@ export function runListText(
       momentText(createdAtMs),
       momentText(endedAtMs),
       ...(hasCursors ? [cursor] : []),
-      cut(error?.message),
+      truncateCell(error?.message),
     ]),
   ).trimEnd();
 }
@@ -85,7 +85,7 @@ function stepsText(steps: readonly RunStep[]): string {
       momentText(startedAtMs),
       endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
       attempts || "-",
-      cut(output),
+      truncateCell(output),
     ]),
   );
 }
@@ -105,6 +105,6 @@ function timeText(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : momentText(ms);
 }
 
-export function cut(text = "-"): string {
+export function truncateCell(text = "-"): string {
   return text.length <= cellMaxLength ? text : `${text.slice(0, cellMaxLength - 1)}…`;
 }

@@ -10,9 +10,9 @@ import { LineDecoder } from "../../protocol/line-decoder.ts";
 import { parseAddress } from "../address.ts";
 import { badUsage, noConnectionExitCode } from "../command-failure.ts";
 import { print } from "../output.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { errorAnswer } from "./answer-text.ts";
-import { ClusterNews } from "./cluster-news.ts";
+import { ClusterMessages } from "./cluster-messages.ts";
 import type { CommandSender } from "./command-sender.ts";
 import { Completer } from "./completer.ts";
 import { connectSender } from "./connect-sender.ts";
@@ -37,7 +37,7 @@ interface ReplFlags extends NodeFlags {
 export async function runRepl(flags: ReplFlags): Promise<void> {
   const { command } = flags;
   const isTerminal = command === undefined && process.stdin.isTTY && process.stdout.isTTY;
-  const news = new ClusterNews();
+  const news = new ClusterMessages();
   const client = await connectSender({ ...flags, address: addressOf(flags) }, "truba-repl", news);
   try {
     if (isTerminal) await atTerminal(client, news);
@@ -59,7 +59,7 @@ function addressOf(flags: ReplFlags): string {
   );
 }
 
-async function atTerminal(client: CommandSender, news: ClusterNews): Promise<void> {
+async function atTerminal(client: CommandSender, news: ClusterMessages): Promise<void> {
   // An empty NO_COLOR must be ignored (https://no-color.org), but Node treats it as set.
   const { NO_COLOR: noColor, ...environment } = process.env;
   const hasColors = (noColor ?? "") === "" && process.stdout.hasColors(environment);

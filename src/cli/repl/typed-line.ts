@@ -16,10 +16,10 @@ import {
 } from "./record-verbs.ts";
 import {
   type TypedVerb,
-  changes,
+  mayChangeData,
   factsOf,
   findVerb,
-  placedFields,
+  positionalFields,
   takesRequestId,
   usageOf,
   verbGroups,
@@ -171,7 +171,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
   const sent: (string | Uint8Array)[] = [verb.toUpperCase()];
   let at = 0;
   const usage = `usage: ${usageOf(verb)}`;
-  for (const field of placedFields(facts)) {
+  for (const field of positionalFields(facts)) {
     let count = field.type === "leases" ? leaseWords(facts, given, at) : 1;
     if (field.type === "payloads")
       count = /^\d+$/.test(String(given[at])) ? 1 + Number(String(given[at])) : 0;
@@ -205,7 +205,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     kind: "request",
     verb,
     words: sent,
-    writes: changes(facts),
+    writes: mayChangeData(facts),
     takesRequestId: takesRequestId(facts) && !hasId,
     onlyOnce: facts.kind === "change",
   };

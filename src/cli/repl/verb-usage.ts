@@ -34,7 +34,7 @@ export const verbGroups: readonly string[] = [
 ];
 
 /** The required positional fields, in order. */
-export function placedFields(facts: VerbFacts): readonly VerbField[] {
+export function positionalFields(facts: VerbFacts): readonly VerbField[] {
   return facts.fields.filter((field) => field.word === undefined);
 }
 
@@ -49,7 +49,7 @@ export function takesRequestId(facts: VerbFacts): boolean {
 }
 
 /** Whether the verb may have changed data even if no reply arrives. */
-export function changes(facts: VerbFacts): boolean {
+export function mayChangeData(facts: VerbFacts): boolean {
   return takesRequestId(facts) || facts.kind === "change";
 }
 
@@ -67,7 +67,7 @@ const placeholders: Partial<Record<FieldType, string>> = {
 export function usageOf(verb: TypedVerb): string {
   const facts = factsOf(verb);
   const fields = facts.fields.map((field) =>
-    field.word === undefined ? placeOf(field) : `[${wordUsage(field)}]`,
+    field.word === undefined ? placeholderOf(field) : `[${wordUsage(field)}]`,
   );
   return [typedName(verb), ...fields].join(" ");
 }
@@ -81,6 +81,6 @@ export function wordUsage(field: VerbField): string {
 }
 
 /** A positional field's placeholder: its name, unless its type has a list syntax. */
-export function placeOf(field: VerbField): string {
+export function placeholderOf(field: VerbField): string {
   return (field.item && placeholders[field.type]) ?? field.name;
 }

@@ -7,9 +7,9 @@ import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
 import { cellText } from "../output.ts";
-import { refusalHint } from "../reach.ts";
+import { accessErrorHint } from "../connection-options.ts";
 import { plainText } from "../repl/answer-text.ts";
-import { type CommandSender, Unanswered } from "../repl/command-sender.ts";
+import { type CommandSender, NoReplyError } from "../repl/command-sender.ts";
 import { fieldsOf, textOf } from "../repl/reply-fields.ts";
 import { takesRequestId } from "../repl/verb-usage.ts";
 import { isPaged, type ShellVerb } from "./shell-verbs.ts";
@@ -118,7 +118,7 @@ export class VerbRequests {
     try {
       return await this.#sender.call(command, new AbortController().signal);
     } catch (error) {
-      if (!(error instanceof Unanswered)) throw error;
+      if (!(error instanceof NoReplyError)) throw error;
       const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;
       const outcome = error.wasSent ? "; the write was sent and may have been applied" : "";
       throw new CommandFailure(
@@ -157,5 +157,5 @@ function failureOf({ code, text }: RespError): CommandFailure {
   const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
     fields.replace(/\b(?!and\b)\w+/g, "--$&"),
   );
-  return new CommandFailure(`${code} ${cellText(flagged)}${refusalHint(code)}`);
+  return new CommandFailure(`${code} ${cellText(flagged)}${accessErrorHint(code)}`);
 }

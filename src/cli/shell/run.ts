@@ -6,7 +6,7 @@ import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { cellText, jsonLine, print } from "../output.ts";
-import type { NodeFlags } from "../reach-flags.ts";
+import type { NodeFlags } from "../connection-flags.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
 import { connectSender } from "../repl/connect-sender.ts";
 import { fieldsOf } from "../repl/reply-fields.ts";

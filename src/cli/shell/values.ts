@@ -4,11 +4,11 @@ import { InvalidArgumentError } from "@commander-js/extra-typings";
 import {
   durationExamples,
   durationText,
-  meantDuration,
+  durationSuggestion,
   readDuration,
 } from "../../base/time/duration.ts";
 import { errorText } from "../../base/errors.ts";
-import { readText } from "../../base/files/given-text.ts";
+import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
@@ -36,7 +36,7 @@ export function checkedWord(field: VerbField, text: string): string {
   if (type === "duration") {
     const ms =
       readDuration(text, "s") ??
-      refuse(`a duration such as ${durationExamples}`, meantDuration(text, "s"));
+      refuse(`a duration such as ${durationExamples}`, durationSuggestion(text, "s"));
     if (ms < min) refuse(`at least ${durationText(min)}`);
     if (ms > max) refuse(`at most ${durationText(max)}`);
     return field.inMs === true ? String(ms) : text;

@@ -38,8 +38,15 @@ import {
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
 import { HttpStream } from "./http-stream.ts";
-import { badAnswer, fromWire, type HttpExchange, post, queryText, refusalIn } from "./http-wire.ts";
-import { nodeTroubles } from "../known-nodes.ts";
+import {
+  badAnswer,
+  fromWire,
+  type HttpExchange,
+  post,
+  queryText,
+  errorInResponse,
+} from "./http-wire.ts";
+import { nodeLocalErrors } from "../known-nodes.ts";
 import { type ClockReading, LogTime } from "../log-time.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
@@ -60,7 +67,7 @@ export interface HttpChannelOptions {
 
 /** The error codes that start a search for another node. */
 const failures = new Set([
-  ...nodeTroubles,
+  ...nodeLocalErrors,
   "NOCONNECTION",
   "UNKNOWNOUTCOME",
   "SHUTTINGDOWN",
@@ -276,7 +283,7 @@ export class HttpChannel implements Channel {
       url = sent.url ?? this.#failover.url;
       const response = await this.#fetch(url, { ...sent, signal: controller.signal });
       if (sent.url === undefined) this.#failover.answered(url);
-      if (!response.ok) throw await refusalIn(response, sent.changes);
+      if (!response.ok) throw await errorInResponse(response, sent.changes);
       return await read(response);
     } catch (error) {
       if (sent.signal?.aborted === true) throw error;

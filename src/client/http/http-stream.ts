@@ -12,7 +12,7 @@ import {
   type HttpExchange,
   itemsFrom,
   post,
-  refusalIn,
+  errorInResponse,
 } from "./http-wire.ts";
 
 export interface HttpStreamParts {
@@ -103,7 +103,7 @@ export class HttpStream implements Subscription {
   async #run(): Promise<void> {
     this.#resetSilenceTimer();
     const response = await this.#parts.open(this.#controller.signal);
-    if (!response.ok) throw await refusalIn(response);
+    if (!response.ok) throw await errorInResponse(response);
     if (response.body === null) throw badAnswer("a stream without a body");
     const reader = response.body.getReader();
     for (;;) {

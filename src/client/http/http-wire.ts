@@ -66,7 +66,7 @@ export function badAnswer(what: string): TrubaError {
 }
 
 /** Decodes an error response. A proxy may report that it forwarded nothing, and when to retry. */
-export async function refusalIn(response: Response, changes = false): Promise<TrubaError> {
+export async function errorInResponse(response: Response, changes = false): Promise<TrubaError> {
   const { status, headers } = response;
   const problem: unknown = await response.json().catch(() => undefined);
   const error = errorFrom(problem, status);

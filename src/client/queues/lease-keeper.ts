@@ -13,10 +13,10 @@ import { TaskEnds } from "./task-ends.ts";
 
 type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
 
-export type NackManner = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
+export type NackFields = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
 
 /** The fields shared by all settlements of one request. */
-interface Manner extends NackManner {
+interface Manner extends NackFields {
   readonly verb: SettleVerb;
   readonly result?: Uint8Array;
   readonly leaseMs?: number;
@@ -100,7 +100,7 @@ export class LeaseKeeper {
   }
 
   /** Throws and rejects like {@link ack}. */
-  nack(held: HeldTask, manner: NackManner = {}): Promise<void> {
+  nack(held: HeldTask, manner: NackFields = {}): Promise<void> {
     this.#mustBeHeld(held);
     this.release(held, "given back");
     return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
@@ -182,7 +182,7 @@ export class LeaseKeeper {
     return new Promise((resolve) => void this.#idle.push(resolve));
   }
 
-  #drop(held: HeldTask, manner: NackManner): void {
+  #drop(held: HeldTask, manner: NackFields): void {
     this.release(held, "given back");
     this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
       // The node requeues the task when its lease expires.
@@ -346,7 +346,7 @@ export class LeaseKeeper {
   }
 }
 
-function deadBy(error: unknown): NackManner {
+function deadBy(error: unknown): NackFields {
   return { dead: true, reason: `its result cannot be stored: ${reasonOf(error)}` };
 }
 

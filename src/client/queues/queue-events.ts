@@ -25,7 +25,7 @@ export interface SeenEvent<Result> extends Omit<QueueEvent, "result" | "progress
 }
 
 /** Retries a read through outages of any length, as a worker does. */
-export async function lastingRead<V extends "queue.events" | "queue.task" | "workflow.result">(
+export async function readWithRetry<V extends "queue.events" | "queue.task" | "workflow.result">(
   caller: Caller,
   verb: V,
   request: RequestOf<V>,
@@ -49,7 +49,7 @@ export async function* eventPages(
 ): AsyncGenerator<ResponseOf<"queue.events">> {
   let request = { ...from, count: limits.listMaxCount, waitMs };
   for (;;) {
-    const page = await lastingRead(caller, "queue.events", request, limited);
+    const page = await readWithRetry(caller, "queue.events", request, limited);
     request = { ...request, after: page.last };
     yield page;
   }
@@ -64,7 +64,7 @@ export function eventsOf<Result>(
   // Fetch the cursor now, since a generator starts only at its first `next`, which reports errors.
   const start =
     after === undefined
-      ? lastingRead(caller, "queue.events", { queue }, { signal })
+      ? readWithRetry(caller, "queue.events", { queue }, { signal })
       : Promise.resolve({ last: after });
   start.catch(() => {});
   async function* iterate(): AsyncGenerator<SeenEvent<Result>> {

@@ -6,7 +6,7 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { isPending, type QueueEvent, type ResponseOf } from "../../protocol/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
-import { eventPages, lastingRead } from "./queue-events.ts";
+import { eventPages, readWithRetry } from "./queue-events.ts";
 import { progressOf } from "./seen-task.ts";
 
 /** Options of `result`. */
@@ -70,7 +70,7 @@ export class TaskEnds {
     this.#reader = new AbortController();
     const { signal } = this.#reader;
     try {
-      const { last: after } = await lastingRead(
+      const { last: after } = await readWithRetry(
         this.#caller,
         "queue.events",
         { queue },
@@ -107,7 +107,7 @@ export class TaskEnds {
   async #checkTask(waiter: ResultWaiter): Promise<void> {
     try {
       const request = { queue: this.#queue, task: waiter.task };
-      const status = await lastingRead(this.#caller, "queue.task", request, waiter);
+      const status = await readWithRetry(this.#caller, "queue.task", request, waiter);
       if (!isPending(status.state)) waiter.resolve(status);
       else if (waiter.lastProgress === undefined) reportProgress(waiter, status.progress);
     } catch (error) {

@@ -69,7 +69,7 @@ export class TaskFeed implements TaskHolder {
 
   /** The number of free handlers has changed. */
   handlersChanged(): void {
-    this.#subscription.tellSoon();
+    this.#subscription.scheduleFlush();
   }
 
   /** Stops deliveries and returns the buffered tasks uncounted. */

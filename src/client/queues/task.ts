@@ -8,7 +8,7 @@ import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "../json-value.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
-import type { NackManner, LeaseKeeper } from "./lease-keeper.ts";
+import type { NackFields, LeaseKeeper } from "./lease-keeper.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 
 /** Options of `nack`. */
@@ -175,7 +175,7 @@ export class Task<Out> implements AsyncDisposable {
    * is dead instead. Rejects as {@link ack}.
    */
   async nack(options?: NackOptions): Promise<void> {
-    await this.#keeper.nack(this.#held, nackManner(options));
+    await this.#keeper.nack(this.#held, nackFields(options));
   }
 
   /** Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
@@ -199,7 +199,7 @@ export class Task<Out> implements AsyncDisposable {
 }
 
 /** The options of a nack as fields of its request. */
-export function nackManner(options: NackOptions | undefined): NackManner {
+export function nackFields(options: NackOptions | undefined): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
   return {

@@ -6,7 +6,7 @@ import type { Duration } from "../duration.ts";
 import { HandlerPool } from "../handler-pool.ts";
 import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, type NamesOf } from "../options.ts";
-import { nackManner, Task, taskOf } from "./task.ts";
+import { nackFields, Task, taskOf } from "./task.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
 
@@ -145,7 +145,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries);
-    return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
+    return this.#parts.keeper.nack(held, nackFields({ delay, reason }));
   }
 
   /** `stop` and `finished` wait for the settlement; the next handler does not. */

@@ -13,9 +13,9 @@ import type { RespReply } from "../../protocol/resp-reply.ts";
 import { addressText, isAddress, parseAddress } from "../addresses.ts";
 import { Backoff } from "../backoff.ts";
 import { connectionLost } from "../channel.ts";
-import { KnownNodes, nodeTroubles } from "../known-nodes.ts";
+import { KnownNodes, nodeLocalErrors } from "../known-nodes.ts";
 import { LogTime } from "../log-time.ts";
-import { type LinkOptions, type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
+import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
 
 export interface FailoverOptions {
   readonly network: Network;
@@ -30,7 +30,7 @@ export interface FailoverOptions {
   /** The connection's name in lists of clients. */
   readonly name?: string | undefined;
   /** Timeouts. Default: the client values in `limits`. */
-  readonly patience?: Patience;
+  readonly patience?: LinkTimeouts;
 }
 
 export interface FailoverEvents {
@@ -49,7 +49,7 @@ export interface FailoverEvents {
   answered?(): void;
 }
 
-const defaultTimeouts: Patience = {
+const defaultTimeouts: LinkTimeouts = {
   connectMs: limits.clientConnectMaxMs,
   beatMs: limits.clientSilenceMs,
   silentBeats: 1,
@@ -169,7 +169,7 @@ export class Failover {
   }
 
   #refused(code: string): void {
-    if (nodeTroubles.has(code)) void this.#move();
+    if (nodeLocalErrors.has(code)) void this.#move();
   }
 
   /** Switches to another node of the cluster, if one is ready. */

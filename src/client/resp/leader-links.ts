@@ -12,7 +12,7 @@ import type { PlacementTable } from "../../protocol/placement-table.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { Backoff } from "../backoff.ts";
 import type { Failover, FailoverOptions } from "./failover.ts";
-import { nodeTroubles } from "../known-nodes.ts";
+import { nodeLocalErrors } from "../known-nodes.ts";
 import type { LinkOwner, RespLink } from "./resp-link.ts";
 import { responseIn } from "./resp-responses.ts";
 
@@ -202,7 +202,7 @@ export class LeaderLinks {
       push: (items) => node.link && this.#events.push?.(node.link, items),
       answered: () => this.#events.answered?.(),
       refused: (code) => {
-        if (!nodeTroubles.has(code) && code !== "SHUTTINGDOWN") return;
+        if (!nodeLocalErrors.has(code) && code !== "SHUTTINGDOWN") return;
         void node.link?.askTime();
         void this.#failover.link?.askTime();
       },

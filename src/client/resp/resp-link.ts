@@ -39,7 +39,7 @@ export interface LinkOwner {
 }
 
 /** How long a link waits for its node. */
-export interface Patience {
+export interface LinkTimeouts {
   /** The timeout for connecting and the handshake. */
   readonly connectMs: number;
   /** The heartbeat interval; `Infinity`: only the initial heartbeat. */
@@ -49,7 +49,7 @@ export interface Patience {
 }
 
 export interface LinkOptions {
-  readonly patience: Patience;
+  readonly patience: LinkTimeouts;
   readonly network: Network;
   readonly clock: Clock;
   /** Receives the node's time stamps. */
@@ -321,7 +321,7 @@ export class RespLink {
   }
 
   /** Requests heartbeats periodically, and detects a silent node. */
-  #scheduleHeartbeat(patience: Patience): void {
+  #scheduleHeartbeat(patience: LinkTimeouts): void {
     this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
       if (!this.#open) return;
       if (this.#silentBeats++ === patience.silentBeats) {

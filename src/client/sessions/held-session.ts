@@ -29,7 +29,7 @@ import type { Traced } from "../traced-caller.ts";
 export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
 /** The number of heartbeats per silence timeout. */
-export const signsInSilence = 3;
+export const heartbeatsPerSilence = 3;
 const fullNodeRetryMs = 500;
 
 /** A record that is written together with the end of a delivery. */
@@ -47,7 +47,7 @@ export class HeldSession implements SessionHandle {
   readonly traceparent: string | undefined;
   fate: SessionFate = "held";
   /** The log time of the session's last write or heartbeat. */
-  signMs: number;
+  lastHeartbeatMs: number;
   /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
   touchEveryMs: number | undefined;
   #controller: AbortController | undefined;
@@ -66,7 +66,7 @@ export class HeldSession implements SessionHandle {
     this.epoch = handle.epoch;
     this.traceparent = handle.traceparent;
     this.detached = detached;
-    this.signMs = nowMs;
+    this.lastHeartbeatMs = nowMs;
   }
 
   get signal(): AbortSignal {
@@ -306,7 +306,7 @@ export class SessionKeeper {
     const { fate } = held;
     try {
       const response = await send();
-      held.signMs = this.caller.channel.serverNowMs();
+      held.lastHeartbeatMs = this.caller.channel.serverNowMs();
       held.answered(response);
       return response;
     } catch (error) {
@@ -335,16 +335,16 @@ export class SessionKeeper {
     const nowMs = channel.serverNowMs();
     for (const held of this.#touched) {
       const { touchEveryMs = Infinity } = held;
-      const silentMs = nowMs - held.signMs;
+      const silentMs = nowMs - held.lastHeartbeatMs;
       if (silentMs < touchEveryMs) continue;
       // If log time is only an estimate, let the node decide.
-      if (silentMs >= touchEveryMs * signsInSilence && channel.askTime === undefined) {
+      if (silentMs >= touchEveryMs * heartbeatsPerSilence && channel.askTime === undefined) {
         const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
         this.lose(held, new TrubaError("FENCED", text));
         continue;
       }
       // The next heartbeat is due after a full interval, even if this one fails.
-      held.signMs = nowMs;
+      held.lastHeartbeatMs = nowMs;
       this.touch(held).catch(() => {
         // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
       });

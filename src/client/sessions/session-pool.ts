@@ -5,7 +5,7 @@ import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
-import { type HeldSession, type SessionKeeper, signsInSilence } from "./held-session.ts";
+import { type HeldSession, type SessionKeeper, heartbeatsPerSilence } from "./held-session.ts";
 import { LastingSubscription } from "../lasting-subscription.ts";
 
 export interface SessionPoolParts {
@@ -47,7 +47,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   protected begin(silenceOf: () => Promise<number>): void {
     this.start();
     silenceOf().then(
-      (silenceMs) => this.#subscribe(silenceMs / signsInSilence),
+      (silenceMs) => this.#subscribe(silenceMs / heartbeatsPerSilence),
       (error: unknown) => this.fail(error as Error),
     );
   }

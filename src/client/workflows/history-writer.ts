@@ -16,7 +16,7 @@ import type { Turns, Unwritten } from "./turns.ts";
 type WithoutName<Event> = Event extends unknown ? Omit<Event, keyof CallName | "atMs"> : never;
 
 /** What happened to a call. `value` is JSON text. */
-export type Happened = WithoutName<CallEvent> & {
+export type CallOutcome = WithoutName<CallEvent> & {
   readonly value?: string | undefined;
   readonly atMs?: number;
 };
@@ -45,7 +45,7 @@ export class HistoryWriter {
   /** Buffers an event and passes it to the code immediately. False if the history is full. */
   async add(
     call: CallName,
-    happened: Happened,
+    happened: CallOutcome,
     more?: Omit<Unwritten, "record">,
   ): Promise<boolean> {
     const entry = this.entry(call, happened);
@@ -62,7 +62,10 @@ export class HistoryWriter {
   }
 
   /** Encodes an event. If the history is full, fails the run and returns `undefined`. */
-  entry({ type, name, occurrence }: CallName, { value, ...happened }: Happened): Entry | undefined {
+  entry(
+    { type, name, occurrence }: CallName,
+    { value, ...happened }: CallOutcome,
+  ): Entry | undefined {
     const event = { type, name, occurrence, atMs: this.#parts.turns.nowMs, ...happened };
     const entry = entryOf(event, value);
     return this.reserve(event, 1, entry.record.length) ? entry : undefined;

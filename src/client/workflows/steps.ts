@@ -7,7 +7,7 @@ import { jsonText, kindOf } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
-import { checkValueSize, type Happened } from "./history-writer.ts";
+import { checkValueSize, type CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 
 interface StepsParts {
@@ -23,7 +23,7 @@ interface StepsParts {
 
 export interface EndedAttempt {
   readonly call: Call<StepAsk>;
-  readonly happened: Happened;
+  readonly happened: CallOutcome;
   /** What it threw. */
   readonly error?: unknown;
   /** The step is done, but its result cannot be recorded. */
@@ -112,7 +112,7 @@ export function failedAttempt(
   thrown: unknown,
   times: Times,
   isFatal = false,
-): Happened {
+): CallOutcome {
   const error = recordedError(thrown);
   const attempts = call.attempts + 1;
   if (isFatal || error.name === "FatalError" || attempts >= call.maxAttempts)

@@ -209,7 +209,7 @@ export class Turns {
 
   /** The response to a retried request has no signals, so the next turn must fetch them. */
   #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
-    this.#held.signMs = this.#caller.channel.serverNowMs();
+    this.#held.lastHeartbeatMs = this.#caller.channel.serverNowMs();
     if (signals === undefined && sent > this.seen) {
       this.isStale = true;
       return;

@@ -9,7 +9,7 @@ import { isOpenRun, type RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
 import { type Call, callText, type ChildAsk, isWork } from "./calls.ts";
 import { parsed, startRequest, type WorkflowDefinition } from "./definition.ts";
-import { checkValueSize, type Happened, type HistoryWriter } from "./history-writer.ts";
+import { checkValueSize, type CallOutcome, type HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
@@ -115,7 +115,7 @@ export class Waits {
       const text = `the results of the children, with ${callText(call)}, are more than the history can hold (maxBytes)`;
       return replay.fail(new TrubaError("SESSIONTOOLONG", text));
     }
-    const happened: Happened =
+    const happened: CallOutcome =
       signal === undefined
         ? { event: call.type === "sleep" ? "done" : "timeout" }
         : await this.#outcomeOf(call, signal);
@@ -123,7 +123,7 @@ export class Waits {
     await history.add(call, { ...happened, ...times }, { used: signal });
   }
 
-  async #outcomeOf(call: Call, signal: RunSignal): Promise<Happened> {
+  async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
     const { type, name, data: value } = signal;
     if (type === "done") return { event: "done", value };
     if (type !== "signal") return { event: "error", error: childError(signal) };

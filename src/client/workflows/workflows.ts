@@ -15,7 +15,7 @@ import {
 import type { Running } from "../feed-reader.ts";
 import type { SessionKeeper } from "../sessions/held-session.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
-import { lastingRead, waitMs } from "../queues/queue-events.ts";
+import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
@@ -175,7 +175,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     const given = optionsOf(options, limitNames, "result");
     const request = { ...runRequest(this.#definition, id), waitMs };
     for (;;) {
-      const { output, ...cause } = await lastingRead(
+      const { output, ...cause } = await readWithRetry(
         this.#caller,
         "workflow.result",
         request,

@@ -65,7 +65,7 @@ export class DialedPeer {
   }
 
   /** Redials immediately, because the peer is known to be back. */
-  hurry(): void {
+  redialNow(): void {
     this.#redial.reset();
     if (this.#state.kind !== "waiting") return;
     this.#state.timer.cancel();
@@ -97,7 +97,7 @@ export class DialedPeer {
   }
 
   /** Called when the peer turns out to be this node. */
-  isOurselves(): void {
+  markAsSelf(): void {
     this.#resolve("truba");
   }
 

@@ -23,7 +23,7 @@ const messageBytes = 32_768;
 /** The approximate number of bytes sent per heartbeat. */
 const beatBytes = 131_072;
 
-export class Haves {
+export class HaveSender {
   readonly #parts: HavesParts;
   /** The documents to report on in the next heartbeats, in order. */
   readonly #restless = new Set<string>();

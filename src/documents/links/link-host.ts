@@ -4,14 +4,14 @@ import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 import type { ClusterPeers } from "./cluster-peers.ts";
-import type { Again } from "./redial.ts";
+import type { RedialUrgency } from "./redial.ts";
 import type { Hello } from "./wire.ts";
 
 /** Why a link closed. */
 export interface Ending {
   /** A human-readable description of the problem, or empty if there was none. */
   readonly trouble: string;
-  readonly again: Again;
+  readonly again: RedialUrgency;
 }
 
 /** Why a link was refused. */

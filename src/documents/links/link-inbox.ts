@@ -71,7 +71,7 @@ export class LinkInbox {
 }
 
 /** Describes any transactions that the peer should not have sent, or returns `undefined`. */
-export function offence(summary: ReceivedSummary, document: string): string | undefined {
+export function describeViolation(summary: ReceivedSummary, document: string): string | undefined {
   const { forged, evicted, malformed } = summary;
   const [first] = forged;
   if (first !== undefined)

@@ -174,7 +174,7 @@ export class Links implements LinkHost<TrubaLink> {
   greeted(link: TrubaLink, hello: Hello): LinkRefusal | undefined {
     const peer = this.#dialed.find((each) => each.owns(link));
     if (hello.run === this.run) {
-      peer?.isOurselves();
+      peer?.markAsSelf();
       const trouble = "this address is the node itself";
       return { code: closeCodes.done, reason: trouble, trouble, again: "rarely" };
     }

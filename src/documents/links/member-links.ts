@@ -189,7 +189,7 @@ export class MemberLinks implements MemberView {
         const dialed = new DialedPeer({ peer, host, dialer, random, expectsMember: true });
         this.#dialed.set(peer.text, dialed);
         dialed.start();
-      } else if (isUp && !before.some((old) => old.node === node && old.isUp)) known.hurry();
+      } else if (isUp && !before.some((old) => old.node === node && old.isUp)) known.redialNow();
     }
   }
 

@@ -8,7 +8,7 @@
 import type { Clock } from "../../base/time/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange, Gap, ReceivedSummary, WireTransaction } from "../exchange.ts";
-import { LinkInbox, offence, refusalText } from "./link-inbox.ts";
+import { LinkInbox, describeViolation, refusalText } from "./link-inbox.ts";
 import { type MessageLink, type MessageLinkEvents, closeCodes } from "./message-link.ts";
 import { decodePlain } from "./wire.ts";
 
@@ -124,7 +124,7 @@ export class PlainSubscriber implements MessageLinkEvents {
   #taken(summary: ReceivedSummary): void {
     this.#refusal = "";
     [this.#gap] = summary.missing;
-    const problemText = offence(summary, this.#parts.document);
+    const problemText = describeViolation(summary, this.#parts.document);
     if (problemText === undefined || problemText === this.#offence) return;
     this.#offence = problemText;
     this.#parts.logger.warn({ peer: this.link.remote }, problemText);

@@ -6,7 +6,7 @@ import { limits } from "../../base/limits.ts";
 import { type Random, randomBelow } from "../../base/random.ts";
 
 /** Use `late` if the peer violated the protocol or was refused, and `rarely` if it is this node. */
-export type Again = "soon" | "late" | "rarely";
+export type RedialUrgency = "soon" | "late" | "rarely";
 
 /** A link that lasts this long resets the backoff. */
 const healthyMs = 10_000;
@@ -29,7 +29,7 @@ export class Redial {
   /**
    * Milliseconds until the next attempt. `upMs` is how long the last link was up, or 0 if never.
    */
-  delayMs(again: Again, upMs: number): number {
+  delayMs(again: RedialUrgency, upMs: number): number {
     const { documentRedialMinMs: firstMs, documentRedialMaxMs: lastMs } = limits;
     if (upMs >= healthyMs) this.#attempts = 0;
     if (again === "rarely") return 10 * lastMs + randomBelow(this.#random, lastMs);

@@ -16,9 +16,9 @@ import { countIn } from "../vector-clock.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 import { BaseTransfer } from "./base-transfer.ts";
 import { helloOf, knownOf, versionRefusal } from "./greeting.ts";
-import { Haves } from "./haves.ts";
+import { HaveSender } from "./haves.ts";
 import type { Ending, LinkHost } from "./link-host.ts";
-import { byDocument, LinkInbox, offence, refusalText, retryMsOf } from "./link-inbox.ts";
+import { byDocument, LinkInbox, describeViolation, refusalText, retryMsOf } from "./link-inbox.ts";
 import { LinkPump } from "./link-pump.ts";
 import { LinkTiming } from "./link-timing.ts";
 import { closeCodes, type MessageLink, type MessageLinkEvents } from "./message-link.ts";
@@ -55,7 +55,7 @@ export class TrubaLink implements MessageLinkEvents {
   readonly #cursors = new PeerCursors();
   readonly #inbox: LinkInbox;
   readonly #pump: LinkPump;
-  readonly #haves: Haves;
+  readonly #haves: HaveSender;
   readonly #bases: BaseTransfer;
   /** The peer's reports on documents that this node does not have yet. */
   readonly #early = new Map<string, DocumentHeld>();
@@ -89,7 +89,7 @@ export class TrubaLink implements MessageLinkEvents {
       failed: (document, error) => this.#unreadable(document, error),
     });
     const askedByOthers = (document: string): number => host.askedElsewhere(document, this);
-    this.#haves = new Haves({ exchange, cursors: this.#cursors, send, askedByOthers });
+    this.#haves = new HaveSender({ exchange, cursors: this.#cursors, send, askedByOthers });
   }
 
   /** Sends the hello first, because binding the connection delivers its buffered messages. */
@@ -318,7 +318,7 @@ export class TrubaLink implements MessageLinkEvents {
 
   #taken(document: string, summary: ReceivedSummary): void {
     if (!this.isUp) return;
-    const problemText = offence(summary, document);
+    const problemText = describeViolation(summary, document);
     if (problemText !== undefined) this.#reportOffence(problemText);
     if (summary.missing.length > 0) this.#requestMissing(document, summary);
     else if (summary.accepted > 0) this.#haves.restless(document);

@@ -105,7 +105,7 @@ export class Author {
   }
 
   #metadata(parts: Omit<OrderMetadata, "stamp">): OrderMetadata {
-    const seen = this.#ledger.unsaid();
+    const seen = this.#ledger.unreportedCounts();
     const stamp = this.#clock.next();
     return seen.length === 0 ? { stamp, ...parts } : { stamp, seen, ...parts };
   }

@@ -178,7 +178,7 @@ export class Ledger {
   }
 
   /** Other sources' counts that have grown since this node's last transaction. */
-  unsaid(): SourceCount[] {
+  unreportedCounts(): SourceCount[] {
     const seen: SourceCount[] = [];
     for (const { source, count } of this.#unreported) {
       if (source !== this.#self.source && count > (this.#self.seen.get(source) ?? 0))

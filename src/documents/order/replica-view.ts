@@ -102,7 +102,7 @@ export function lostSources(ledger: Ledger): Source[] {
 }
 
 /** Sources that members have reported but of which this replica holds no transaction. */
-export function reportedStrangers(ledger: Ledger): Source[] {
+export function reportedUnknownSources(ledger: Ledger): Source[] {
   const { members } = ledger;
   const strangers: Source[] = [];
   for (const member of members.sources()) {

@@ -53,7 +53,7 @@ import {
   memberStates,
   type PastView,
   placedTransactions,
-  reportedStrangers,
+  reportedUnknownSources,
   vclockOf,
 } from "./replica-view.ts";
 
@@ -203,8 +203,8 @@ export class Replica {
   }
 
   /** Sources that members have reported but of which this replica holds no transaction. */
-  reportedStrangers(): readonly Source[] {
-    return reportedStrangers(this.#ledger);
+  reportedUnknownSources(): readonly Source[] {
+    return reportedUnknownSources(this.#ledger);
   }
 
   /** Whether an eviction awaits this node's answer, which the next `receive` issues. */

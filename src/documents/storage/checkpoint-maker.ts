@@ -68,7 +68,7 @@ export async function makeCheckpoint(
     bytes += record.length;
     if (bytes < bytesPerClockCheck) continue;
     bytes = 0;
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
   }
   for (const [source, cut] of cuts) unplaced.removeAbove(source, cut);
   const order: Buffer[] = [];
@@ -76,7 +76,7 @@ export async function makeCheckpoint(
     const piece = replica.placed(place, Math.min(placesAtOnce, base.transactions - place + 1));
     for (const each of piece) order.push(encodeOrder(orderRecordOf(each, unplaced)));
     place += piece.length;
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
   }
   // The first history record that the base does not cover.
   const restoreFrom = Math.min(unplaced.lowest, before + length + 1);
@@ -106,7 +106,7 @@ export async function makeCheckpoint(
   for (let place = replica.firstPlaced - 1; place < base.transactions;) {
     place = Math.min(place + releasedAtOnce, base.transactions);
     replica.release(place);
-    if (slice.isOver()) await slice.rest();
+    if (slice.isOver()) await slice.yieldToEventLoop();
   }
   replica.trim();
 }

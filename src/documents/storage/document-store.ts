@@ -39,11 +39,11 @@ export interface CheckpointContent {
   /** Whether to start new files, so that the old files can be trimmed later. */
   readonly inNewFiles: boolean;
   /** The history to trim, if any. */
-  readonly giveUp?: GivenUp | undefined;
+  readonly giveUp?: TrimmedHistory | undefined;
 }
 
 /** The history to trim, which is always a prefix of complete files. */
-export interface GivenUp {
+export interface TrimmedHistory {
   /** The first history record that is kept. */
   readonly history: number;
   /** The first position that is kept. */
@@ -266,7 +266,7 @@ export class DocumentStore {
   /**
    * Finds history files written before `beforeMs` that could be trimmed. The newest always stay.
    */
-  async oldHistory(beforeMs: number): Promise<GivenUp | undefined> {
+  async oldHistory(beforeMs: number): Promise<TrimmedHistory | undefined> {
     const { segments } = this.history;
     const young = segments.findIndex(({ lastMs }) => lastMs >= beforeMs);
     const first = segments[young < 0 ? segments.length - 1 : young]?.first;

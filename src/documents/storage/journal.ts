@@ -58,7 +58,7 @@ export class Journal {
   }
 
   /** Resets a damaged group after `index`, which no checkpoint exceeds. The next flush syncs it. */
-  static beginAnew(wal: Wal, index: number): void {
+  static resetDamaged(wal: Wal, index: number): void {
     wal.stageRemoved(documentsGroup, term, 0);
     wal.stageReset(documentsGroup, index, term, Buffer.alloc(0));
   }
@@ -76,7 +76,7 @@ export class Journal {
     }
   }
 
-  /** Continues the journal after `index`. Call after {@link beginAnew}. */
+  /** Continues the journal after `index`. Call after {@link resetDamaged}. */
   continueAt(index: number): void {
     assert(index >= this.#staged, "the journal index must not decrease");
     this.#staged = index;

@@ -8,7 +8,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { Replica } from "../order/replica.ts";
 import { countIn } from "../vector-clock.ts";
-import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store.ts";
+import type { CheckpointContent, DocumentStore, TrimmedHistory } from "./document-store.ts";
 import type { RecordSegment } from "./record-files.ts";
 
 const dayMs = 86_400_000;
@@ -38,7 +38,7 @@ function nothingIfDamaged(error: unknown): undefined {
 }
 
 function mayTrim(
-  { history, lastPlace, ids }: GivenUp,
+  { history, lastPlace, ids }: TrimmedHistory,
   { head }: CheckpointContent,
   replica: Replica,
 ): boolean {

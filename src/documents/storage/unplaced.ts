@@ -95,7 +95,7 @@ export class Unplaced {
     for (const [source, own] of placed) {
       for (const [id, number] of own) {
         this.add(source, id, number);
-        if (slice.isOver()) await slice.rest();
+        if (slice.isOver()) await slice.yieldToEventLoop();
       }
     }
   }

@@ -23,13 +23,13 @@ const pushedAnswer = Buffer.of(pushedKind);
 const tooLarge = Buffer.of(tooLargeKind);
 
 /** Encodes the outcome of the operation with the given number. */
-export function encodeAnswer(outcome: Outcome, number: number): Buffer {
+export function encodeStoredOutcome(outcome: Outcome, number: number): Buffer {
   const answer = encodeAny(outcome, number);
   return answer.length <= limits.requestAnswerMaxBytes ? answer : tooLarge;
 }
 
 /** Returns `undefined` if the operation was applied but its outcome was too large to store. */
-export function decodeAnswer(answer: Buffer, number: number): Outcome | undefined {
+export function decodeStoredOutcome(answer: Buffer, number: number): Outcome | undefined {
   return answer[0] === tooLargeKind ? undefined : decodeAny({ bytes: answer, at: 0 }, number);
 }
 

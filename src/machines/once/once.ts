@@ -2,13 +2,13 @@
  * Exactly-once execution (P3): an operation with a known request id gets its original response and
  * is not applied again. This check runs before any other machine sees the operation.
  *
- *     an id from Truba's library   kept until the client has the response   client-answers.ts
- *     any other id                 kept for ten minutes                     kept-answers.ts
+ *     an id from Truba's library   kept until the client has the response   client-outcomes.ts
+ *     any other id                 kept for ten minutes                     stored-outcomes.ts
  *     an id in a format 1 batch    kept by the rules of version 0.3.0       released-outcomes.ts
  *
  * No id expires early. The leader measures the ten minutes and logs an operation that removes the
- * expired ids (partition/forgetting.ts), so jumps in log time have no effect. When the memory for
- * ids is full, requests with new ids wait before they enter the log (partition/request-id-room.ts).
+ * expired ids (partition/request-id-expiry.ts), so jumps in log time have no effect. When the memory for
+ * ids is full, requests with new ids wait before they enter the log (partition/request-id-budget.ts).
  * Outcomes therefore depend only on the log.
  */
 import { limits } from "../../base/limits.ts";
@@ -17,23 +17,23 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
-import { decodeAnswer, encodeAnswer } from "./answer-codec.ts";
-import { ClientAnswers } from "./client-answers.ts";
-import { type KeptAnswer, KeptAnswers } from "./kept-answers.ts";
+import { decodeStoredOutcome, encodeStoredOutcome } from "./answer-codec.ts";
+import { ClientOutcomes } from "./client-outcomes.ts";
+import { type StoredOutcome, StoredOutcomes } from "./stored-outcomes.ts";
 import { operationChecksum } from "./operation-checksum.ts";
 import type { ReleasedOutcomes } from "./released-outcomes.ts";
 import { RequestIdReader } from "./request-id.ts";
 
 export class Once {
-  readonly #kept: KeptAnswers;
-  readonly #clients: ClientAnswers;
+  readonly #kept: StoredOutcomes;
+  readonly #clients: ClientOutcomes;
   readonly #released: ReleasedOutcomes;
   /** Holds the most recently parsed request id. */
   readonly #id = new RequestIdReader();
 
   constructor(state: State, released: ReleasedOutcomes) {
-    this.#kept = new KeptAnswers(state);
-    this.#clients = new ClientAnswers(state);
+    this.#kept = new StoredOutcomes(state);
+    this.#clients = new ClientOutcomes(state);
     this.#released = released;
   }
 
@@ -97,7 +97,7 @@ export class Once {
     const kept = {
       checksum: operationChecksum(operation),
       number,
-      answer: encodeAnswer(outcome, number),
+      answer: encodeStoredOutcome(outcome, number),
     };
     if (isLibrary) this.#clients.keep(this.#id, kept);
     else this.#kept.keep(this.#id, kept);
@@ -119,12 +119,15 @@ function isRetryable(outcome: Outcome): boolean {
   return (outcome.kind === "error" || outcome.kind === "aborted") && outcome.code === "QUEUEFULL";
 }
 
-function answerOf({ checksum, number, answer }: KeptAnswer, operation: OperationReader): Outcome {
+function answerOf(
+  { checksum, number, answer }: StoredOutcome,
+  operation: OperationReader,
+): Outcome {
   if (checksum !== operationChecksum(operation)) {
     const id = operation.buffer.toString("latin1", operation.requestIdStart, operation.bodyStart);
     return errorOutcome("REQUESTREUSED", `request id ${id} was used with another operation`);
   }
-  const outcome = decodeAnswer(answer, number);
+  const outcome = decodeStoredOutcome(answer, number);
   if (outcome === undefined)
     return errorOutcome(
       "REQUESTDONE",

@@ -16,7 +16,7 @@ const quote = 0x22;
 const tilde = 0x7e;
 
 /** Returns the reason why the bytes are not a valid request id, or `undefined` if they are. */
-export function badRequestId(id: Uint8Array): string | undefined {
+export function requestIdProblem(id: Uint8Array): string | undefined {
   const length = isQuoted(id, 0, id.length) ? id.length - 2 : id.length;
   if (length < 1 || length > limits.requestIdMaxBytes)
     return `the request id is ${length} bytes; it must be 1 to ${limits.requestIdMaxBytes}`;
@@ -29,14 +29,14 @@ export function badRequestId(id: Uint8Array): string | undefined {
 }
 
 /** The canonical spelling of an id. */
-export function plainRequestId(id: string): string {
+export function canonicalRequestId(id: string): string {
   const bare = /^"(.+)"$/.exec(id)?.[1]?.replaceAll(/\\(["\\])/g, "$1") ?? id;
   return isUuid(bare) ? bare.toLowerCase() : bare;
 }
 
 /** The usual spellings of an id. Version 0.3.0 treated each as a separate id. */
 export function spellingsOf(id: string): readonly string[] {
-  const plain = plainRequestId(id);
+  const plain = canonicalRequestId(id);
   const bare = isUuid(plain) ? [plain, plain.toUpperCase()] : [plain];
   return [...bare, ...bare.map((each) => `"${each}"`)];
 }
@@ -67,7 +67,7 @@ export class RequestIdReader {
 
   read(source: Buffer, start: number, bytes: number): void {
     if (isQuoted(source, start, bytes)) {
-      const id = plainRequestId(source.toString("latin1", start, start + bytes));
+      const id = canonicalRequestId(source.toString("latin1", start, start + bytes));
       this.#readPlain(Buffer.from(id, "latin1"), 0, id.length);
     } else this.#readPlain(source, start, bytes);
   }
@@ -119,6 +119,6 @@ export class RequestIdReader {
 
 /** Throws TrubaError BADVALUE for a malformed id. */
 export function checkRequestId(id: Uint8Array): void {
-  const bad = badRequestId(id);
+  const bad = requestIdProblem(id);
   if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
 }

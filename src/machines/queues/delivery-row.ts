@@ -58,7 +58,7 @@ export class DeliveryRows {
   }
 
   /** Whether the task is delayed until a wall-clock time. */
-  isByWall(address: number): boolean {
+  isWallClockDelay(address: number): boolean {
     if (address === 0) return false;
     return this.table.slab.buffer(address)[this.table.bodyStart(address)] === delayedByWall;
   }

@@ -2,7 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
-import { makeQueue } from "./queue-admin.ts";
+import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -26,7 +26,7 @@ export const leaseEnded: GiveBackOptions = {
   cause: "the lease ended",
 };
 export const notHandled: GiveBackOptions = { delayMs: 0, uncounted: true };
-export const holderGone: GiveBackOptions = {
+export const holderDisconnected: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
 };
@@ -41,7 +41,7 @@ export function giveBack(
   const task = tables.tasks.find(number);
   assert(task !== 0, "a leased task has no row");
   const queue = tables.queueOf(task);
-  if (queue.gone) {
+  if (queue.wasDeleted) {
     endTask(tables, moment, number, cancelled);
     return;
   }
@@ -94,7 +94,7 @@ function deadLetterTask(
   const target =
     name === null
       ? undefined
-      : (tables.named(name) ?? makeQueue(tables, moment, name, defaultRules));
+      : (tables.named(name) ?? insertQueue(tables, moment, name, defaultRules));
   const row = tables.tasks.read(task);
   const { priority } = row;
   if (target === undefined) {

@@ -4,7 +4,7 @@ import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
 import { dead, delayed, leased } from "./delivery-row.ts";
 import { readInt64 } from "./int64.ts";
-import { pushAt, pushDelay, pushPriority, refusedPush, wrongPriority } from "./push.ts";
+import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -56,13 +56,13 @@ export function moveTask(
   const own = stays ? row.priority : (row.origin?.priority ?? row.priority);
   const priority = (flags & pushPriority) === 0 ? fittedPriority(to.rules, own) : newPriority;
   const refused = stays
-    ? wrongPriority(to, priority)
-    : refusedPush(to, { priority, group: row.group }, tasks.payloadBytes(task), 1);
+    ? priorityError(to, priority)
+    : pushError(to, { priority, group: row.group }, tasks.payloadBytes(task), 1);
   if (refused !== undefined) return refused;
 
   const count = stays && state !== dead ? deliveries.deliveriesAt(delivery) : 0;
   const dueAtMs = deliveries.dueAt(delivery);
-  const byWall = deliveries.isByWall(delivery);
+  const byWall = deliveries.isWallClockDelay(delivery);
   const payload = tasks.payload(task);
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
   tables.removeTask(number, task);

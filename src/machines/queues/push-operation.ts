@@ -14,7 +14,7 @@ import {
   pushMany,
   pushPriority,
 } from "./push.ts";
-import { Name } from "./queue-name.ts";
+import { EncodedQueueName } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
@@ -27,7 +27,7 @@ import {
 export class PushOperation implements Operation {
   readonly code: number;
   readonly slot: number;
-  readonly #name: Name;
+  readonly #name: EncodedQueueName;
   readonly #payload: Buffer | Buffer[];
   readonly #priority: Int64;
   readonly #delayMs: number;
@@ -41,7 +41,7 @@ export class PushOperation implements Operation {
     const { queue, priority, delayMs, expiryMs, dedup, group, traceparent } = request;
     this.code =
       traceparent === undefined ? operationCodes.queuePush : operationCodes.queuePushTraced;
-    this.#name = new Name(queue);
+    this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
     this.#payload =
       "payloads" in request

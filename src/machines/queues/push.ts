@@ -6,7 +6,7 @@ import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../outcome.ts";
 import { readInt64 } from "./int64.ts";
 import { queueFor, readName } from "./queue-admin.ts";
-import { refusedPriority } from "./queue-rules.ts";
+import { priorityProblem } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
@@ -62,7 +62,7 @@ export function pushTask(
   }
   const isBulk = (flags & pushMany) !== 0;
   const count = isBulk ? operation.u16() : 1;
-  const refused = refusedPush(queue, push, isBulk ? operation.u32() : end - at, count);
+  const refused = pushError(queue, push, isBulk ? operation.u32() : end - at, count);
   if (refused !== undefined) return refused;
   if (idBytes > 0 && queue.rules.dedupMs > 0) {
     const id = { source: buffer, start: idStart, bytes: idBytes };
@@ -95,7 +95,7 @@ export function readBytes(operation: OperationReader, bytes: number): Buffer {
 }
 
 /** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */
-export function refusedPush(
+export function pushError(
   queue: QueueState,
   { priority, group }: Pick<Push, "priority" | "group">,
   payloadBytes: number,
@@ -108,7 +108,7 @@ export function refusedPush(
       "PAYLOADTOOLARGE",
       `payload is ${payloadBytes} bytes; queue "${name}" allows ${maxPayloadBytes}`,
     );
-  const refused = wrongPriority(queue, priority);
+  const refused = priorityError(queue, priority);
   if (refused !== undefined) return refused;
   if (group !== undefined && (queue.groups?.count ?? 0) >= limits.taskGroupsMaxCount)
     return errorOutcome(
@@ -123,11 +123,11 @@ export function refusedPush(
   );
 }
 
-export function wrongPriority(
+export function priorityError(
   { rules, name }: QueueState,
   priority: Int64,
 ): ErrorOutcome | undefined {
-  const why = refusedPriority(rules, priority);
+  const why = priorityProblem(rules, priority);
   if (why === undefined) return undefined;
   const text = `priority ${priority} does not go into queue "${name}": ${why}`;
   return errorOutcome("PRIORITYOUTOFRANGE", text);

@@ -15,18 +15,18 @@ const changed: QueueOutcome = { kind: "queue", changed: true };
 const unchanged: QueueOutcome = { kind: "queue", changed: false };
 
 /** The location of a queue name in an operation, where it is encoded as u8 length and text. */
-export interface NamePlace {
+export interface NameRange {
   readonly source: Buffer;
   readonly start: number;
   readonly bytes: number;
 }
 
-export function readName(operation: OperationReader): NamePlace {
+export function readName(operation: OperationReader): NameRange {
   const bytes = operation.u8();
   return { source: operation.buffer, start: operation.skip(bytes), bytes };
 }
 
-export function nameText({ source, start, bytes }: NamePlace): string {
+export function nameText({ source, start, bytes }: NameRange): string {
   return source.toString("latin1", start, start + bytes);
 }
 
@@ -35,7 +35,7 @@ export function noQueue(name: string): ErrorOutcome {
 }
 
 /** Creates a queue whose name is not in use. Returns `undefined` if the queue limit is reached. */
-export function makeQueue(
+export function insertQueue(
   tables: QueueTables,
   moment: Moment,
   name: string,
@@ -56,13 +56,13 @@ export function makeQueue(
 export function queueFor(
   tables: QueueTables,
   moment: Moment,
-  place: NamePlace,
+  place: NameRange,
 ): QueueState | ErrorOutcome {
   const queue = tables.find(place.source, place.start, place.bytes);
   if (queue !== undefined) return queue;
   const name = nameText(place);
   if (name !== defaultName) return noQueue(name);
-  return makeQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
+  return insertQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
 }
 
 /** Body: name, u8 1 if the queue may exist already, rules. */
@@ -77,7 +77,7 @@ export function createQueue(
   const known = tables.find(place.source, place.start, place.bytes);
   const name = nameText(place);
   if (known === undefined)
-    return makeQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
+    return insertQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
   if (!ifAbsent) return errorOutcome("QUEUEEXISTS", `there is a queue "${name}" already`);
   if (isSameType(known.rules, rules)) return unchanged;
   return errorOutcome(
@@ -133,7 +133,7 @@ export function pauseQueue(
 }
 
 /** Whether the name is `default` and that queue has not been created yet. */
-export function isMissingDefault(tables: QueueTables, place: NamePlace): boolean {
+export function isMissingDefault(tables: QueueTables, place: NameRange): boolean {
   const queue = tables.find(place.source, place.start, place.bytes);
   return queue === undefined && nameText(place) === defaultName;
 }

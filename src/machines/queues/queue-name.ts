@@ -4,7 +4,7 @@ import type { OperationWriter } from "../operation.ts";
 import { checkedQueueName } from "./queue-request-check.ts";
 
 /** A validated queue name and its slot. */
-export class Name {
+export class EncodedQueueName {
   readonly #text: string;
   readonly slot: number;
 

@@ -2,7 +2,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { cutReason } from "../../protocol/reason.ts";
+import { truncateReason } from "../../protocol/reason.ts";
 import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
@@ -10,7 +10,7 @@ import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./int64.ts";
 import { PushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
-import { Name } from "./queue-name.ts";
+import { EncodedQueueName } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
@@ -114,7 +114,7 @@ function build<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner
 
 /** Builds an infrequent operation from the queue's name and the bytes that `body` writes. */
 function named(queue: string, code: number, body: (writer: OperationWriter) => void): Operation {
-  const name = new Name(queue);
+  const name = new EncodedQueueName(queue);
   return {
     code,
     slot: name.slot,
@@ -162,8 +162,8 @@ function cancelOperation({ queue, task }: RequestOf<"queue.cancel">): Operation 
 
 function moveOperation(request: RequestOf<"queue.move">): Operation {
   const { queue, to = queue, delayMs } = request;
-  const { slot } = new Name(queue);
-  const target = new Name(checkedQueueName("to", to));
+  const { slot } = new EncodedQueueName(queue);
+  const target = new EncodedQueueName(checkedQueueName("to", to));
   if (target.slot !== slot)
     throw new TrubaError(
       "CROSSSLOT",
@@ -206,7 +206,8 @@ function progressOperation(request: RequestOf<"queue.progress">): Operation {
 
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
   const { queue, leases, uncounted, dead } = request;
-  const reason = request.reason === undefined ? undefined : Buffer.from(cutReason(request.reason));
+  const reason =
+    request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
   const delayMs = checkedDelay("delayMs", request.delayMs ?? 0);
   return new SettleOperation(queue, operationCodes.queueNack, leases, (writer) => {
     writer.u8(
@@ -230,7 +231,7 @@ function extendOperation(request: RequestOf<"queue.extend">): Operation {
 class PopOperation implements Operation {
   readonly code = operationCodes.queuePop;
   readonly slot: number;
-  readonly #name: Name;
+  readonly #name: EncodedQueueName;
   readonly #count: number;
   readonly #leaseMs: number;
   readonly #owner: Owner;
@@ -238,7 +239,7 @@ class PopOperation implements Operation {
 
   constructor(request: RequestOf<"queue.pop">, owner: Owner, startable = Infinity) {
     const { queue, count = 1, leaseMs, waitMs = 0 } = request;
-    this.#name = new Name(queue);
+    this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
     this.#count = checkedCount("count", count, 1, limits.takeMaxCount);
     this.#leaseMs = leaseMs === undefined ? 0 : checkedLeaseMs(leaseMs);
@@ -260,7 +261,7 @@ class PopOperation implements Operation {
 class SettleOperation implements Operation {
   readonly code: number;
   readonly slot: number;
-  readonly #name: Name;
+  readonly #name: EncodedQueueName;
   readonly #leases: readonly Lease[];
   readonly #options: ((writer: OperationWriter) => void) | undefined;
 
@@ -271,7 +272,7 @@ class SettleOperation implements Operation {
     options?: (writer: OperationWriter) => void,
   ) {
     this.code = code;
-    this.#name = new Name(queue);
+    this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
     this.#leases = checkedLeases(leases);
     this.#options = options;

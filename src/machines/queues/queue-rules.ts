@@ -153,7 +153,7 @@ export function alteredRules(rules: QueueRules, changes: QueueRules, mask: numbe
 }
 
 /** Returns the reason why the rules forbid this priority, or `undefined` if they allow it. */
-export function refusedPriority(rules: QueueRules, priority: Int64): string | undefined {
+export function priorityProblem(rules: QueueRules, priority: Int64): string | undefined {
   const { priorityMin, priorityMax } = rules;
   if (rules.implementation === "fifo")
     return priority === 0 ? undefined : "it is of type fifo and takes priority 0 only";
@@ -165,8 +165,8 @@ export function refusedPriority(rules: QueueRules, priority: Int64): string | un
 
 /** Returns the priority if the rules allow it, otherwise the allowed priority closest to 0. */
 export function fittedPriority(rules: QueueRules, priority: Int64): Int64 {
-  if (refusedPriority(rules, priority) === undefined) return priority;
-  if (refusedPriority(rules, 0) === undefined) return 0;
+  if (priorityProblem(rules, priority) === undefined) return priority;
+  if (priorityProblem(rules, 0) === undefined) return 0;
   const min = must(rules.priorityMin);
   return min > 0 ? min : must(rules.priorityMax);
 }

@@ -46,7 +46,7 @@ export class QueueTables {
   readonly leases = new SortedRows(2);
   readonly delays = new SortedRows(2);
   /** Like `delays`, but for tasks that are delayed until a wall-clock time. */
-  readonly moments = new SortedRows(2);
+  readonly wallClockDelays = new SortedRows(2);
   /** Rows of (expiry time, task number) for waiting and delayed tasks. */
   readonly expiries = new SortedRows(2);
   readonly holdings = new Holdings();
@@ -168,12 +168,12 @@ export class QueueTables {
   }
 
   /** Whether any deleted queue still has tasks. */
-  get hasGone(): boolean {
+  get hasDeletedQueues(): boolean {
     return this.#deleted.size > 0;
   }
 
   /** Returns the lowest task number of the oldest deleted queue. */
-  lowestGone(): number | undefined {
+  firstTaskOfDeletedQueue(): number | undefined {
     return this.#deleted.size === 0 ? undefined : this.#numbered(this.#deleted.first).lowest();
   }
 
@@ -189,7 +189,7 @@ export class QueueTables {
       rules: defaultRules,
     };
     const queue = this.#createState(row);
-    queue.gone = true;
+    queue.wasDeleted = true;
     this.#deleted.add(number);
     return queue;
   }
@@ -215,10 +215,10 @@ export class QueueTables {
     const queue = known ?? this.#createState(row);
     queue.row = row;
     // The queue's deletion was undone.
-    if (queue.gone) {
+    if (queue.wasDeleted) {
       this.#count(queue, 1);
       this.#deleted.delete(row.number);
-      queue.gone = false;
+      queue.wasDeleted = false;
     }
     this.#byName.set(queue.name, queue);
     this.#sortedNames = undefined;
@@ -238,7 +238,7 @@ export class QueueTables {
     this.#sortedNames = undefined;
     if (this.#latest === queue) this.#latest = undefined;
     this.#count(queue, -1);
-    queue.gone = true;
+    queue.wasDeleted = true;
     // Wake the clients that are waiting on the deleted queue.
     this.onReady?.(queue.name);
     this.onEvent?.(queue.name);
@@ -306,7 +306,7 @@ export class QueueTables {
   }
 
   #notifyReady(queue: QueueState): void {
-    if (queue.gone || queue.paused || this.#loading) return;
+    if (queue.wasDeleted || queue.paused || this.#loading) return;
     if (queue.count(waiting) > 0) this.onReady?.(queue.name);
   }
 
@@ -346,7 +346,7 @@ export class QueueTables {
   }
 
   #delaysOf(delivery: number): SortedRows {
-    return this.deliveries.isByWall(delivery) ? this.moments : this.delays;
+    return this.deliveries.isWallClockDelay(delivery) ? this.wallClockDelays : this.delays;
   }
 
   #enter(queue: QueueState, state: number, task: number, number: number): void {
@@ -358,7 +358,7 @@ export class QueueTables {
       const expiry = this.tasks.expiresAtMs(task);
       if (expiry !== 0) this.expiries.add(expiry, number);
     }
-    if (queue.gone) return;
+    if (queue.wasDeleted) return;
     this.#totals[state] = (this.#totals[state] as number) + 1;
     if (state === waiting && !queue.paused && !this.#loading) this.onReady?.(queue.name);
   }
@@ -373,12 +373,12 @@ export class QueueTables {
       const expiry = this.tasks.expiresAtMs(task);
       if (expiry !== 0) this.expiries.delete(expiry, number);
     }
-    if (!queue.gone) this.#totals[state] = (this.#totals[state] as number) - 1;
+    if (!queue.wasDeleted) this.#totals[state] = (this.#totals[state] as number) - 1;
   }
 
   /** Discards a deleted queue once its last task has been removed. */
   #maybeForget(queue: QueueState): void {
-    if (!queue.gone || !queue.isEmpty) return;
+    if (!queue.wasDeleted || !queue.isEmpty) return;
     this.#byNumber.delete(queue.number);
     this.#deleted.delete(queue.number);
   }

@@ -16,7 +16,7 @@ export class QueueState {
   readonly name: string;
   #row: QueueRow;
   /** True once the queue is deleted. Its remaining tasks are then dropped in batches. */
-  gone = false;
+  wasDeleted = false;
   /** Task counts, indexed by state. */
   readonly counts: number[] = [0, 0, 0, 0];
   /** The total payload size of the queue's tasks. */

@@ -18,8 +18,8 @@ import type { Holder, Owner, Release } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
-import { giveBack, holderGone, leaseEnded, notHandled } from "./give-back.ts";
-import { mayPrefetch, popTasks } from "./hand-out.ts";
+import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
+import { mayPrefetch, popTasks } from "./pop.ts";
 import { cancelTask, moveTask } from "./move.ts";
 import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
@@ -28,7 +28,7 @@ import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { settleTasks } from "./settle.ts";
-import { dropGone, purgeTasks, reviveTasks } from "./sweep.ts";
+import { dropTasksOfDeletedQueues, purgeTasks, reviveTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 
 export class QueueMachine implements TimedMachine, Holder {
@@ -179,7 +179,15 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   nextDue(): number {
-    const { leases, delays, expiries, dedup, rates, events, hasGone } = this.#tables;
+    const {
+      leases,
+      delays,
+      expiries,
+      dedup,
+      rates,
+      events,
+      hasDeletedQueues: hasGone,
+    } = this.#tables;
     if (hasGone) return this.#moment.timestamp;
     return Math.min(
       leases.first(),
@@ -205,17 +213,17 @@ export class QueueMachine implements TimedMachine, Holder {
     rows += tables.dedup.forget(timestamp, maxRows - rows);
     rows += tables.rates.forget(timestamp, maxRows - rows);
     rows += tables.events.forget(timestamp, maxRows - rows);
-    return rows + dropGone(tables, moment, maxRows - rows);
+    return rows + dropTasksOfDeletedQueues(tables, moment, maxRows - rows);
   }
 
   /** Like {@link nextDue}, but for wall-clock deadlines. */
-  nextByWall(): number {
-    return this.#tables.moments.first();
+  nextWallClockDue(): number {
+    return this.#tables.wallClockDelays.first();
   }
 
   /** Ends the delays that are due at `wallMs`, a wall-clock time that the leader has logged. */
-  handleByWall(wallMs: number, maxRows: number): number {
-    const { moments } = this.#tables;
+  handleWallClockDue(wallMs: number, maxRows: number): number {
+    const { wallClockDelays: moments } = this.#tables;
     let rows = 0;
     for (; rows < maxRows && moments.first() <= wallMs; rows++) this.#endDelay(moments.first(1));
     return rows;
@@ -237,8 +245,11 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#giveBackAll(this.#tables.holdings.of(owner, release.maxRows), release);
   }
 
-  releaseEarlier(node: number, run: number, release: Release): number {
-    return this.#giveBackAll(this.#tables.holdings.ofEarlier(node, run, release.maxRows), release);
+  releaseOtherRuns(node: number, run: number, release: Release): number {
+    return this.#giveBackAll(
+      this.#tables.holdings.ofOtherRuns(node, run, release.maxRows),
+      release,
+    );
   }
 
   /** Ends every lease, detached ones too, without counting its delivery. */
@@ -253,7 +264,7 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   #giveBackAll(numbers: readonly number[], { moment, isOrderly }: Release): number {
-    const options = isOrderly ? notHandled : holderGone;
+    const options = isOrderly ? notHandled : holderDisconnected;
     for (const number of numbers) giveBack(this.#tables, moment, number, options);
     return numbers.length;
   }

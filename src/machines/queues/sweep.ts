@@ -89,10 +89,14 @@ function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: 
 }
 
 /** Drops up to `maxRows` tasks of deleted queues, oldest first, and returns their number. */
-export function dropGone(tables: QueueTables, moment: Moment, maxRows: number): number {
+export function dropTasksOfDeletedQueues(
+  tables: QueueTables,
+  moment: Moment,
+  maxRows: number,
+): number {
   let rows = 0;
   for (; rows < maxRows; rows++) {
-    const number = tables.lowestGone();
+    const number = tables.firstTaskOfDeletedQueue();
     if (number === undefined) break;
     endTask(tables, moment, number, cancelled);
   }

@@ -7,22 +7,22 @@ import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
 /** A queue event without its task and timestamp. */
-export interface Happening {
+export interface TaskEventDetails {
   readonly type: QueueEvent["type"];
   readonly detail?: Buffer | undefined;
 }
 
-export const done: Happening = { type: "done" };
-export const cancelled: Happening = { type: "cancelled" };
-export const expired: Happening = { type: "expired" };
-const empty: Happening = { type: "empty" };
+export const done: TaskEventDetails = { type: "done" };
+export const cancelled: TaskEventDetails = { type: "cancelled" };
+export const expired: TaskEventDetails = { type: "expired" };
+const empty: TaskEventDetails = { type: "empty" };
 
 /** Removes a task permanently. `task` is the address of its row. */
 export function endTask(
   tables: QueueTables,
   moment: Moment,
   number: number,
-  end: Happening,
+  end: TaskEventDetails,
   task = tables.tasks.find(number),
 ): void {
   if (end === cancelled) notifyHolder(tables, number, task);
@@ -50,10 +50,10 @@ export function announceEnd(
   moment: Moment,
   number: number,
   task: number,
-  end: Happening,
+  end: TaskEventDetails,
 ): void {
   const queue = tables.queueOf(task);
-  if (queue.gone) return;
+  if (queue.wasDeleted) return;
   const { deliveries } = tables;
   announce(tables, moment, queue, number, end);
   const isLast = queue.rules.keepMs !== null && queue.size === 1;
@@ -74,7 +74,7 @@ export function announce(
   { timestamp: atMs }: Moment,
   queue: QueueState,
   task: number,
-  { type, detail }: Happening,
+  { type, detail }: TaskEventDetails,
 ): void {
   tables.onEvent?.(queue.name, task);
   const { keepMs } = queue.rules;

@@ -80,7 +80,7 @@ export class TaskGroups {
     const group = this.#byLeased.get(number) ?? this.#byName.get(must(this.#tasks.groupOf(task)));
     if (group === undefined || group.size === 1) return 0;
     if ((group.leased || group.first) !== number) return 0;
-    return group.first === number ? group.above(number) : group.first;
+    return group.first === number ? group.nextAbove(number) : group.first;
   }
 
   /** Records a task's state change. Returns whether its group has entered the line. */

@@ -17,7 +17,7 @@ import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
-import type { Start } from "../workflows/run-life.ts";
+import type { Start } from "../workflows/run-lifecycle.ts";
 import { checkedStart } from "../workflows/workflow-operation.ts";
 import type { WorkflowMachine } from "../workflows/workflows.ts";
 import {

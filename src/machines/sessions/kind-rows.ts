@@ -27,7 +27,7 @@ import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import type { KindSettings } from "./kinds.ts";
-import { numberTaken, tooManyKinds } from "./session-refusals.ts";
+import { numberTaken, tooManyKinds } from "./session-errors.ts";
 
 const tableId = 9;
 const keyBytes = 4;

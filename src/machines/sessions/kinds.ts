@@ -51,7 +51,7 @@ export function isKindName(name: unknown): name is string {
 }
 
 /** Whether a take may use this name. Workflow kinds qualify: workers take runs as sessions. */
-export function isTakenKindName(name: unknown): name is string {
+export function isTakeableKindName(name: unknown): name is string {
   return isKindName(name) || (typeof name === "string" && isWorkflowName(workflowOfKind(name)));
 }
 

@@ -34,7 +34,7 @@ function mixed(seed: number, number: number, session: number): number {
 }
 
 /** A special delay for a store: use the kind's default delay. */
-export const asKindSays = -1;
+export const useKindDelay = -1;
 
 /** A special delay for a store: the session is due immediately, and the delivery does not count. */
 export const notHandled = -2;

@@ -75,7 +75,7 @@ export class SessionIndex {
       const found = this.#kinds.get(kind);
       for (const each of found === undefined ? [] : states) {
         const numbers = must(found)[each];
-        const next = state === undefined || state === each ? numbers.above(after) : Infinity;
+        const next = state === undefined || state === each ? numbers.nextAbove(after) : Infinity;
         if (next !== Infinity) sets.push({ numbers, next });
       }
     }
@@ -83,7 +83,7 @@ export class SessionIndex {
       let least = sets[0];
       for (const set of sets) if (set.next < must(least).next) least = set;
       if (least === undefined || least.next === Infinity || !visit(least.next)) return;
-      least.next = least.numbers.above(least.next);
+      least.next = least.numbers.nextAbove(least.next);
     }
   }
 

@@ -28,7 +28,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
-import { cutReason } from "../../protocol/reason.ts";
+import { truncateReason } from "../../protocol/reason.ts";
 import type { AnyRequest, RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
 import { checkedTraceparent } from "../../protocol/traceparent.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
@@ -39,12 +39,12 @@ import {
   type KindSettings,
   checkKinds,
   isKindName,
-  isTakenKindName,
+  isTakeableKindName,
   kindOfClient,
 } from "./kinds.ts";
-import { asKindSays, notHandled } from "./repeat-time.ts";
+import { useKindDelay, notHandled } from "./repeat-time.ts";
 import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
-import type { Turn } from "./session-life.ts";
+import type { Turn } from "./session-lifecycle.ts";
 import { checkedTurn, writeTurn } from "./turn-operation.ts";
 
 export type SessionVerb = Extract<Verb, `session.${string}`>;
@@ -114,9 +114,9 @@ function storeOperation(request: RequestOf<"session.store">): Operation {
   const { afterMs, reason = "" } = request;
   const checked =
     afterMs === undefined
-      ? asKindSays
+      ? useKindDelay
       : checkedMilliseconds("afterMs", afterMs, 0, limits.delayMaxMs);
-  return new StoreOperation(request, checked, cutReason(reason));
+  return new StoreOperation(request, checked, truncateReason(reason));
 }
 
 function signalOperation(request: RequestOf<"session.signal">): Operation {
@@ -302,7 +302,7 @@ class TakeOperation implements Operation {
         "BADVALUE",
         `kinds must be a list of 1 to ${limits.kindsMaxCount} kind names`,
       );
-    this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind, isTakenKindName));
+    this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind, isTakeableKindName));
   }
 
   encode(writer: OperationWriter): void {

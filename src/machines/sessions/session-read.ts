@@ -14,7 +14,7 @@ import { checkedTag, parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionIndex } from "./session-index.ts";
 import type { SessionNotes } from "./session-notes.ts";
 import type { SessionRecords } from "./session-records.ts";
-import { noKind, noSession } from "./session-refusals.ts";
+import { noKind, noSession } from "./session-errors.ts";
 import type { SessionRow, SessionRows } from "./session-row.ts";
 
 export type SessionReadVerb = "session.get" | "session.list" | "session.kinds";

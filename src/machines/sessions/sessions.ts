@@ -25,7 +25,7 @@ import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
 import { parseSessionId } from "./session-id.ts";
 import { SessionIndex, type SessionTotals, firstOf } from "./session-index.ts";
-import { type Opening, SessionLife } from "./session-life.ts";
+import { type SessionOpening, SessionLifecycle } from "./session-lifecycle.ts";
 import { SessionNotes } from "./session-notes.ts";
 import { flagData, flagDetached, flagStored } from "./session-operation.ts";
 import {
@@ -38,10 +38,10 @@ import {
   listSessions,
 } from "./session-read.ts";
 import { SessionRecords } from "./session-records.ts";
-import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-refusals.ts";
+import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-errors.ts";
 import { type SessionRow, SessionRows } from "./session-row.ts";
 import { readTurn } from "./turn-operation.ts";
-import { asKindSays } from "./repeat-time.ts";
+import { useKindDelay } from "./repeat-time.ts";
 
 /** The session operations allowed on a run. A store or turn only releases it, uncounted. */
 const codesForRuns: ReadonlySet<number> = new Set([
@@ -76,7 +76,7 @@ export class SessionMachine implements TimedMachine, Holder {
   readonly #rows: SessionRows;
   readonly #index: SessionIndex;
   readonly #tables: SessionTables;
-  readonly #life: SessionLife;
+  readonly #life: SessionLifecycle;
   #runs: RunLayer | undefined;
 
   constructor(state: State, context: MachineContext) {
@@ -93,11 +93,11 @@ export class SessionMachine implements TimedMachine, Holder {
       context,
       runs: () => must(this.#runs, "the session machine has no workflow layer"),
     };
-    this.#life = new SessionLife(this.#tables);
+    this.#life = new SessionLifecycle(this.#tables);
   }
 
   /** Attaches the workflow layer, which changes its own sessions directly, not by operations. */
-  addLayer(runs: RunLayer): { readonly tables: SessionTables; readonly life: SessionLife } {
+  addLayer(runs: RunLayer): { readonly tables: SessionTables; readonly life: SessionLifecycle } {
     this.#runs = runs;
     return { tables: this.#tables, life: this.#life };
   }
@@ -139,7 +139,7 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   /** Opens a session that is stored and due immediately. Its number is `moment.number`. */
-  start(opening: Pick<Opening, "kind" | "tag" | "data">, moment: Moment): Outcome {
+  start(opening: Pick<SessionOpening, "kind" | "tag" | "data">, moment: Moment): Outcome {
     return this.#life.open({ ...opening, afterMs: 0 }, moment);
   }
 
@@ -201,7 +201,12 @@ export class SessionMachine implements TimedMachine, Holder {
     let rows = 0;
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#life.putOff(session, asKindSays, moment, "its owner was silent for too long");
+      this.#life.postponeDelivery(
+        session,
+        useKindDelay,
+        moment,
+        "its owner was silent for too long",
+      );
     }
     return rows;
   }
@@ -222,8 +227,8 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#releaseAll(this.#index.holdings.of(owner, release.maxRows), release);
   }
 
-  releaseEarlier(node: number, run: number, release: Release): number {
-    return this.#releaseAll(this.#index.holdings.ofEarlier(node, run, release.maxRows), release);
+  releaseOtherRuns(node: number, run: number, release: Release): number {
+    return this.#releaseAll(this.#index.holdings.ofOtherRuns(node, run, release.maxRows), release);
   }
 
   /** Stores every active session, detached ones too, without counting its repeat. */
@@ -370,7 +375,7 @@ export class SessionMachine implements TimedMachine, Holder {
     for (const number of numbers) {
       const session = this.#rows.read(this.#rows.find(number));
       if (isOrderly) this.#life.release(session, moment);
-      else this.#life.putOff(session, 0, moment, "its owner's connection ended");
+      else this.#life.postponeDelivery(session, 0, moment, "its owner's connection ended");
     }
     return numbers.length;
   }

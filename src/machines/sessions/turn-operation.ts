@@ -8,13 +8,13 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { cutReason } from "../../protocol/reason.ts";
+import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { turnEnds } from "../../protocol/session-verbs.ts";
 import { checkedCount, tooLarge } from "../checked-count.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import { checkRequest } from "../request-check.ts";
-import type { Turn } from "./session-life.ts";
+import type { Turn } from "./session-lifecycle.ts";
 
 /** The values of `next` with which each option is allowed. */
 const optionEnds: Readonly<Record<"afterMs" | "reason", readonly Turn["next"][]>> = {
@@ -33,7 +33,7 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   }
   const replaces = request.replace === true;
   checkedCount("the number of records", records.length, +replaces, limits.sessionRecordsMaxCount);
-  const checked = { records: checkedRecords(records), reason: cutReason(reason) };
+  const checked = { records: checkedRecords(records), reason: truncateReason(reason) };
   return { ...checked, replaces, next, afterMs, seen };
 }
 

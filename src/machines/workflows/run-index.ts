@@ -47,12 +47,12 @@ export class RunIndex {
   /** The lowest number above `after` among the runs in these states; Infinity if none. */
   above(kind: number, states: readonly RunState[], after: number): number {
     const { byState } = this.of(kind);
-    return Math.min(...states.map((state) => byState[state].above(after)));
+    return Math.min(...states.map((state) => byState[state].nextAbove(after)));
   }
 
   /** The highest number below `before` among the runs in these states; 0 if none. */
   below(kind: number, states: readonly RunState[], before: number): number {
     const { byState } = this.of(kind);
-    return Math.max(...states.map((state) => byState[state].below(before)));
+    return Math.max(...states.map((state) => byState[state].previousBelow(before)));
   }
 }

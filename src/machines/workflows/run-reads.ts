@@ -17,8 +17,8 @@ import {
 import { errorOf } from "../outcome.ts";
 import { checkRequest } from "../request-check.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
-import type { RunLife, RunTables } from "./run-life.ts";
-import { type RunName, noRun } from "./run-refusals.ts";
+import type { RunLifecycle, RunTables } from "./run-lifecycle.ts";
+import { type RunName, noRun } from "./run-errors.ts";
 import { type RunRow, slotOfRun } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
 import { checkedRunName } from "./workflow-operation.ts";
@@ -52,9 +52,9 @@ export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo
 /** Requests must have passed {@link slotOfWorkflowRead}. Methods throw TrubaError NORUN. */
 export class RunReads {
   readonly #tables: RunTables;
-  readonly #life: RunLife;
+  readonly #life: RunLifecycle;
 
-  constructor(tables: RunTables, life: RunLife) {
+  constructor(tables: RunTables, life: RunLifecycle) {
     this.#tables = tables;
     this.#life = life;
   }

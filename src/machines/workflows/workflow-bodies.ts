@@ -22,9 +22,9 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";
 import { type Receipt, receiptActions } from "./receipts.ts";
-import type { RunTurn, Start } from "./run-life.ts";
+import type { RunTurn, Start } from "./run-lifecycle.ts";
 import type { NewSignal } from "./run-notes.ts";
-import type { RunName } from "./run-refusals.ts";
+import type { RunName } from "./run-errors.ts";
 
 interface Definition {
   readonly workflow: string;

@@ -23,8 +23,8 @@ import type { Outcome } from "../outcome.ts";
 import { checkRequest } from "../request-check.ts";
 import { checkedTag, parseSessionId } from "../sessions/session-id.ts";
 import { checkedRecords } from "../sessions/turn-operation.ts";
-import type { RunTurn, Start } from "./run-life.ts";
-import type { RunName } from "./run-refusals.ts";
+import type { RunTurn, Start } from "./run-lifecycle.ts";
+import type { RunName } from "./run-errors.ts";
 import { slotOfRun } from "./run-row.ts";
 import {
   writeDefinition,

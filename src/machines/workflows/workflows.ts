@@ -1,7 +1,7 @@
 /**
  * Workflows, as a layer on top of sessions. A run is a session of its workflow's kind, and its
  * history is that session's records. This layer adds run ids, an inbox, child runs and the
- * retention of finished runs. The rules are in `run-life.ts`, and the operation layouts in
+ * retention of finished runs. The rules are in `run-lifecycle.ts`, and the operation layouts in
  * `workflow-bodies.ts`.
  */
 import { must } from "../../base/assert.ts";
@@ -12,16 +12,16 @@ import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
-import { fenced, noSession } from "../sessions/session-refusals.ts";
+import { fenced, noSession } from "../sessions/session-errors.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { Receipts } from "./receipts.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunIndex } from "./run-index.ts";
-import { RunLife, type RunTables, type Start } from "./run-life.ts";
+import { RunLifecycle, type RunTables, type Start } from "./run-lifecycle.ts";
 import { RunNotes } from "./run-notes.ts";
 import { RunReads } from "./run-reads.ts";
-import { type RunName, noRun } from "./run-refusals.ts";
+import { type RunName, noRun } from "./run-errors.ts";
 import { RunRows } from "./run-row.ts";
 import {
   readDefinition,
@@ -48,7 +48,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   readonly receipts: Receipts;
   readonly events: RunEvents;
   readonly #tables: RunTables;
-  readonly #life: RunLife;
+  readonly #life: RunLifecycle;
 
   constructor(state: State, sessionMachine: SessionMachine) {
     const { tables: sessions, life } = sessionMachine.addLayer(this);
@@ -61,7 +61,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const notes = new RunNotes(state);
     this.events = new RunEvents(state.undo);
     this.#tables = { sessions, workflows, runs, notes, index, events: this.events };
-    this.#life = new RunLife(this.#tables, life);
+    this.#life = new RunLifecycle(this.#tables, life);
     this.reads = new RunReads(this.#tables, this.#life);
     this.receipts = new Receipts(state);
   }

@@ -31,7 +31,7 @@ import { type ClusterSettings, clusterOf } from "./cluster-settings.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import type { BackupStream } from "./online-backup.ts";
 
-export interface StoppedFolder {
+export interface StoppedDirectory {
   /** The directory must contain its own log. The caller must keep nodes from starting on it. */
   readonly path: string;
   readonly identity: StoredIdentity;
@@ -41,10 +41,13 @@ export interface StoppedFolder {
  * Throws TrubaError BADCONFIG if the directory holds only some of the partitions. Also throws
  * DATADAMAGED, DOCUMENTDAMAGED or DATAVERSION.
  */
-export async function* backUpFolder(environment: Environment, given: StoppedFolder): BackupStream {
+export async function* backUpFolder(
+  environment: Environment,
+  given: StoppedDirectory,
+): BackupStream {
   mustHoldAll(given);
   const createdAtMs = environment.clock.wallMs();
-  const folder = await FolderReplay.open(environment, given, "refuse");
+  const folder = await DirectoryReplay.open(environment, given, "refuse");
   try {
     const checkpoints: ExportedCheckpoint[] = [];
     for (let id = 0; id < given.identity.partitions; id++)
@@ -68,7 +71,7 @@ export async function* backUpFolder(environment: Environment, given: StoppedFold
 }
 
 export function settingsOf(identity: StoredIdentity): ClusterSettings {
-  return clusterOf(identity, new ReplicationFactor(identity, () => {}).named);
+  return clusterOf(identity, new ReplicationFactor(identity, () => {}).explicitFactor);
 }
 
 /**
@@ -79,7 +82,7 @@ export function isAssigned({ membership, nodeId }: StoredIdentity, partition: nu
   return (memberOf(membership.roster, nodeId)?.replicas[partition] ?? 0) !== 0;
 }
 
-function mustHoldAll({ path, identity }: StoppedFolder): void {
+function mustHoldAll({ path, identity }: StoppedDirectory): void {
   const ids = Array.from({ length: identity.partitions }, (_, id) => id);
   const held = ids.filter((id) => isAssigned(identity, id)).length;
   if (held === ids.length) return;
@@ -88,16 +91,16 @@ function mustHoldAll({ path, identity }: StoppedFolder): void {
 }
 
 /** Reads each part of a data directory separately, so damage to one leaves the others readable. */
-export class FolderReplay {
+export class DirectoryReplay {
   /** The highest feature level of the partitions that were replayed. */
   level = firstLevel;
   readonly #environment: Environment;
-  readonly #folder: StoppedFolder;
+  readonly #folder: StoppedDirectory;
   readonly #wal: Wal;
   readonly #stores: CheckpointStore[] = [];
   #documents: Documents | undefined;
 
-  private constructor(environment: Environment, folder: StoppedFolder, wal: Wal) {
+  private constructor(environment: Environment, folder: StoppedDirectory, wal: Wal) {
     this.#environment = environment;
     this.#folder = folder;
     this.#wal = wal;
@@ -106,14 +109,14 @@ export class FolderReplay {
   /** See `Wal.open` for `onDamage`. Throws TrubaError DATADAMAGED or DATAVERSION. */
   static async open(
     given: Environment,
-    folder: StoppedFolder,
+    folder: StoppedDirectory,
     onDamage: "refuse" | "retire",
-  ): Promise<FolderReplay> {
+  ): Promise<DirectoryReplay> {
     const environment = { ...given, files: new OverlayFileSystem(given.files) };
     const { path, identity } = folder;
     mustHoldLog(environment.files, path);
     const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId, onDamage });
-    return new FolderReplay(environment, folder, wal);
+    return new DirectoryReplay(environment, folder, wal);
   }
 
   /** The overlay file system. */
@@ -203,7 +206,7 @@ async function replay(
  */
 async function openDocuments(
   environment: Environment,
-  { path, identity, wal }: StoppedFolder & { readonly wal: Wal },
+  { path, identity, wal }: StoppedDirectory & { readonly wal: Wal },
 ): Promise<Documents> {
   let documents: Documents | undefined;
   const wake = (): void => environment.clock.soon(turn);

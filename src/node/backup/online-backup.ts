@@ -1,7 +1,7 @@
 /**
  * Backs up a running node, one backup at a time. Each partition in the backup is a prefix of its
  * log and contains every write acknowledged before the backup started. The node keeps serving,
- * because the backup only reads checkpoint files, locally or from other nodes (cutter.ts). The
+ * because the backup only reads checkpoint files, locally or from other nodes (cut-collector.ts). The
  * files stay pinned until they are sent. On PostgreSQL, the backup also contains the committed
  * pushes that are still in the inbox (inbox-cut.ts).
  */
@@ -14,7 +14,7 @@ import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { clusterOf } from "./cluster-settings.ts";
-import { Cutter, type CuttingNode } from "./cutter.ts";
+import { CutCollector, type CutCollectorNode } from "./cut-collector.ts";
 import { InboxCut, type InboxSource } from "./inbox-cut.ts";
 import { InboxSpool } from "./inbox-pages.ts";
 import { type Cut, failureOf } from "./local-cut.ts";
@@ -22,7 +22,7 @@ import { type Cut, failureOf } from "./local-cut.ts";
 export type BackupStream = AsyncGenerator<Buffer, void, void>;
 
 /** The parts of the node that a backup uses. */
-interface BackupSource extends CuttingNode, InboxSource {
+interface BackupSource extends CutCollectorNode, InboxSource {
   readonly documents: Documents;
   readonly routing: { readonly counters: { readonly writes: number } };
 }
@@ -33,14 +33,14 @@ export class Backups {
   readonly #environment: Environment;
   readonly #node: BackupSource;
   readonly #directory: string;
-  readonly #cutter: Cutter;
+  readonly #cutter: CutCollector;
   #running: BackupStream | undefined;
 
   constructor(environment: Environment, node: BackupSource, directory: string) {
     this.#environment = environment;
     this.#node = node;
     this.#directory = directory;
-    this.#cutter = new Cutter(environment, node);
+    this.#cutter = new CutCollector(environment, node);
   }
 
   /**
@@ -100,7 +100,7 @@ export class Backups {
       const files = [spool, ...cuts.flatMap((cut) => cut.files)];
       const { replicationFactor } = node.identity;
       const header = {
-        ...clusterOf(node.identity, replicationFactor.named),
+        ...clusterOf(node.identity, replicationFactor.explicitFactor),
         level: Math.max(...cuts.map(({ level }) => level)),
         createdAtMs,
         estimatedBytes: files.reduce((sum, { bytes }) => sum + bytes, node.documents.fileBytes),

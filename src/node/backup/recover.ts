@@ -14,7 +14,7 @@ import type { StoredIdentity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
-import { type StoppedFolder, settingsOf } from "./folder-backup.ts";
+import { type StoppedDirectory, settingsOf } from "./folder-backup.ts";
 import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts";
 import { checkCounts } from "./split.ts";
 import {
@@ -28,9 +28,9 @@ export interface RecoverOptions extends Pick<
   RestoreOptions,
   "bump" | "partitions" | "members" | "onProgress"
 > {
-  readonly folder: StoppedFolder;
+  readonly folder: StoppedDirectory;
   /** The data directories of other survivors. */
-  readonly folders?: readonly StoppedFolder[] | undefined;
+  readonly folders?: readonly StoppedDirectory[] | undefined;
   /** Paths of backups of other survivors. */
   readonly backups?: readonly string[] | undefined;
   /** The new data directory, which must be empty and locked. If absent, nothing is written. */
@@ -128,11 +128,11 @@ export async function recoverCluster(
 }
 
 /** Returns the identity of the data directory with the latest roster. */
-export function newestIdentity(folders: readonly StoppedFolder[]): StoredIdentity {
+export function newestIdentity(folders: readonly StoppedDirectory[]): StoredIdentity {
   return must(folders.toSorted((a, b) => versionOf(b) - versionOf(a))[0]).identity;
 }
 
-function versionOf({ identity }: StoppedFolder): number {
+function versionOf({ identity }: StoppedDirectory): number {
   return identity.membership?.roster.version ?? 0;
 }
 

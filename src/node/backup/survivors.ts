@@ -9,7 +9,7 @@ import { type ExportedDocument, exportDocuments } from "../../documents/document
 import type { Documents } from "../../documents/documents.ts";
 import type { BackupHeader, PinnedFiles } from "./backup-format.ts";
 import { BackupReader } from "./backup-reader.ts";
-import { FolderReplay, type StoppedFolder, isAssigned, settingsOf } from "./folder-backup.ts";
+import { DirectoryReplay, type StoppedDirectory, isAssigned, settingsOf } from "./folder-backup.ts";
 
 export type PartitionPart = PinnedFiles & { readonly manifest: Buffer };
 
@@ -31,11 +31,11 @@ export interface Survivor {
 /** Replays the directory without modifying it. Throws TrubaError DATAVERSION or a system error. */
 export async function survivingFolder(
   environment: Environment,
-  given: StoppedFolder,
+  given: StoppedDirectory,
 ): Promise<Survivor> {
   const { path, identity } = given;
   const ids = Array.from({ length: identity.partitions }, (_, id) => id);
-  const folder = await FolderReplay.open(environment, given, "retire").catch(damageOf);
+  const folder = await DirectoryReplay.open(environment, given, "retire").catch(damageOf);
   if (typeof folder === "string") {
     return {
       path,
@@ -63,7 +63,7 @@ export async function survivingFolder(
 }
 
 async function intactDocuments(
-  folder: FolderReplay,
+  folder: DirectoryReplay,
   path: string,
 ): Promise<Pick<Survivor, "documents" | "warnings">> {
   const documents: ExportedDocument[] = [];

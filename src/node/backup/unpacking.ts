@@ -18,7 +18,7 @@ export interface BackupInput {
   readonly onProgress?: (share: number) => void;
 }
 
-export interface Unpacking extends BackupInput {
+export interface UnpackOptions extends BackupInput {
   readonly directory: string;
   readonly withoutDocuments?: boolean | undefined;
   /** Called before anything is written. */
@@ -48,7 +48,7 @@ interface PartWriter {
  */
 export async function unpackBackup(
   environment: Environment,
-  unpacking: Unpacking,
+  unpacking: UnpackOptions,
 ): Promise<BackupSummary> {
   const reader = new BackupReader();
   let partitions = 0;
@@ -85,7 +85,7 @@ export async function unpackBackup(
 
 async function partitionWriter(
   environment: Environment,
-  unpacking: Unpacking,
+  unpacking: UnpackOptions,
   {
     partition: id,
     partitions,
@@ -114,7 +114,11 @@ async function partitionWriter(
   };
 }
 
-function documentWriter(environment: Environment, unpacking: Unpacking, name: string): PartWriter {
+function documentWriter(
+  environment: Environment,
+  unpacking: UnpackOptions,
+  name: string,
+): PartWriter {
   const { files } = environment;
   const directory = `${unpacking.directory}/documents/${directoryOf(name)}`;
   makeDirectoryDurably(files, directory);

@@ -1,13 +1,13 @@
 /**
  * The pending writes of a forwarded partition, which are buffered and then sent in order. They
- * count against the node's capacity (node/room.ts), like operations in a local batch.
+ * count against the node's capacity (node/backpressure.ts), like operations in a local batch.
  */
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import type { PipelineLoad } from "../../partition/gather.ts";
-import type { EncodedOperation } from "../../partition/proposing.ts";
+import type { PipelineLoad } from "../../partition/batch-builder.ts";
+import type { EncodedOperation } from "../../partition/proposal-target.ts";
 import { type ForwardLink, isLaterId, messageKinds, nextId } from "./forward-link.ts";
 
 export interface Write extends EncodedOperation {

@@ -11,7 +11,7 @@ import { limits } from "../../base/limits.ts";
 import type { OperationReader } from "../../machines/operation.ts";
 import { type ErrorOutcome, errorOf } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
-import type { PipelineLoad } from "../../partition/gather.ts";
+import type { PipelineLoad } from "../../partition/batch-builder.ts";
 import { type WorkSource, hostLost } from "../../partition/work-view.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { type ForwardLink, messageKinds, nextId, readOutcome } from "./forward-link.ts";
@@ -63,7 +63,7 @@ export class Forwarder {
     return this.#host !== undefined;
   }
 
-  pass(passedMs: number): void {
+  advanceTime(passedMs: number): void {
     for (const [node, leftMs] of this.#pausedMs) {
       if (leftMs > passedMs) this.#pausedMs.set(node, leftMs - passedMs);
       else this.#pausedMs.delete(node);

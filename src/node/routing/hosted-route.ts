@@ -115,7 +115,7 @@ export class HostedRoute implements OutcomeSink {
       this.#queries.delete(id);
       if (cancelled?.signal.aborted !== true) this.send(kind, id, value);
     };
-    void this.route.answer(call, cancelled?.signal).then(
+    void this.route.queryLocally(call, cancelled?.signal).then(
       (answer) => finish(messageKinds.answer, answer),
       (error: unknown) => {
         // The gateway retries at another host once it learns that this route is closed.

@@ -1,6 +1,6 @@
 /** The host side of forwarding: links from gateways, and their routes to the local replicas. */
 import type { Link } from "../../cluster/link.ts";
-import { type Growth, growths } from "../../machines/growth.ts";
+import { type Growth, growthRanks } from "../../machines/growth.ts";
 import type { OperationReader } from "../../machines/operation.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
@@ -130,7 +130,7 @@ export class Hosting {
 }
 
 function readWrite(body: OperationReader): Parameters<HostedRoute["write"]>[1] {
-  const growth = Math.min(body.u8(), growths.data) as Growth;
+  const growth = Math.min(body.u8(), growthRanks.data) as Growth;
   const level = body.u8();
   const endsBatch = body.u8() === 1;
   const start = body.skip(4 + body.buffer.readUInt32LE(body.at));

@@ -114,7 +114,7 @@ export const queries = {
         request = { ...request, after: page.last };
         return { page, number };
       },
-      isAnswer: ({ page }) => hasNews(page),
+      isAnswer: ({ page }) => hasEventsOrGap(page),
     });
   },
 
@@ -159,7 +159,7 @@ export function runQuery(
   return Reflect.apply(queries[name], undefined, [partition, input, until]);
 }
 
-export function hasNews({ events, missed }: Page): boolean {
+export function hasEventsOrGap({ events, missed }: Page): boolean {
   return events.length > 0 || missed > 0;
 }
 

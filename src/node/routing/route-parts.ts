@@ -3,7 +3,7 @@ import type { Clock } from "../../base/time/clock.ts";
 import type { Directory } from "../../cluster/directory.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { KindSettings } from "../../machines/sessions/kinds.ts";
-import type { PipelineLoad } from "../../partition/gather.ts";
+import type { PipelineLoad } from "../../partition/batch-builder.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { Notice } from "../../protocol/notice.ts";
 

@@ -9,7 +9,12 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { type Growth, growthOfGroup, growthOfOperation, growths } from "../../machines/growth.ts";
+import {
+  type Growth,
+  growthOfGroup,
+  growthOfOperation,
+  growthRanks,
+} from "../../machines/growth.ts";
 import {
   type Operation,
   type OperationGroup,
@@ -19,11 +24,11 @@ import {
 } from "../../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../../machines/outcome.ts";
 import { kindsOperation } from "../../machines/sessions/session-operation.ts";
-import { type OutcomeSink, readingSink } from "../../partition/answer.ts";
+import { type OutcomeSink, readOnlySink } from "../../partition/answer.ts";
 import type { TimeLine } from "../../partition/log-alarm.ts";
 import { type OwnOperation, OwnOperations, restarted } from "../../partition/own-operations.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { Proposing } from "../../partition/proposing.ts";
+import type { ProposalTarget } from "../../partition/proposal-target.ts";
 import type { Waiters } from "../../partition/waiters.ts";
 import type { ForwardLink } from "./forward-link.ts";
 import { RouteChanged } from "./forwarded-queries.ts";
@@ -57,7 +62,7 @@ export interface RouteParts {
   mark(route: Route): void;
 }
 
-export class Route implements Proposing {
+export class Route implements ProposalTarget {
   readonly id: number;
   readonly forwarder: Forwarder;
   readonly #parts: RouteParts;
@@ -147,7 +152,7 @@ export class Route implements Proposing {
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const growth = growthOfGroup(group.operations());
     const { onlyReads, level } = writeGroup(this.#parts.writer, group, requestId);
-    this.#forward(growth, level, onlyReads ? readingSink(sink) : sink, tag);
+    this.#forward(growth, level, onlyReads ? readOnlySink(sink) : sink, tag);
   }
 
   /** Like {@link submit}, but returns a promise; for rare operations. Rejects with a TrubaError. */
@@ -192,7 +197,7 @@ export class Route implements Proposing {
       signal?.throwIfAborted();
       const call = { name, input, isLocal, waitMs: Math.max(0, endMs - clock.monotonicMs()) };
       try {
-        return await (this.#isLocal ? this.answer(call, signal) : this.#ask(call, signal));
+        return await (this.#isLocal ? this.queryLocally(call, signal) : this.#ask(call, signal));
       } catch (error) {
         if (!(error instanceof RouteChanged)) throw error;
       }
@@ -202,7 +207,7 @@ export class Route implements Proposing {
   /**
    * Runs a query at the local replica only. Rejects with {@link RouteChanged} if it is not in use.
    */
-  async answer(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
+  async queryLocally(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
     const { node, waitingReads } = this.#parts;
     const replica = (): Partition => {
       if (this.#isLocal) return this.#partition;
@@ -217,10 +222,10 @@ export class Route implements Proposing {
     }
   }
 
-  // The `Proposing` interface, for internal and waiter operations, which are always admitted.
+  // The `ProposalTarget` interface, for internal and waiter operations, which are always admitted.
 
-  mustTake(): void {
-    if (this.#isLocal) this.#partition.mustTake();
+  mustAcceptWaiters(): void {
+    if (this.#isLocal) this.#partition.mustAcceptWaiters();
     else if (this.#stopping !== undefined) throw errorOf(this.#stopping);
   }
 
@@ -239,7 +244,7 @@ export class Route implements Proposing {
 
   enqueue(sink: OutcomeSink, tag: number): void {
     if (this.#isLocal) this.#partition.enqueue(sink, tag);
-    else this.#forward(growths.none, firstLevel, sink, tag);
+    else this.#forward(growthRanks.none, firstLevel, sink, tag);
   }
 
   seal(): void {
@@ -260,7 +265,7 @@ export class Route implements Proposing {
     if (this.#own.hasFailed) this.wake();
     this.#own.hasFailed = false;
     if (this.#isLocal) return;
-    this.forwarder.pass(passedMs);
+    this.forwarder.advanceTime(passedMs);
     this.#hostlessMs = this.#link === undefined ? this.#hostlessMs + passedMs : 0;
     if (this.#isHostless) this.refuse(this.#noHost());
     const beforeMs = this.#leaderlessMs;

@@ -53,7 +53,7 @@ export class WaitingReads {
     { subject, task }: WaitingRead<unknown>,
     { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
   ): Promise<void> {
-    partition.mustTake();
+    partition.mustAcceptWaiters();
     if (this.#waiting >= limits.waitersMaxCount)
       throw new TrubaError(
         "OVERLOADED",

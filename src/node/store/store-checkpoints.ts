@@ -54,7 +54,7 @@ export async function finishUploads(
   const timeUp = new Promise<void>((resolve) => {
     const beat = (): void => {
       if (clock.monotonicMs() >= endMs) return resolve();
-      void nodes.beat();
+      void nodes.sendHeartbeat();
       timer = clock.after(1_000, beat, true);
     };
     timer = clock.after(1_000, beat, true);

@@ -117,15 +117,15 @@ export class StoreEngine {
 
   /** Called every second. */
   look(): void {
-    this.#logs.look();
-    void this.nodes.beat();
+    this.#logs.tick();
+    void this.nodes.sendHeartbeat();
     void this.#inbox.check();
   }
 
   /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
   async serving(): Promise<void> {
     const { clock } = this.#opened;
-    await this.nodes.beat();
+    await this.nodes.sendHeartbeat();
     let healthyAtMs = clock.monotonicMs();
     while (!this.#host.replicas().partitions.every(({ serves }) => serves)) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -141,7 +141,7 @@ export class StoreEngine {
   /** Publishes this node's addresses to the other nodes. */
   advertise(addresses: Addresses): Promise<void> {
     this.#addresses = addresses;
-    return this.nodes.beat();
+    return this.nodes.sendHeartbeat();
   }
 
   /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
@@ -169,7 +169,7 @@ export class StoreEngine {
     const found = this.#host
       .replicas()
       .partitions.map((partition) => ({ partition, writers: partition.writers }));
-    await this.nodes.beat();
+    await this.nodes.sendHeartbeat();
     for (const { partition, writers } of found)
       for (const writer of writers)
         if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));

@@ -14,7 +14,7 @@ import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
 import { checkUpgrade } from "../../cluster/upgrade-check.ts";
 import type { LogStore, NodeRow } from "../../log/log-store.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { NodeWatch } from "../../partition/silence.ts";
+import type { NodeWatch } from "../../partition/failure-detector.ts";
 
 /** The content of a row, as JSON. */
 export interface StoreNodeFacts
@@ -54,7 +54,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   readonly placement = "full";
   readonly placementVersion = 0;
   readonly removedSources = [];
-  readonly deadAfterLooks: number;
+  readonly deadAfterTicks: number;
   readonly #parts: StoreNodesParts;
   #others: readonly Member[] = [];
   #readAtMs = -Infinity;
@@ -66,11 +66,11 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   constructor(parts: StoreNodesParts) {
     this.#parts = parts;
-    this.deadAfterLooks = Math.ceil(parts.deadAfterMs / 1_000);
+    this.deadAfterTicks = Math.ceil(parts.deadAfterMs / 1_000);
   }
 
   /** Sends a heartbeat, or joins one in flight. Never rejects: the exchanges report outages. */
-  beat(): Promise<void> {
+  sendHeartbeat(): Promise<void> {
     const { store, node, clock } = this.#parts;
     const askedMs = clock.monotonicMs();
     this.#beating ??= store
@@ -176,7 +176,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     // A heartbeat in flight may have read the rows before an outdated instance started.
     await this.#beating;
     const askedMs = this.#parts.clock.monotonicMs();
-    await this.beat();
+    await this.sendHeartbeat();
     if (this.#readAtMs < askedMs)
       throw new TrubaError(
         "NOQUORUM",

@@ -11,7 +11,7 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { Call } from "../call.ts";
 import { appliedEntries } from "../cluster-status.ts";
 import type { PlainCommand } from "../command.ts";
-import { unready } from "../../node/readiness.ts";
+import { readinessError } from "../../node/readiness.ts";
 import { isStaying } from "../members.ts";
 import { isUnavailable, stateOf } from "../placement-status.ts";
 import { writeResponse } from "../resp/response-writer.ts";
@@ -73,7 +73,7 @@ function nodes(_call: Call, { context, local }: RespClient, reply: RespWriter): 
 function info(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const { term } = must(shard[0]).known;
-  const isDown = unready(context.node)?.code === "NOQUORUM";
+  const isDown = readinessError(context.node)?.code === "NOQUORUM";
   const failedCount = isDown ? slotsCount : failedSlotsCount(context);
   const lines = [
     `cluster_state:${isDown ? "fail" : "ok"}`,

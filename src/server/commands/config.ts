@@ -9,7 +9,7 @@ import { readReplicationFactor } from "../../node/replication-factor.ts";
 import { isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { warnOfFactor } from "../members.ts";
+import { warnIfSingleVoter } from "../members.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { WriteReply } from "../resp/resp-client.ts";
 import { type ServerContext, zeroCounters } from "../server-context.ts";
@@ -45,7 +45,7 @@ async function setReplicationFactor(text: string, context: ServerContext): Promi
   const replicationFactor = readReplicationFactor(text);
   await node.cluster.setReplicationFactor(replicationFactor);
   logger.info({ replicationFactor }, "changed replication factor");
-  warnOfFactor(context);
+  warnIfSingleVoter(context);
   return (reply) => reply.ok();
 }
 
@@ -54,7 +54,7 @@ async function setPlacement(text: string, context: ServerContext): Promise<Write
   const placement = readPlacement(text);
   await node.cluster.setPlacement(placement);
   logger.info({ placement }, "changed placement");
-  warnOfFactor(context);
+  warnIfSingleVoter(context);
   return (reply) => reply.ok();
 }
 

@@ -26,7 +26,7 @@ const keysCommand: ControlCommand = {
   help: "Return all record keys that match a glob pattern, in no particular order.",
   control(call, client) {
     const pattern = call.buffer.toString("latin1", call.start(1), call.end(1));
-    client.answerAlone(async () => {
+    client.answerExclusively(async () => {
       const { node, clock } = client.context;
       const slices = keySlices(node.routes, clock, { isLocal: client.readsLocally });
       const found: Buffer[] = [];
@@ -67,7 +67,7 @@ const flushAll: ControlCommand = {
     const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
     checkSyntax(call.count === 1 || hasMode);
     client.order.noteWritten("all");
-    client.answerAlone(async () => {
+    client.answerExclusively(async () => {
       await deleteAll(client.context);
       return (reply) => reply.ok();
     });

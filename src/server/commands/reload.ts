@@ -16,7 +16,7 @@ export const reloadCommand: ControlCommand = {
   keys: [0, 0, 0],
   control(_call, client) {
     // Runs exclusively, so that no later request is accepted with a token that the reload removes.
-    client.answerAlone(async () => {
+    client.answerExclusively(async () => {
       const report = reload(client.context, client);
       if (!client.admission.renew()) client.closeAfterAnswers();
       return (reply) => writeResponse(report, reply);

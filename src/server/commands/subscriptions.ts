@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { detached } from "../../machines/owner.ts";
 import type { Requests } from "../../node/requests.ts";
-import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";

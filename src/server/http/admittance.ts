@@ -14,7 +14,7 @@ import { type Access, type Grant, allows, isLoopback } from "../access.ts";
 import { Refusal } from "./problem.ts";
 import type { RouteRole } from "./route.ts";
 
-export interface AdmittanceParts {
+export interface HttpAccessPolicyParts {
   readonly access: Access;
   /** Allowed foreign origins, in the form that browsers send. */
   readonly origins: readonly string[];
@@ -25,11 +25,11 @@ export interface AdmittanceParts {
 
 const bearer = /^Bearer +([\x21-\x7e]+) *$/i;
 
-export class Admittance {
-  readonly #parts: AdmittanceParts;
+export class HttpAccessPolicy {
+  readonly #parts: HttpAccessPolicyParts;
   readonly #origins: ReadonlySet<string>;
 
-  constructor(parts: AdmittanceParts) {
+  constructor(parts: HttpAccessPolicyParts) {
     this.#parts = parts;
     this.#origins = new Set(parts.origins.map((origin) => origin.toLowerCase()));
   }
@@ -99,7 +99,7 @@ export class Admittance {
 
   #tokenGrant(headers: IncomingHttpHeaders): Grant {
     const { access } = this.#parts;
-    if (access.unasked !== undefined) return access.unasked;
+    if (access.anonymousGrant !== undefined) return access.anonymousGrant;
     const { authorization = offeredToken(headers) } = headers;
     if (authorization === undefined)
       throw new Refusal("NOAUTH", "a token is required; send Authorization: Bearer TOKEN", {

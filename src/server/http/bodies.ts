@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import { readText } from "../../base/files/given-text.ts";
+import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { repeatedName } from "../../patch/json-text.ts";

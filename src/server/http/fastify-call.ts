@@ -1,7 +1,7 @@
 /** Adapts a Fastify request for the routes: reads it, validates it and watches for a disconnect. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { TrubaError } from "../../base/errors.ts";
-import { badRequestId } from "../../machines/once/request-id.ts";
+import { requestIdProblem } from "../../machines/once/request-id.ts";
 import type { Access, Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import { hasBody, isMediaType, parseJson, readBody } from "./bodies.ts";
@@ -165,7 +165,7 @@ function requestIdOf(header: string | readonly string[] | undefined): string | u
   if (header === undefined) return undefined;
   const text = String(header).trim();
   const id = /^("(?:[^"\\]|\\["\\])*") *;/.exec(text)?.[1] ?? text;
-  const bad = badRequestId(Buffer.from(id, "utf8"));
+  const bad = requestIdProblem(Buffer.from(id, "utf8"));
   if (bad === undefined) return id;
   throw new TrubaError("BADVALUE", `Idempotency-Key: ${bad}`);
 }

@@ -15,7 +15,7 @@ import { limits } from "../../base/limits.ts";
 import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
-import type { Admittance } from "./admittance.ts";
+import type { HttpAccessPolicy } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
 import { ResponseEvents } from "./event-output.ts";
 import { FastifyCall } from "./fastify-call.ts";
@@ -48,7 +48,7 @@ export const httpBounds = {
 export interface FastifyParts {
   readonly routes: readonly Route[];
   readonly context: ServerContext;
-  readonly admittance: Admittance;
+  readonly admittance: HttpAccessPolicy;
   readonly counters: HttpCounters;
   readonly tls: TlsFiles | undefined;
   readonly bounds: HttpBounds;
@@ -174,7 +174,7 @@ function takesHead({ method, answers }: Route): boolean {
 
 /** An unknown token is rejected after a delay, which slows down guessing. */
 async function grantOf(
-  admittance: Admittance,
+  admittance: HttpAccessPolicy,
   request: FastifyRequest,
   route: Route,
   clock: Clock,
@@ -233,7 +233,7 @@ async function send(
  * it.
  */
 function allowOrigin(
-  admittance: Admittance,
+  admittance: HttpAccessPolicy,
   request: FastifyRequest,
   reply: FastifyReply,
   exercise: boolean | undefined,

@@ -1,5 +1,5 @@
 /** Validation errors that name field, value and limit; and typed values from query strings. */
-import { durationExamples, meantDuration, readDuration } from "../../base/time/duration.ts";
+import { durationExamples, durationSuggestion, readDuration } from "../../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { type JsonSchema, isDuration } from "./json-schema.ts";
@@ -60,7 +60,7 @@ function expected({ keyword, message, data }: FieldError, schema: JsonSchema): s
   if (schema.enum !== undefined) return `must be one of ${schema.enum.join(", ")}`;
   const { minimum, maximum } = schema;
   if (isDuration(schema)) {
-    const meant = typeof data === "string" ? meantDuration(data, "ms") : "";
+    const meant = typeof data === "string" ? durationSuggestion(data, "ms") : "";
     return `must be a whole number from ${minimum} to ${maximum}, in ms, or text with units such as ${durationExamples}${meant}`;
   }
   if (schema.type === "integer" && minimum !== undefined && maximum !== undefined)

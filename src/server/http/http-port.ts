@@ -18,7 +18,7 @@ import type { Access, Grant } from "../access.ts";
 import { ActivityRecorder } from "../activity-recorder.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
-import { Admittance, isLocalHost } from "./admittance.ts";
+import { HttpAccessPolicy, isLocalHost } from "./admittance.ts";
 import { apiPage } from "./api-page.ts";
 import { documentEventUpgrade } from "./document-socket.ts";
 import { DocumentStreams } from "./document-streams.ts";
@@ -143,7 +143,7 @@ export class HttpPort {
   /** A server that does not listen yet, for `listen` and for tests that inject requests. */
   injectable(address: Address): FastifyInstance {
     const { context, access, origins } = this.#parts;
-    const admittance = new Admittance({
+    const admittance = new HttpAccessPolicy({
       access,
       origins,
       // Behind a proxy, this node's own pages are requested with the proxy's host.
@@ -208,7 +208,7 @@ export class HttpPort {
     return [...all, ...descriptionRoutes(all, context.version)];
   }
 
-  #noteWebSockets(server: Server, admittance: Admittance): void {
+  #noteWebSockets(server: Server, admittance: HttpAccessPolicy): void {
     server.on("upgrade", ({ headers }, socket) => {
       if (headers.upgrade?.toLowerCase() !== "websocket") return;
       const grant = admittance.shownGrant(headers);

@@ -11,7 +11,7 @@ import type { Partition } from "../../partition/partition.ts";
 import { firstQueues, summedTotals } from "../cluster-status.ts";
 import { connectionMetrics } from "../database-state.ts";
 import { inboxMetrics } from "../inbox-status.ts";
-import { unready } from "../../node/readiness.ts";
+import { readinessError } from "../../node/readiness.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { isStaying } from "../members.ts";
 import { failingSchedulesCount } from "../schedule-status.ts";
@@ -261,7 +261,7 @@ function clusterMetrics(node: Node): readonly Metric[] {
   );
   return [
     metric("truba_ready", "1 if this node accepts writes, as /health/ready reports it.", () =>
-      unready(node) === undefined ? 1 : 0,
+      readinessError(node) === undefined ? 1 : 0,
     ),
     metric(
       "truba_replication_factor",

@@ -154,11 +154,11 @@ export function eventsAnswer(open: (output: EventOutput) => void): Answer {
 /** The routes that match a request path, in table order. */
 export function routesAt(routes: readonly Route[], path: string): readonly Route[] {
   if (path !== "/" && path.split("/").includes("", 1)) return [];
-  return routes.filter((route) => isAt(route.path, path));
+  return routes.filter((route) => matchesPath(route.path, path));
 }
 
 /** Whether a request path matches a route's pattern. */
-export function isAt(pattern: string, path: string): boolean {
+export function matchesPath(pattern: string, path: string): boolean {
   const [own, given] = [pattern.split("/"), path.split("/")];
   return (
     own.length === given.length && own.every((part, i) => part === given[i] || part[0] === "{")

@@ -10,7 +10,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { Requests } from "../../node/requests.ts";
-import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
 import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { toWire } from "./wire.ts";

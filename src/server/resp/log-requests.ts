@@ -40,9 +40,9 @@ export class LogRequests {
 
   /** Starts a request as soon as it is allowed to run. `render` writes its reply. */
   take(request: PreparedRequest, requestId: string | undefined, render: Render): void {
-    if (this.#client.order.holds(request.scope) || !this.#hasRoom(request)) {
+    if (this.#client.order.blocksWrite(request.scope) || !this.#hasRoom(request)) {
       this.#client.hold({
-        ready: () => !this.#client.order.holds("all") && this.#hasRoom(request),
+        ready: () => !this.#client.order.blocksWrite("all") && this.#hasRoom(request),
         take: () => this.take(request, requestId, render),
       });
       return;
@@ -89,7 +89,7 @@ export class LogRequests {
   }
 
   #waitInTurn(request: PreparedRequest, answer: Render): void {
-    this.#client.order.beginWaits(request.scope);
+    this.#client.order.blockWrites(request.scope);
     this.#client.queue.expectInTurn((tag) => {
       if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
       // Do not take work for a closed connection.

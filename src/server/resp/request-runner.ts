@@ -141,7 +141,7 @@ export class RequestRunner {
         : command.parse(withoutRequestId(requestId, call), client, {
             requestId: requestId.toString("latin1"),
           });
-    if (order.holds(operation.slot)) return client.holdWrite(this.#retry(command, call));
+    if (order.blocksWrite(operation.slot)) return client.holdWrite(this.#retry(command, call));
     order.write(operation.slot, queue.length);
     const tag = queue.expect(this.#renderOf(command));
     context.node.routeOf(operation.slot).submit(operation, queue, tag, requestId);
@@ -164,7 +164,7 @@ export class RequestRunner {
       if (refusal !== undefined) return client.refuse(refusal);
       if (count === 1) scope = slot;
     }
-    if (order.holds(scope)) return client.holdWrite(this.#retry(command, call));
+    if (order.blocksWrite(scope)) return client.holdWrite(this.#retry(command, call));
     order.noteWritten(scope);
     if (scope === "all") order.writeAnywhere();
     else order.write(scope, queue.length);

@@ -42,7 +42,7 @@ export interface RespClient extends ClientConnection {
   /** Whether a request given to {@link answerInTurn} is still unanswered. */
   readonly hasTurns: boolean;
   /** Like {@link answerInTurn}, but reads no further request until the work has finished. */
-  answerAlone(work: () => Promise<WriteReply>): void;
+  answerExclusively(work: () => Promise<WriteReply>): void;
   /** Aborted when the connection closes. */
   readonly gone: AbortSignal;
   /** Replies OK and closes. Held work is released without counting as a delivery. */

@@ -48,8 +48,8 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   /** An open transaction counts as an incomplete request. */
-  override get holds(): boolean {
-    return super.holds || this.transactions.heldBytes > 0;
+  override get hasPartialRequest(): boolean {
+    return super.hasPartialRequest || this.transactions.heldBytes > 0;
   }
 
   get respVersion(): 2 | 3 {
@@ -124,7 +124,7 @@ export class RespConnection extends ClientConnection implements RespClient {
     );
   }
 
-  answerAlone(work: () => Promise<WriteReply>): void {
+  answerExclusively(work: () => Promise<WriteReply>): void {
     this.answerInTurn(work);
     this.hold({ ready: () => !this.hasTurns, take: () => {} });
   }

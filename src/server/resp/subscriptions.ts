@@ -17,7 +17,7 @@
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
-import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { ClientConnection } from "../client-connection.ts";

@@ -44,7 +44,7 @@ export class Transactions implements TransactionControl {
 
   watch(call: Call): void {
     if (this.isOpen) return this.#misplaced("WATCH inside MULTI is not allowed");
-    this.#client.answerAlone(async () => {
+    this.#client.answerExclusively(async () => {
       try {
         await this.#noteVersions(call);
       } catch (error) {

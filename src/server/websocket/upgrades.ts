@@ -17,7 +17,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { MessageLink } from "../../documents/links/message-link.ts";
 import type { Grant } from "../access.ts";
 import { stopping } from "../../node/readiness.ts";
-import type { Admittance } from "../http/admittance.ts";
+import type { HttpAccessPolicy } from "../http/admittance.ts";
 import {
   Refusal,
   bugProblem,
@@ -25,7 +25,7 @@ import {
   problemMediaType,
   problemOf,
 } from "../http/problem.ts";
-import { isAt, parametersIn } from "../http/route.ts";
+import { matchesPath, parametersIn } from "../http/route.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
 
 /** A WebSocket upgrade request that has passed the access checks. */
@@ -84,7 +84,7 @@ export class Upgrades {
   }
 
   /** Handles the upgrade requests of `server`. */
-  attach(server: Server, admittance: Admittance): void {
+  attach(server: Server, admittance: HttpAccessPolicy): void {
     server.on("upgrade", (request, socket, head) => {
       if (request.headers.upgrade?.toLowerCase() === "websocket")
         void this.#upgrade({ request, socket, head, admittance });
@@ -102,7 +102,7 @@ export class Upgrades {
     for (const link of this.#open) link.terminate();
   }
 
-  async #upgrade(asked: UpgradeRequest & { admittance: Admittance }): Promise<void> {
+  async #upgrade(asked: UpgradeRequest & { admittance: HttpAccessPolicy }): Promise<void> {
     const { request, socket, admittance } = asked;
     socket.on("error", () => socket.destroy());
     try {
@@ -123,7 +123,7 @@ export class Upgrades {
   #find(request: IncomingMessage) {
     const url = new URL(request.url ?? "/", "http://node");
     for (const route of this.#routes) {
-      if (!isAt(route.path, url.pathname)) continue;
+      if (!matchesPath(route.path, url.pathname)) continue;
       try {
         return {
           route,
@@ -211,7 +211,7 @@ interface UpgradeRequest {
 }
 
 function authorize(
-  admittance: Admittance,
+  admittance: HttpAccessPolicy,
   route: UpgradeRoute,
   request: IncomingMessage,
   query: URLSearchParams,

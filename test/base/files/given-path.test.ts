@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
-import { meantPath, readPath } from "../../../src/base/files/given-path.ts";
-import type { PathSurroundings } from "../../../src/base/files/given-path.ts";
+import { intendedPath, readPath } from "../../../src/base/files/user-path.ts";
+import type { PathSurroundings } from "../../../src/base/files/user-path.ts";
 import { byRound } from "../../round.ts";
 
 function machine(changes: Partial<PathSurroundings> = {}): PathSurroundings {
@@ -164,8 +164,8 @@ suite("paths as they are given", () => {
     const texts = fc.array(piece, { maxLength: 9 }).map((pieces) => pieces.join(""));
     fc.assert(
       fc.property(texts, (text) => {
-        const reading = meantPath(text, machine());
-        if ("path" in reading) assert.deepEqual(meantPath(reading.path, machine()), reading);
+        const reading = intendedPath(text, machine());
+        if ("path" in reading) assert.deepEqual(intendedPath(reading.path, machine()), reading);
         else assert.notEqual(reading.problem, "");
       }),
       { numRuns: byRound({ short: 300, long: 3_000 }) },

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
-import { readText } from "../../../src/base/files/given-text.ts";
+import { readText } from "../../../src/base/files/user-text.ts";
 
 const text = 'city: "Zürich"\nwhere: "Казань"\n';
 

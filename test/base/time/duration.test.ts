@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
-import { durationText, meantDuration, readDuration } from "../../../src/base/time/duration.ts";
+import { durationText, durationSuggestion, readDuration } from "../../../src/base/time/duration.ts";
 
 suite("durations as text", () => {
   test("numbers with their units, each unit once and the larger ones first", () => {
@@ -82,10 +82,10 @@ suite("durations as text", () => {
       ["2 weeks", "14d"],
       ["３０s", "30s"],
     ] as const)
-      assert.equal(meantDuration(given), `; did you mean ${meant}?`, given);
-    assert.equal(meantDuration("30"), "; did you mean 30s or 30ms?");
-    assert.equal(meantDuration(" 30", "s"), "; did you mean 30?");
+      assert.equal(durationSuggestion(given), `; did you mean ${meant}?`, given);
+    assert.equal(durationSuggestion("30"), "; did you mean 30s or 30ms?");
+    assert.equal(durationSuggestion(" 30", "s"), "; did you mean 30?");
     for (const given of ["", "7d", "soon", "-5s", "1e3s", "9".repeat(1_000_000)])
-      assert.equal(meantDuration(given), "", given.slice(0, 20));
+      assert.equal(durationSuggestion(given), "", given.slice(0, 20));
   });
 });

@@ -6,7 +6,7 @@ import { SimulatedNetwork } from "../../../simulator/simulated-network.ts";
 import { must } from "../../../src/base/assert.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { plainText } from "../../../src/cli/repl/answer-text.ts";
-import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
+import { ClusterMessages } from "../../../src/cli/repl/cluster-messages.ts";
 import { CommandSender } from "../../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
 import { readTypedLine, type TypedRequest } from "../../../src/cli/repl/typed-line.ts";
@@ -25,7 +25,7 @@ class World {
   readonly cluster = new ScriptedCluster();
   readonly nodes: ScriptedNode[] = [];
   readonly told: string[] = [];
-  readonly news = new ClusterNews();
+  readonly news = new ClusterMessages();
   /** The lines below `Known nodes:` of each reconnection. */
   readonly lists: string[][] = [];
   readonly #clients: CommandSender[] = [];

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
-import { CommandSender, personsPatience } from "../../../src/cli/repl/command-sender.ts";
+import { ClusterMessages } from "../../../src/cli/repl/cluster-messages.ts";
+import { CommandSender, interactiveTimeouts } from "../../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
 import { responseIn } from "../../../src/client/resp/resp-responses.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
@@ -18,10 +18,10 @@ function uuidOn(partition: number): string {
 }
 
 async function openRepl(world: SpreadWorld, host: string, token?: string) {
-  const news = new ClusterNews();
+  const news = new ClusterMessages();
   const told: string[] = [];
   news.print = (text) => told.push(text);
-  const options = { ...world.clientOptions(host), token, patience: personsPatience };
+  const options = { ...world.clientOptions(host), token, patience: interactiveTimeouts };
   const sender = new CommandSender(options, news);
   await sender.connected;
   const runner = new LineRunner(sender, { isTerminal: false, hasColors: false });

@@ -8,7 +8,7 @@ import type {
   Head,
   PeerClocks,
   ReceivedSummary,
-  SaidOf,
+  ReportedState,
   Sender,
   WireTransaction,
 } from "../../../src/documents/exchange.ts";
@@ -188,7 +188,7 @@ export class MemoryExchange implements DocumentExchange {
     return { source: this.source, clock: { ms: this.#clock.wallMs(), counter: 0 }, count };
   }
 
-  memberSaid(name: string, source: Source, { vclock }: SaidOf): readonly Source[] {
+  memberSaid(name: string, source: Source, { vclock }: ReportedState): readonly Source[] {
     this.#of(name).said.set(source, vclock);
     return [];
   }

@@ -74,7 +74,7 @@ suite("a backup of a running node", () => {
       chunks.push(chunk);
       if (!chunk.includes("checkpoint-1") || chunks.some((each) => each.includes("order-1")))
         continue;
-      await must(documents.stored[0]).foldAnew();
+      await must(documents.stored[0]).rebuildFromHistory();
       await documents.patch("notes", add("/late", true));
       await documents.checkpoint();
     }

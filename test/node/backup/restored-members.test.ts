@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { RestoreOptions } from "../../../src/node/backup/restore.ts";
 import { checkMembers } from "../../../src/node/backup/restored-members.ts";
-import { unready } from "../../../src/node/readiness.ts";
+import { readinessError } from "../../../src/node/readiness.ts";
 import { Machines } from "../../cluster/machines.ts";
 import { add, bytesOf, restored } from "./backup-world.ts";
 import {
@@ -107,7 +107,7 @@ suite("a restore onto members", () => {
     await world.pass(5_000);
     for (const machine of world.all) {
       assert.equal(machine.node.cluster.nodes().filter(({ isUp }) => isUp).length, 1);
-      assert.notEqual(unready(machine.node), undefined);
+      assert.notEqual(readinessError(machine.node), undefined);
       for (const key of ["a", "b", "c", "d"]) await assert.rejects(machine.set(key, "new"));
     }
   });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { type StoppedFolder, backUpFolder } from "../../../src/node/backup/folder-backup.ts";
+import { type StoppedDirectory, backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import {
   type RecoverOptions,
   type Recovery,
@@ -132,7 +132,7 @@ suite("a backup of a spread cluster", () => {
 function copyFolders(old: Machines, hosts: string, { files }: Machine) {
   const environment = environmentOf({ clock: old.time, files });
   for (const machine of old.all) machine.kill();
-  const folders = hosts.split("").map((host): StoppedFolder => {
+  const folders = hosts.split("").map((host): StoppedDirectory => {
     const from = must(old.all.find(({ address }) => address.host === host)).files;
     const path = `/srv/${host}`;
     for (const name of from.paths().filter((each) => each.startsWith(`${dataDirectory}/`))) {

@@ -6,7 +6,7 @@ import {
   restoreBackup,
 } from "../../../src/node/backup/restore.ts";
 import type { NewMembers } from "../../../src/node/backup/restored-members.ts";
-import { unready } from "../../../src/node/readiness.ts";
+import { readinessError } from "../../../src/node/readiness.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
 import type { NodeSetup } from "../../node-builder.ts";
 import { bytesOf, environmentOf, filledWorld } from "./backup-world.ts";
@@ -43,7 +43,9 @@ export function restoreOn(
 /** Starts all machines, and waits until they are ready. */
 export async function startAll(world: Machines): Promise<void> {
   for (const machine of world.all) await machine.start(restoredOptions);
-  await world.within(20_000, () => world.all.every(({ node }) => unready(node) === undefined));
+  await world.within(20_000, () =>
+    world.all.every(({ node }) => readinessError(node) === undefined),
+  );
 }
 
 export async function restoredCluster(

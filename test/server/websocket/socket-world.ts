@@ -11,7 +11,7 @@ import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { Links } from "../../../src/documents/links/links.ts";
 import type { PeerAddress } from "../../../src/documents/links/message-link.ts";
 import { Access, type TokenSettings } from "../../../src/server/access.ts";
-import { Admittance } from "../../../src/server/http/admittance.ts";
+import { HttpAccessPolicy } from "../../../src/server/http/admittance.ts";
 import { documentUpgrades } from "../../../src/server/websocket/document-upgrades.ts";
 import { Upgrades } from "../../../src/server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../../../src/server/websocket/web-socket-dialer.ts";
@@ -54,7 +54,7 @@ export class SocketWorld implements AsyncDisposable {
     });
     const routes = documentUpgrades(this.links);
     this.upgrades = new Upgrades({ routes, clock, logger: silentLogger });
-    const admittance = new Admittance({
+    const admittance = new HttpAccessPolicy({
       access: new Access(options.tokens ?? []),
       origins: options.origins ?? [],
       hosts: [],

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
-import { unhealthy, unready } from "../../../node/readiness.ts";
+import { healthError, readinessError } from "../../../node/readiness.ts";
 import { heartbeatOf } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
@@ -48,7 +48,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       problemStatus: 503,
       errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"],
       handle: ({ query }) => {
-        const error = query["strict"] === true ? unhealthy(node) : unready(node);
+        const error = query["strict"] === true ? healthError(node) : readinessError(node);
         if (error === undefined) return jsonAnswer({ status: "ready" });
         const { retryAfterMs } = error;
         throw new Refusal(error.code, error.message, { status: 503, retryAfterMs });

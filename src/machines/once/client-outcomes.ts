@@ -17,7 +17,7 @@ import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
-import type { KeptAnswer } from "./kept-answers.ts";
+import type { StoredOutcome } from "./stored-outcomes.ts";
 import type { RequestIdReader } from "./request-id.ts";
 import { memoryOf } from "./row-memory.ts";
 
@@ -39,14 +39,14 @@ interface Client {
   floor: number;
   /** The number of the client's last operation. */
   last: number;
-  /** The value of `last` under which {@link ClientAnswers} has indexed the client. */
+  /** The value of `last` under which {@link ClientOutcomes} has indexed the client. */
   indexedLast: number;
   /** The request counters of the stored responses, ascending. Those before `head` are dropped. */
   counters: number[];
   head: number;
 }
 
-export class ClientAnswers {
+export class ClientOutcomes {
   readonly #clients: Table;
   readonly #answers: Table;
   readonly #byNumber = new Map<number, Client>();
@@ -103,7 +103,7 @@ export class ClientAnswers {
    * Returns the stored response, `below` if the request is below the client's floor, or `undefined`
    * if the request is new.
    */
-  find(id: RequestIdReader): KeptAnswer | "below" | undefined {
+  find(id: RequestIdReader): StoredOutcome | "below" | undefined {
     const client = this.#clientOf(id);
     this.#found = client;
     if (client === undefined) return undefined;
@@ -121,7 +121,7 @@ export class ClientAnswers {
   }
 
   /** Stores the response to a request that {@link find} has just reported as new. */
-  keep(id: RequestIdReader, { checksum, number, answer }: KeptAnswer): void {
+  keep(id: RequestIdReader, { checksum, number, answer }: StoredOutcome): void {
     const client = this.#found ?? this.#addClient(id, number);
     client.last = number;
     const table = this.#answers;

@@ -1,6 +1,6 @@
 /**
  * Stored responses to requests whose ids do not come from Truba's library. Their number is limited
- * before operations enter the log (partition/request-id-room.ts), never here. Every logged
+ * before operations enter the log (partition/request-id-budget.ts), never here. Every logged
  * operation is applied and remembered.
  *
  *     key     the compact form of the id (request-id.ts), up to 16 bytes
@@ -16,7 +16,7 @@ const tableId = 10;
 const headerBytes = 10;
 
 /** The stored result of an operation. */
-export interface KeptAnswer {
+export interface StoredOutcome {
   /** The operation's checksum, which detects reuse of the id for a different operation. */
   readonly checksum: number;
   readonly number: number;
@@ -24,7 +24,7 @@ export interface KeptAnswer {
   readonly answer: Buffer;
 }
 
-export class KeptAnswers {
+export class StoredOutcomes {
   readonly table: Table;
   /** Rows in the order of their operations. */
   readonly #order = new AddressQueue();
@@ -49,7 +49,7 @@ export class KeptAnswers {
   }
 
   /** Reads the stored response at an address returned by {@link find}. */
-  at(address: number): KeptAnswer {
+  at(address: number): StoredOutcome {
     const buffer = this.table.slab.buffer(address);
     const start = this.table.bodyStart(address);
     return {
@@ -60,7 +60,7 @@ export class KeptAnswers {
     };
   }
 
-  keep(id: RequestIdReader, { checksum, number, answer }: KeptAnswer): void {
+  keep(id: RequestIdReader, { checksum, number, answer }: StoredOutcome): void {
     const { table } = this;
     const address = table.prepare(id.key, 0, id.keyBytes, headerBytes + answer.length);
     const buffer = table.slab.buffer(address);

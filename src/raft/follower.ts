@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { type RaftReplica, becomeFollower } from "./replica.ts";
 import { agreesWithLeader } from "./divergence.ts";
 import { Members } from "./members.ts";
-import { type Message, type SnapshotMeta, messageTypes, nobody, roles } from "./vocabulary.ts";
+import { type Message, type SnapshotMeta, messageTypes, noReplicaId, roles } from "./vocabulary.ts";
 
 /** Handles an append from the leader. Throws the same errors as {@link agreesWithLeader}. */
 export function handleAppend(replica: RaftReplica, message: Message): void {
@@ -13,18 +13,18 @@ export function handleAppend(replica: RaftReplica, message: Message): void {
   // all earlier entries (Log Matching Property, thesis 3.5).
   const newest = index < log.committed ? entries.slice(0, log.committed - index).at(-1) : undefined;
   if (!agreesWithLeader(replica, message, newest?.index ?? index, newest?.term ?? logTerm)) return;
-  replica.toldTrimLimit = message.trimLimit;
+  replica.leaderTrimLimit = message.trimLimit;
   if (index < log.committed) {
     replica.sendDurable(messageTypes.appendResponse, from, { index: log.committed });
     return;
   }
-  const last = log.appendBehind(index, logTerm, entries);
+  const last = log.appendAfter(index, logTerm, entries);
   if (last !== undefined) {
     log.commitTo(Math.min(message.commit, last));
     replica.sendDurable(messageTypes.appendResponse, from, { index: last });
     return;
   }
-  const hint = log.conflictBelow(Math.min(index, log.last), logTerm);
+  const hint = log.findConflictByTerm(Math.min(index, log.last), logTerm);
   replica.sendDurable(messageTypes.appendResponse, from, {
     index,
     reject: true,
@@ -39,7 +39,7 @@ export function handleAppend(replica: RaftReplica, message: Message): void {
  */
 export function handleHeartbeat(replica: RaftReplica, message: Message): void {
   const { log } = replica;
-  replica.toldTrimLimit = message.trimLimit;
+  replica.leaderTrimLimit = message.trimLimit;
   if (message.commit > log.last) {
     throw new TrubaError(
       "DATADAMAGED",
@@ -63,7 +63,7 @@ function restore(replica: RaftReplica, snapshot: SnapshotMeta): boolean {
   const { log } = replica;
   if (snapshot.index <= log.committed) return false;
   if (replica.role !== roles.follower) {
-    becomeFollower(replica, replica.term + 1, nobody);
+    becomeFollower(replica, replica.term + 1, noReplicaId);
     return false;
   }
   if (log.matches(snapshot.index, snapshot.term)) {
@@ -84,7 +84,7 @@ function restore(replica: RaftReplica, snapshot: SnapshotMeta): boolean {
   replica.configurationIndex = snapshot.configurationIndex;
   // The fetched snapshot may be newer than the announced one. A log must never hold a term above
   // the replica's current term, so the replica enters the snapshot's term, with no known leader.
-  if (snapshot.term > replica.term) becomeFollower(replica, snapshot.term, nobody);
+  if (snapshot.term > replica.term) becomeFollower(replica, snapshot.term, noReplicaId);
   replica.self?.maybeUpdate(log.last);
   return true;
 }

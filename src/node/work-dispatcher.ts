@@ -26,7 +26,7 @@ export interface ItemsSink<Item> {
 
 export interface TakeSubscription {
   /**
-   * Allows `count` more items. See {@link Takes.tasks} for `ahead`, which is unchanged if omitted.
+   * Allows `count` more items. See {@link WorkDispatcher.tasks} for `ahead`, which is unchanged if omitted.
    */
   credit(count: number, ahead?: number): void;
   close(): void;
@@ -42,7 +42,7 @@ interface TakesParts {
 
 const ignoreOutcome: OutcomeSink = { settle: () => {} };
 
-export class Takes {
+export class WorkDispatcher {
   readonly #parts: TakesParts;
   #isPaused = false;
 
@@ -162,7 +162,7 @@ export class Takes {
   ): TakeSubscription {
     // Otherwise the subscription would permanently skip a replica that is still arriving or
     // loading.
-    for (const route of this.#parts.routes) route.mustTake();
+    for (const route of this.#parts.routes) route.mustAcceptWaiters();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
@@ -190,7 +190,7 @@ export class Takes {
     const all = this.#parts.routes;
     // A fully replicated node keeps serving its other partitions while it rebuilds a replica.
     const routes = all.filter(({ local, mayForward }) => mayForward || local?.serves === true);
-    (routes[0] ?? must(all[0])).mustTake();
+    (routes[0] ?? must(all[0])).mustAcceptWaiters();
     // An unknown kind fails immediately instead of waiting.
     const stack = routes.find(({ local }) => local?.serves === true)?.local?.stack;
     for (const kind of request.kinds) stack?.sessions.mustHaveKind(kind);

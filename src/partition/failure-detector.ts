@@ -6,7 +6,7 @@
  * A gateway has no writer in the log, but its clients hold work. It is tracked as a writer with the
  * number 0.
  */
-import type { Silent } from "./writers.ts";
+import type { WriterProgress } from "./writers.ts";
 
 /** A node's knowledge of the liveness of other nodes. */
 export interface NodeWatch {
@@ -19,7 +19,7 @@ export interface NodeWatch {
    */
   hasReplica?(node: number, partition: number): boolean;
   /** The number of silent ticks after which a node is declared dead. */
-  readonly deadAfterLooks: number;
+  readonly deadAfterTicks: number;
 }
 
 interface Watched {
@@ -28,7 +28,7 @@ interface Watched {
   readonly ticks: number;
 }
 
-export class Silence {
+export class FailureDetector {
   readonly #watch: NodeWatch;
   readonly #own: number;
   /** The currently silent writers, by node. */
@@ -44,18 +44,18 @@ export class Silence {
    * Called every second. Returns the writers that timed out. A writer that stays silent is returned
    * again after each further timeout.
    */
-  look(writers: readonly Silent[], holdingNodes: readonly number[] = []): Silent[] {
+  tick(writers: readonly WriterProgress[], holdingNodes: readonly number[] = []): WriterProgress[] {
     const gateways = holdingNodes.filter((node) => !writers.some((each) => each.node === node));
     const living = [...writers, ...gateways.map((node) => ({ number: 0, node, sequence: 0 }))];
     const silent = new Map<number, Watched>();
-    const dead: Silent[] = [];
+    const dead: WriterProgress[] = [];
     for (const { number, node, sequence } of living) {
       if (node === this.#own || this.#watch.heard(node)) continue;
       const before = this.#silent.get(node);
       const ticks =
         before?.number === number && before.sequence === sequence ? before.ticks + 1 : 1;
       silent.set(node, { number, sequence, ticks });
-      if (ticks % this.#watch.deadAfterLooks === 0 || this.#watch.hasStopped?.(node) === true)
+      if (ticks % this.#watch.deadAfterTicks === 0 || this.#watch.hasStopped?.(node) === true)
         dead.push({ number, node, sequence });
     }
     this.#silent = silent;

@@ -20,9 +20,9 @@ import {
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, Outcome, RunOutcome } from "../outcome.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
-import type { SessionLife, Turn } from "../sessions/session-life.ts";
+import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
-import { signalled } from "../sessions/session-refusals.ts";
+import { signalled } from "../sessions/session-errors.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { RunEvents } from "./run-events.ts";
 import type { RunIndex } from "./run-index.ts";
@@ -35,7 +35,7 @@ import {
   notRetryable,
   notSignallable,
   otherInput,
-} from "./run-refusals.ts";
+} from "./run-errors.ts";
 import type { RunRow, RunRows } from "./run-row.ts";
 import type { WorkflowRows } from "./workflow-rows.ts";
 
@@ -96,13 +96,13 @@ const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
 /** Expiries are whole seconds, so that one operation removes many runs. */
 const expiryRoundMs = 1_000;
 
-export class RunLife {
+export class RunLifecycle {
   /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
   onEnd: ((name: RunName) => void) | undefined;
   readonly #tables: RunTables;
-  readonly #sessionLife: SessionLife;
+  readonly #sessionLife: SessionLifecycle;
 
-  constructor(tables: RunTables, sessionLife: SessionLife) {
+  constructor(tables: RunTables, sessionLife: SessionLifecycle) {
     this.#tables = tables;
     this.#sessionLife = sessionLife;
   }

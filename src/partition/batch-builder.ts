@@ -21,7 +21,7 @@ export interface SealedBatch {
   readonly waiting: BatchWaiters;
 }
 
-export class Gather {
+export class BatchBuilder {
   readonly writer = new OperationWriter();
   readonly #load: PipelineLoad;
   #waiting = new BatchWaiters();

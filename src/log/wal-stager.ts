@@ -10,7 +10,7 @@ import {
 import type { Wal } from "../wal/wal.ts";
 import { storedBody } from "./stored-entry.ts";
 
-export class Staging {
+export class WalStager {
   readonly #wal: Wal;
   readonly #group: number;
   /** The most recently staged term, vote and commit index. */

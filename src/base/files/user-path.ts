@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { systemErrorCode } from "../errors.ts";
-import { bareText, quotePairs } from "./given-text.ts";
+import { bareText, quotePairs } from "./user-text.ts";
 import { limits } from "../limits.ts";
 
 /** A path, or a problem phrased to complete the sentence "it …". */
@@ -36,11 +36,11 @@ export function readPath(given: unknown, surroundings = machine): PathReading {
   const text = isUrl(given) ? given.href : given;
   if (typeof text !== "string") return { problem: `${range}, or a file: URL` };
   if (text !== "" && surroundings.exists(text)) return { path: text };
-  return meantPath(text, surroundings);
+  return intendedPath(text, surroundings);
 }
 
 /** Like `readPath`, but does not check whether the literal path exists. */
-export function meantPath(given: string, surroundings = machine): PathReading {
+export function intendedPath(given: string, surroundings = machine): PathReading {
   const text = bareText(given);
   if (/^file:/i.test(text)) return fromUrl(text, surroundings);
   const problem = problemOf(text, surroundings.platform);

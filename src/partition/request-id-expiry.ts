@@ -11,7 +11,7 @@ import type { Once } from "../machines/once/once.ts";
 import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "./answer.ts";
-import type { Proposing } from "./proposing.ts";
+import type { ProposalTarget } from "./proposal-target.ts";
 
 const noteMaxMs = 5_000;
 
@@ -26,10 +26,10 @@ interface ForgettingParts {
   readonly clock: Clock;
   readonly moment: Moment;
   readonly once: Once;
-  readonly partition: Proposing;
+  readonly partition: ProposalTarget;
 }
 
-export class Forgetting implements OutcomeSink {
+export class RequestIdExpiry implements OutcomeSink {
   readonly #parts: ForgettingParts;
   #notes: Note[] = [];
   #timer: Timer | undefined;
@@ -68,7 +68,7 @@ export class Forgetting implements OutcomeSink {
     if (once.count === 0) this.#notes = [];
     const [first] = this.#notes;
     if (first === undefined || this.#proposing) return;
-    const leftMs = first.sinceMs + noteMaxMs + knownMs() - nowMs;
+    const leftMs = first.sinceMs + noteMaxMs + requestIdRetentionMs() - nowMs;
     if (leftMs > 0 || !partition.mayPropose) {
       this.#timer ??= clock.after(Math.max(leftMs, noteMaxMs), () => {
         this.#timer = undefined;
@@ -87,6 +87,6 @@ export class Forgetting implements OutcomeSink {
  * How long a request id is kept. After that, even a UUIDv7 dated ahead of log time is rejected as
  * too old, although log time may run slow. So an expired id is never mistaken for a new one.
  */
-export function knownMs(): number {
+export function requestIdRetentionMs(): number {
   return (limits.onceWindowMs + limits.requestAheadMaxMs) / (1 - limits.logTimeSlewRatio);
 }

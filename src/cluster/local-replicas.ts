@@ -8,7 +8,7 @@ import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
-import { growths } from "../machines/growth.ts";
+import { growthRanks } from "../machines/growth.ts";
 import { rosterOperation } from "../machines/members/members.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
@@ -19,11 +19,11 @@ import {
   type NodeFacts,
   type Roster,
   levelOf,
-  loneRoster,
+  standaloneRoster,
   memberOf,
   noAddress,
-  seatOf,
-  votersDue,
+  assignmentOf,
+  targetVoterCount,
 } from "./roster.ts";
 
 /** Lookups by partition, filled lazily. */
@@ -33,7 +33,7 @@ interface RosterIndex {
   readonly draining: ReadonlyMap<number, ReplicaId>;
 }
 
-export class Seats {
+export class LocalReplicas {
   /** This node's description. Its addresses are set once the node is listening. */
   facts: NodeFacts;
   /** Local replicas that have lost entries or votes. Their ids never take part in Raft again. */
@@ -68,7 +68,7 @@ export class Seats {
   get roster(): Roster {
     const { membership, partitions, replicationFactor } = this.#node.identity;
     if (membership !== undefined) return membership.roster;
-    const factor = replicationFactor.named ?? 0;
+    const factor = replicationFactor.explicitFactor ?? 0;
     // A standalone node takes the highest level automatically. But it may have crashed between
     // committing its first roster and writing `node.json`, and then that roster's level applies.
     const logged = must(this.#node.partitions[0]).stack.members;
@@ -77,7 +77,7 @@ export class Seats {
     const isSpread = this.#node.identity.placement === "spread" && level > firstLevel;
     const inputs = [this.facts, factor, level, isSpread];
     if (this.#lone?.inputs.every((input, at) => input === inputs[at]) !== true) {
-      const lone = loneRoster(this.facts, { partitions, factor, level });
+      const lone = standaloneRoster(this.facts, { partitions, factor, level });
       const placement = isSpread ? "spread" : undefined;
       this.#lone = { inputs, roster: { ...lone, expected, wasRestored, placement } };
     }
@@ -166,7 +166,7 @@ export class Seats {
    */
   async propose(roster: Roster): Promise<boolean> {
     // Exempt from the limits on new data: a cluster that rejects writes may need this to recover.
-    const operation = { ...rosterOperation(roster), growth: growths.none };
+    const operation = { ...rosterOperation(roster), growth: growthRanks.none };
     const outcome = await must(this.#node.routes[0]).execute(operation);
     return outcome.kind === "count" && outcome.count === 1;
   }
@@ -192,7 +192,7 @@ export class Seats {
   }
 
   #add(roster: Roster, partition: number): void {
-    const seat = must(seatOf(roster, { node: this.facts.node, partition }));
+    const seat = must(assignmentOf(roster, { node: this.facts.node, partition }));
     this.#change(partition, this.#parts.addReplica(partition, seat));
   }
 
@@ -209,7 +209,7 @@ export class Seats {
       // A pending change may make this the sole voter, even if the factor was raised again since.
       if (raft.isChanging && before?.isReplaceable !== true) return false;
       const { voters, outgoing } = raft.configuration;
-      return votersDue(roster) > 1 && voters.length > 2 && ![1, 2].includes(outgoing.length);
+      return targetVoterCount(roster) > 1 && voters.length > 2 && ![1, 2].includes(outgoing.length);
     });
     if (before?.roster === roster && before.isReplaceable === isReplaceable) return true;
     try {

@@ -4,7 +4,7 @@ import type { DeliveredSession, RequestOf } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
-import { dueAfter, kindDelayMs, asKindSays, notHandled } from "./repeat-time.ts";
+import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
 import type { RecordsSize } from "./session-notes.ts";
 import type { SessionTables } from "./session-read.ts";
@@ -15,10 +15,10 @@ import {
   signalled,
   tooLong,
   tooManyRecords,
-} from "./session-refusals.ts";
+} from "./session-errors.ts";
 import type { SessionRow } from "./session-row.ts";
 
-export interface Opening {
+export interface SessionOpening {
   readonly kind: string;
   readonly tag: string;
   readonly data?: Buffer | undefined;
@@ -42,14 +42,14 @@ export interface Turn {
 
 type Result = SessionOutcome | ErrorOutcome;
 
-export class SessionLife {
+export class SessionLifecycle {
   readonly #tables: SessionTables;
 
   constructor(tables: SessionTables) {
     this.#tables = tables;
   }
 
-  open(opening: Opening, moment: Moment): Result {
+  open(opening: SessionOpening, moment: Moment): Result {
     const { kinds, records, notes } = this.#tables;
     const { tag, data, afterMs, owner = detached, traceparent = "" } = opening;
     const kind = kinds.forNew(opening.kind);
@@ -159,13 +159,18 @@ export class SessionLife {
     this.#tables.notes.setText(session.number, "reason", reason);
     if (reason === "") this.#tables.notes.setFailures(session.number, 0);
     else this.#count("failed", session.kind);
-    return this.putOff(session, afterMs, moment);
+    return this.postponeDelivery(session, afterMs, moment);
   }
 
-  /** Postpones the session by `afterMs` (or {@link asKindSays}). It dies at its repeat limit. */
-  putOff(session: SessionRow, afterMs: number, moment: Moment, cause?: string): SessionOutcome {
+  /** Postpones the session by `afterMs` (or {@link useKindDelay}). It dies at its repeat limit. */
+  postponeDelivery(
+    session: SessionRow,
+    afterMs: number,
+    moment: Moment,
+    cause?: string,
+  ): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
-    const delayMs = afterMs === asKindSays ? kindDelayMs(kind, moment, session.number) : afterMs;
+    const delayMs = afterMs === useKindDelay ? kindDelayMs(kind, moment, session.number) : afterMs;
     if (cause !== undefined) this.#count("failed", session.kind);
     const outcome = this.#endDelivery(session, dueAfter(moment, delayMs), moment, cause);
     if (outcome.status === "dead" && this.#tables.kinds.isWorkflow(session.kind))

@@ -4,9 +4,9 @@
  * hold on to capacity, because pending operations are always either committed or failed.
  */
 import { limits } from "../base/limits.ts";
-import type { PipelineLoad } from "../partition/gather.ts";
+import type { PipelineLoad } from "../partition/batch-builder.ts";
 
-export class Room {
+export class Backpressure {
   readonly #load: PipelineLoad;
   readonly #refuses: () => boolean;
   readonly #maxBytes: number;

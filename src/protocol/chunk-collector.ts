@@ -8,7 +8,7 @@ const emptyBuffer = Buffer.alloc(0);
 /** The initial buffer size. */
 const minBytes = 256;
 
-export class Collection {
+export class ChunkCollector {
   /** Only the first `length` bytes are valid. */
   buffer: Buffer = emptyBuffer;
   length = 0;

@@ -8,7 +8,7 @@ import { chainOf, type PemReading, readCertificates, readKey } from "../base/net
 import { shown } from "../base/shown-value.ts";
 import { badUsage } from "./command-failure.ts";
 import { pathArgument } from "./path-argument.ts";
-import type { ReachFlags } from "./reach-flags.ts";
+import type { ConnectionFlags } from "./connection-flags.ts";
 import { readSecret } from "./config/secret.ts";
 
 /**
@@ -17,7 +17,7 @@ import { readSecret } from "./config/secret.ts";
 export const tokenVariable = "TRUBA_TOKEN";
 
 /** Throws CommandFailure for a malformed secret, without showing it. */
-export function tokenOf({ token }: ReachFlags): string | undefined {
+export function tokenOf({ token }: ConnectionFlags): string | undefined {
   const given = token ?? (process.env[tokenVariable] || undefined);
   if (given === undefined) return undefined;
   const reading = readSecret(given);
@@ -27,7 +27,7 @@ export function tokenOf({ token }: ReachFlags): string | undefined {
 }
 
 /** Uses TLS with `--tls`, `--ca` or `--cert`. Throws CommandFailure for unreadable files. */
-export function networkOf({ tls, ca, cert, key }: ReachFlags): Network {
+export function networkOf({ tls, ca, cert, key }: ConnectionFlags): Network {
   if ((cert === undefined) !== (key === undefined))
     throw badUsage("--cert and --key must be used together");
   if (!tls && ca === undefined && cert === undefined) return new NodeNetwork();
@@ -89,13 +89,13 @@ const hints: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** The message for a failed connection, with a hint chosen by matching the underlying error. */
-export function silenceText(reason: string): string {
+export function connectionErrorText(reason: string): string {
   const hint = hints.find(([words]) => words.test(reason))?.[1] ?? defaultHint;
   return `cannot reach a node at ${reason}\n${hint}`;
 }
 
 /** A hint for an access error code, on a line of its own; empty for other codes. */
-export function refusalHint(code: string): string {
+export function accessErrorHint(code: string): string {
   if (code === "NOAUTH") return "\nThe node requires a token; set TRUBA_TOKEN or pass --token";
   if (code === "WRONGPASS")
     return "\nThe node does not recognize the token in TRUBA_TOKEN or --token";

@@ -1,31 +1,31 @@
 /** Decides where a scan resumes after a damaged or missing synced batch, and what was lost. */
-import type { Survey, SegmentSource, Walked } from "./batch-reader.ts";
-import type { Following } from "./evidence.ts";
+import type { Survey, SegmentSource, BatchReadResult } from "./batch-reader.ts";
+import type { LaterEvidence } from "./evidence.ts";
 import { commitBytes, formatVersion, hasWholeBody, isKind, segmentHeaderBytes } from "./format.ts";
 import type { SegmentHeader } from "./format.ts";
 import type { Found } from "./recovery-table.ts";
 
 /** The next location to read: an offset in this segment, or the beginning of another segment. */
-export interface Onward {
+export interface ScanLocation {
   readonly at: number;
   readonly segment: number | undefined;
 }
 
 /** A location at which the next batch is missing or damaged, although it was synced. */
-export interface Broken {
+export interface BrokenBatch {
   readonly source: SegmentSource;
   readonly at: number;
-  readonly walked: Exclude<Walked, { state: "newer" }>;
+  readonly walked: Exclude<BatchReadResult, { state: "newer" }>;
   readonly found: Found;
   readonly rest: Survey;
-  readonly following: Following;
+  readonly following: LaterEvidence;
   /** The sequence of the batch expected at this location. */
   readonly expected: number;
   readonly detail: string;
 }
 
 /** Facts about the expected batch. */
-export interface Surroundings {
+export interface BatchContext {
   /** Whether all earlier batches were found, so that a sequence gap counts the lost batches. */
   readonly continuous: boolean;
   /** Whether the batch is in the oldest segment. */
@@ -34,7 +34,7 @@ export interface Surroundings {
   readonly nextHeader: SegmentHeader | undefined;
 }
 
-export interface Way extends Onward {
+export interface ResumePoint extends ScanLocation {
   /** Whether records of any group may be lost that are not restated elsewhere. */
   readonly lost: boolean;
   /** Whether only the commit record is damaged, and all records of the batch are intact. */
@@ -44,7 +44,10 @@ export interface Way extends Onward {
 }
 
 /** Returns where to resume, or `undefined` if nothing after the damage is readable. */
-export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
+export function findResumePoint(
+  broken: BrokenBatch,
+  around: BatchContext,
+): ResumePoint | undefined {
   const { at, found, rest, following, expected } = broken;
   if (found === "commit" && rest.own !== undefined) {
     const { end, records } = rest.own;
@@ -77,7 +80,7 @@ export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
  * Then no record is missing, since one more would make the commit record longer.
  */
 function endsAtCommit(
-  { walked, expected }: Broken,
+  { walked, expected }: BrokenBatch,
   next: { readonly start: number; readonly sequence: number },
 ): boolean {
   if (walked.state !== "broken" || next.sequence !== expected + 1) return false;

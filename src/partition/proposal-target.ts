@@ -5,12 +5,12 @@ import type { OperationWriter } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { TimeLine } from "./log-alarm.ts";
 
-export interface Proposing {
+export interface ProposalTarget {
   /**
    * Throws TrubaError NOTLEADER, LOADING or STOPPED unless the partition accepts waiters. It needs
    * no leader for that.
    */
-  mustTake(): void;
+  mustAcceptWaiters(): void;
   /** Whether operations may be proposed now, and would go to the log immediately. */
   readonly mayPropose: boolean;
   /** This replica's estimate of log time. */

@@ -23,7 +23,7 @@ import {
 } from "./local-cut.ts";
 import { fetchCuts, serveCuts } from "./remote-cut.ts";
 
-export interface CuttingNode extends CutSource {
+export interface CutCollectorNode extends CutSource {
   readonly identity: Identity;
   readonly peers: {
     readonly directory: Directory;
@@ -34,14 +34,14 @@ export interface CuttingNode extends CutSource {
 
 const retryMs = 250;
 
-export class Cutter {
+export class CutCollector {
   readonly #environment: Environment;
-  readonly #node: CuttingNode;
+  readonly #node: CutCollectorNode;
   readonly #links = new Set<Link>();
   readonly #serving = new Set<Promise<void>>();
   #isStopped = false;
 
-  constructor(environment: Environment, node: CuttingNode) {
+  constructor(environment: Environment, node: CutCollectorNode) {
     this.#environment = environment;
     this.#node = node;
   }

@@ -19,7 +19,7 @@ import type { RaftStatus } from "../raft/options.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** A replica that the roster assigns to the partition. */
-export interface Seat {
+export interface AssignedReplica {
   readonly replica: ReplicaId;
   /** `silent`: its node is unreachable, but for less than `dead-after`. */
   readonly state: "up" | "silent" | "dead";
@@ -27,9 +27,9 @@ export interface Seat {
   readonly isLeaving: boolean;
 }
 
-export interface Seating {
+export interface DesiredConfiguration {
   /** In join order. */
-  readonly seats: readonly Seat[];
+  readonly replicas: readonly AssignedReplica[];
   readonly voters: number;
   /**
    * The preferred voters: the replicas on the nodes that vote in partition 0, its leader first. If
@@ -44,7 +44,10 @@ export interface Seating {
 const caughtUpMaxLag = 16;
 
 /** Returns the next configuration change, if one is needed. `status` must be the leader's. */
-export function nextChange(status: RaftStatus, seating: Seating): ConfigurationChange | undefined {
+export function nextChange(
+  status: RaftStatus,
+  seating: DesiredConfiguration,
+): ConfigurationChange | undefined {
   const { voters, learners, outgoing } = status.configuration;
   const present = [...voters, ...learners];
   // One change at a time: a joint configuration must end before the next change begins. Otherwise
@@ -53,7 +56,7 @@ export function nextChange(status: RaftStatus, seating: Seating): ConfigurationC
   // An id that this roster has not assigned yet proves that the roster is stale. Acting on it would
   // remove a valid replica.
   if (present.some((id) => id >= seating.nextReplica)) return undefined;
-  const assigned = seating.seats.map(({ replica }) => replica);
+  const assigned = seating.replicas.map(({ replica }) => replica);
   const missing = assigned.find((id) => !present.includes(id));
   // Rule 1: a learner receives the log, but does not count toward the majority.
   if (missing !== undefined)
@@ -76,20 +79,22 @@ export function nextChange(status: RaftStatus, seating: Seating): ConfigurationC
  * stall until it catches up (thesis §4.2.1). The state must be `replicate`: in any other state the
  * leader is still probing the replica's log or sending it a checkpoint.
  */
-export function isLevel({ progress, hard }: RaftStatus, replica: ReplicaId): boolean {
+export function isReplicaCaughtUp({ progress, hard }: RaftStatus, replica: ReplicaId): boolean {
   const known = progress.get(replica);
   return known?.state === "replicate" && known.match + caughtUpMaxLag >= hard.commit;
 }
 
-function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
+function chooseVoters(status: RaftStatus, seating: DesiredConfiguration): ReplicaId[] {
   const { voters } = status.configuration;
-  const staying = seating.seats.filter(({ isLeaving }) => !isLeaving);
-  const replicas = (state: Seat["state"], seats: readonly Seat[] = staying): ReplicaId[] =>
-    seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
-  const running = replicas("up", seating.seats);
+  const staying = seating.replicas.filter(({ isLeaving }) => !isLeaving);
+  const replicas = (
+    state: AssignedReplica["state"],
+    seats: readonly AssignedReplica[] = staying,
+  ): ReplicaId[] => seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
+  const running = replicas("up", seating.replicas);
   const votes = (id: ReplicaId): boolean => voters.includes(id);
   const isHealthy = (id: ReplicaId): boolean =>
-    replicas("up").includes(id) && (votes(id) || isLevel(status, id));
+    replicas("up").includes(id) && (votes(id) || isReplicaCaughtUp(status, id));
   // Candidates, best first. A learner is listed only if it is up and caught up (rule 1). Unless it
   // is preferred, it outranks a dead voter but not a silent one, so a restart alone does not move a
   // vote. Dead and leaving voters come last, and stay until a better candidate exists (rules 3 and
@@ -104,7 +109,7 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
     ...running.filter(votes),
     ...voters,
   ]);
-  const leaves = seating.seats.some((seat) => seat.replica === status.id && seat.isLeaving);
+  const leaves = seating.replicas.some((seat) => seat.replica === status.id && seat.isLeaving);
   // A sole voter cannot transfer leadership. So only the preferred leader may reduce the number of
   // voters, or partitions would be stranded on different nodes. A leaving leader never does.
   const least = seating.preferred[0] === status.id && !leaves ? 1 : voters.length;

@@ -7,13 +7,13 @@ import type { OutcomeSink } from "../partition/answer.ts";
 import type { Verb } from "../protocol/requests.ts";
 
 /** Verbs that change rows present in every partition. */
-export const verbsForAll: ReadonlySet<Verb> = new Set([
+export const allPartitionVerbs: ReadonlySet<Verb> = new Set([
   "session.createkind",
   "session.closekind",
   "workflow.define",
 ]);
 
-export class Everywhere implements OutcomeSink {
+export class AllPartitionsSink implements OutcomeSink {
   readonly #sink: OutcomeSink;
   readonly #tag: number;
   #left: number;

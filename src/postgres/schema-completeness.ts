@@ -27,7 +27,7 @@ export function refuseIncomplete(schema: string, incomplete: string | null | und
  * Rejects with TrubaError NOQUORUM while the schema is being restored. With `mayBeNew`, a schema
  * that contains no Truba objects is accepted too.
  */
-export async function checkWholeSchema(
+export async function checkSchemaComplete(
   session: PostgresSession,
   { schema, mayBeNew }: { readonly schema: string; readonly mayBeNew: boolean },
 ): Promise<void> {

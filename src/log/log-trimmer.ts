@@ -16,7 +16,7 @@ interface TrimmingParts {
   readonly replica: ReplicaId;
 }
 
-export class Trimming {
+export class LogTrimmer {
   /** The newest durable checkpoint. */
   checkpoint: CheckpointPoint = { position: 0, token: Buffer.alloc(0) };
   readonly #parts: TrimmingParts;

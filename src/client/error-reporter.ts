@@ -8,7 +8,7 @@ export type OnError<Subject> = (error: unknown, subject: Subject | undefined) =>
 /** One log line per period, with a count: a handler may fail a thousand times a second. */
 const quietMs = 10_000;
 
-export class Complaints<Subject> {
+export class ErrorReporter<Subject> {
   readonly #caller: Caller;
   readonly #onError: OnError<Subject> | undefined;
   /** Names the queue or kind in the log. */

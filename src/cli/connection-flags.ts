@@ -1,11 +1,11 @@
-/** The connection flags that commands share. reach.ts, loaded on demand, applies them. */
+/** The connection flags that commands share. connection-options.ts, loaded on demand, applies them. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 
 /** The environment variable that provides the default of `--address`. */
 export const addressVariable = "TRUBA_ADDRESS";
 
 /** The unparsed flag values from commander. */
-export interface ReachFlags {
+export interface ConnectionFlags {
   readonly token?: string | undefined;
   readonly tls: boolean;
   readonly ca?: string | undefined;
@@ -13,7 +13,7 @@ export interface ReachFlags {
   readonly key?: string | undefined;
 }
 
-export interface NodeFlags extends ReachFlags {
+export interface NodeFlags extends ConnectionFlags {
   readonly address: string;
   readonly json?: boolean;
 }
@@ -21,7 +21,7 @@ export interface NodeFlags extends ReachFlags {
 export const connectionHeading = "Connection options:";
 
 /** Adds the flags for the token and for TLS. */
-export function withReachFlags<Args extends unknown[], Options extends OptionValues>(
+export function withConnectionFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
 ) {
   return command

@@ -12,7 +12,7 @@ import { RequestIdReader } from "../machines/once/request-id.ts";
 
 const libraryShare = 1 / 8;
 
-export class RequestIdRoom {
+export class RequestIdBudget {
   readonly #clock: Clock;
   readonly #maxBytes: number;
   #bytes = 0;

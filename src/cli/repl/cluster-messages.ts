@@ -7,7 +7,7 @@ import { cellText } from "../output.ts";
 /** How long to hide a disconnected node, which other nodes may still list for a few seconds. */
 const lostForMs = 5_000;
 
-export class ClusterNews {
+export class ClusterMessages {
   /** The message for the first connection. */
   greeting = "";
   /** Receives every message after the greeting. */
