@@ -17,15 +17,14 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
-import type { Accepted } from "../protocol/documents.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
-import { findChange, markedPatch } from "./documents/marked-change.ts";
+import { type ChangeParts, changeAttempts } from "./documents/retried-change.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
-import { checkRequestId, RequestIds } from "./request-ids.ts";
+import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
 import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
@@ -58,9 +57,6 @@ export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: tru
 export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 const noLimits: CallLimits = {};
-
-/** An older write is not resent, because the node may soon forget its id. */
-const repeatMaxMs = 0.9 * limits.onceWindowMs;
 
 /** Retryable, but waiting alone does not help, so the caller gets the error at once. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
@@ -279,49 +275,32 @@ export class Caller {
   }
 
   /**
-   * Sends a document request. A change with an unknown outcome is not resent: without a request id
-   * it could take effect twice (P3).
+   * Sends a document request. A change with an unknown outcome is retried only if it has a request
+   * id (P3). On an unreliable network, a patch without an id gets one.
    */
-  document<V extends DocumentVerb>(
+  async document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
     limited?: CallLimits,
   ): Promise<DocumentResponseOf<V>> {
-    const waitMs = "waitMs" in request ? request.waitMs : 0;
-    const attempt = (options: CallOptions) => this.channel.document(verb, request, options);
-    if (verbKinds[verb] === "read" || ("dryRun" in request && request.dryRun))
-      return this.read(attempt, limited, waitMs);
-    return this.retried(attempt, limited, waitMs, verb === "doc.evict" ? isTriedAgain : isRefusal);
-  }
-
-  /**
-   * Patches a document. On an unreliable network the patch gets a mark, which is looked up before
-   * each resend, so it takes effect once (P3).
-   */
-  async patch(request: DocumentRequestOf<"doc.patch">, limited?: CallLimits): Promise<Accepted> {
-    const { channel } = this;
-    if (channel.comesAndGoes !== true || request.dryRun === true)
-      return this.document("doc.patch", request, limited);
-    const mark = this.#ids.next();
-    // No node remembers it.
-    this.#ids.settle(this.#ids.last);
-    const marked = { ...request, patch: markedPatch(request.patch, mark) };
-    const change = { document: request.document, mark, sentMs: channel.serverNowMs() };
-    let attempts = 0;
-    // `channel.moves` when an attempt was first left unanswered.
-    let lostAt: number | undefined;
-    return this.retried(async (options) => {
-      const found = attempts++ > 0 ? await findChange(channel, change, options) : undefined;
-      if (found !== undefined) return found;
-      // The lost node may hold the change and pass it on later. So it is only looked for.
-      if (lostAt !== undefined && lostAt !== channel.moves)
-        throw new TrubaError("UNKNOWNOUTCOME", "the node that got the change does not answer");
-      const { moves } = channel;
-      return channel.document("doc.patch", marked, options).catch((error: unknown) => {
-        if (!isRefusal(error)) lostAt ??= moves;
-        throw error;
-      });
-    }, limited);
+    const { channel, clock } = this;
+    const { waitMs, dryRun, requestId } = request as Partial<
+      DocumentRequestOf<"doc.evict"> & DocumentRequestOf<"doc.put">
+    >;
+    if (requestId !== undefined) checkRequestId(requestId);
+    const attempt = (options: CallOptions) => channel.document(verb, request, options);
+    if (verbKinds[verb] === "read" || dryRun === true) return this.read(attempt, limited);
+    if (verb === "doc.evict") return this.retried(attempt, limited, waitMs);
+    if (requestId === undefined && (verb !== "doc.patch" || channel.comesAndGoes !== true))
+      return this.retried(attempt, limited, 0, isRefusal);
+    const change = { ...request, requestId: requestId ?? this.#ids.next() };
+    const number = this.#ids.last;
+    const parts = { channel, clock, verb, change, isRefusal } as ChangeParts;
+    try {
+      return (await this.retried(changeAttempts(parts), limited)) as DocumentResponseOf<V>;
+    } finally {
+      if (requestId === undefined) this.#ids.settle(number);
+    }
   }
 
   /** The delay after `attempts` failures, the last of which was `error`. */

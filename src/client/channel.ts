@@ -87,8 +87,12 @@ export interface Channel {
   readonly isLossless?: boolean;
   /** The feature level that the node has reported. Default 1. */
   readonly level?: number;
-  /** How often such a channel has gone to another node. */
+  /** The node accepts the request id of a document change, but would apply a repeat again. */
+  readonly ignoresDocumentIds?: boolean;
+  /** How often the channel has switched to another node. */
   readonly moves?: number;
+  /** The channel is looking for another node, which the next request would go to. */
+  readonly isMoving?: boolean;
   /**
    * Sends one request. Rejects with the signal's reason or with TrubaError: the node's code,
    * NOCONNECTION (not sent), UNKNOWNOUTCOME (sent but unanswered), or CLOSED after `close`.
@@ -109,7 +113,7 @@ export interface Channel {
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
   /** Brings due sessions of these kinds, as far as there is credit. */
   sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription;
-  /** As `call`, for documents. A change has no request id, so a resend may apply it twice. */
+  /** As `call`, for documents. The request id of a change is a field of its request. */
   document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,

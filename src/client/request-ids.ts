@@ -8,6 +8,9 @@ import { limits } from "../base/limits.ts";
 import type { Random } from "../base/random.ts";
 import { shown } from "../base/shown-value.ts";
 
+/** An older write is not resent, because the node may soon forget its id. */
+export const repeatMaxMs = 0.9 * limits.onceWindowMs;
+
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 export class RequestIds {

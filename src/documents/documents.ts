@@ -9,6 +9,7 @@
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
+import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
@@ -39,6 +40,7 @@ import { MemberReports } from "./member-reports.ts";
 import type { Replica } from "./order/replica.ts";
 import { decodeBase } from "./order/replica-base.ts";
 import { OwnClock } from "./own-clock.ts";
+import { replacement, RequestIndex } from "./request-index.ts";
 import { DocumentStore, noFiles, type StoreParts } from "./storage/document-store.ts";
 import { Journal } from "./storage/journal.ts";
 import { openStore } from "./storage/store-opening.ts";
@@ -79,6 +81,7 @@ export interface DocumentsParts {
 export class Documents implements DocumentService, DocumentExchange {
   readonly nodeId: number;
   readonly counters = new DocumentCounters();
+  readonly requestIndex: RequestIndex;
   /** While set, every write fails with this error. */
   refusal: TrubaError | undefined;
   readonly #parts: DocumentsParts;
@@ -114,6 +117,7 @@ export class Documents implements DocumentService, DocumentExchange {
     const { counters } = this;
     this.nodeId = parts.nodeId;
     this.#parts = parts;
+    this.requestIndex = new RequestIndex(this, clock);
     this.#source = parts.source;
     this.#journal = new Journal(parts);
     this.#committed = this.#journal.durable;
@@ -273,19 +277,26 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   async patch(name: string, patch: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (options.requestId !== undefined) return this.#once(name, checkedPatch(patch), options);
     if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     return document.pin(changeDocument(document, checkedPatch(patch), options));
   }
 
   async put(name: string, text: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (options.requestId !== undefined)
+      return this.#once(name, replacement(checkedJson(text, "the document")), options);
     if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     const value = checkedJson(text, "the document");
     const same =
       document.replica.transactions > 0 && canonicalText(value) === document.replica.text();
-    const operations = same ? [] : [{ op: "add", path: "", value }];
-    return document.pin(changeDocument(document, operations, options));
+    return document.pin(changeDocument(document, same ? [] : replacement(value), options));
+  }
+
+  #once(name: string, operations: readonly Json[], { requestId = "", ...rest }: ChangeOptions) {
+    const change = { ...rest, name, requestId, operations };
+    return this.requestIndex.once(change, (patch) => this.patch(name, patch, rest));
   }
 
   async history(name: string, query: HistoryQuery = {}): Promise<HistoryPage> {

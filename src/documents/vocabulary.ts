@@ -45,6 +45,8 @@ export interface ChangeOptions {
   readonly lenient?: boolean;
   /** Preview the result without making a transaction. */
   readonly dryRun?: boolean;
+  /** A repeat with the same id returns the first transaction, without a hash (P3). */
+  readonly requestId?: string;
   readonly signal?: AbortSignal;
 }
 

@@ -1,8 +1,16 @@
-/** The verbs of documents. Their longer responses are the types of `documents.ts`. */
+/** The verbs of documents. Their longer responses are described in `document-results.ts`. */
 import { limits } from "../base/limits.ts";
-import type { Accepted, Conflict, DocumentStatus, DocumentView, HistoryPage } from "./documents.ts";
 import {
-  Field,
+  accepted,
+  conflicts,
+  document,
+  history,
+  source,
+  status,
+  view,
+} from "./document-results.ts";
+import {
+  type Field,
   choice,
   count,
   duration,
@@ -10,24 +18,16 @@ import {
   int64,
   json,
   list,
-  name,
   page,
   text,
 } from "./field.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
-const declared = <Response>(help: string): Field<Response> => new Field({ type: "object", help });
-
-const document = name("document", "name of the document", {
-  code: "BADDOCUMENTNAME",
-  example: "plan",
-});
 const at = text(
   "behind so many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
   { example: "2" },
 );
 const from = int64("first place, from 1 (1); negative: so many from the end") as Field<number>;
-const source = text("name of the member", { example: "a" });
 const transactions = page.count.with({ max: limits.documentHistoryMaxCount });
 const conditions = {
   ifHash: text(
@@ -37,10 +37,19 @@ const conditions = {
     "answer when the verdict can change no more; the connection's later requests wait",
   ).option("FINAL"),
   dryRun: flag("show the result; nothing is made").option("DRYRUN"),
+  requestId: text(
+    "request id: a repeat within ten minutes returns the first transaction, without a hash",
+  ).option("REQUEST"),
 };
-const accepted = declared<Accepted>(
-  "source, id: of the transaction, if one was made; verdict, final; vclock, hash: of the document behind it; of a dry run text",
-);
+
+const readErrors = ["NODOCUMENT", "HISTORYTRIMMED", "DOCUMENTDAMAGED"] as const;
+const changeErrors = [
+  "BADJSON",
+  "PATCHFAILED",
+  "HASHCONFLICT",
+  "SOURCECONFLICT",
+  "DOCUMENTDAMAGED",
+] as const;
 
 const group = { group: "documents", since: "0.3.0" } as const;
 
@@ -49,21 +58,28 @@ export const documentVerbs = defineVerbs(group, {
     kind: "read",
     help: "A document as it is, or as it was. The answer shows only durable changes.",
     request: { document, at: at.option("AT") },
-    response: declared<DocumentView>(
-      "name, text: canonical JSON, hash: its SHA-256, vclock, transactions, final, rejected",
-    ),
+    response: view,
+    errors: readErrors,
   },
   "doc.put": {
     kind: "change",
     help: "Makes the document this value. Answered when it is durable.",
-    request: { document, value: json("JSON"), ...conditions },
+    request: { document, value: json("JSON", { example: '{"0":["Hello"]}' }), ...conditions },
     response: accepted,
+    errors: changeErrors,
   },
   "doc.patch": {
     kind: "change",
     help: "Applies a JSON Patch, all of it or nothing. Answered when it is durable.",
-    request: { document, patch: json("operations, as RFC 6902 has them"), ...conditions },
+    request: {
+      document,
+      patch: json("operations, as RFC 6902 has them", {
+        example: '[{"op":"add","path":"/0","value":["Hello"]}]',
+      }),
+      ...conditions,
+    },
     response: accepted,
+    errors: ["BADPATCH", ...changeErrors],
   },
   "doc.history": {
     kind: "read",
@@ -75,9 +91,8 @@ export const documentVerbs = defineVerbs(group, {
       source: source.option("SOURCE", "only those of this node"),
       verdict: choice(["ok", "rejected"], "only these").option("VERDICT"),
     },
-    response: declared<HistoryPage>(
-      "transactions, total, final, and next: FROM of the next page, if there is one",
-    ),
+    response: history,
+    errors: readErrors,
   },
   "doc.conflicts": {
     kind: "read",
@@ -86,17 +101,15 @@ export const documentVerbs = defineVerbs(group, {
       document,
       count: transactions.with({ help: "among so many last transactions (1,000)" }),
     },
-    response: declared<{ readonly conflicts: readonly Conflict[] }>(
-      "conflicts, each with kind, path, loser, winner, lost, kept, text",
-    ),
+    response: conflicts,
+    errors: readErrors,
   },
   "doc.status": {
     kind: "read",
     help: "How a document stands on this node, and its members as this node knows them.",
     request: { document },
-    response: declared<DocumentStatus>(
-      "name, source, view, agreement, frontier, members, lenient, sizes and counts",
-    ),
+    response: status,
+    errors: ["NODOCUMENT", "DOCUMENTDAMAGED"],
   },
   "doc.list": {
     kind: "read",
@@ -114,6 +127,7 @@ export const documentVerbs = defineVerbs(group, {
         "its transactions above this are refused everywhere; nil = not agreed yet",
       ).orNull(),
     },
+    errors: ["NODOCUMENT", "NOMEMBER", "DOCUMENTDAMAGED"],
   },
 });
 

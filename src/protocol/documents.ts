@@ -1,6 +1,12 @@
 /** Document types that all surfaces share: views, transactions, verdicts, events and members. */
 import type { Json } from "../base/json.ts";
 
+/**
+ * The member of a change's first operation that stores its request id. The value is a checksum of
+ * the operations (16 hexadecimal digits), followed by the id.
+ */
+export const requestIdMember = "idempotencyKey";
+
 /** A node's name as a transaction author: 1 to 128 bytes of UTF-8, no control characters. */
 export type Source = string;
 

@@ -1,5 +1,6 @@
 /** The fields of requests and responses, as data. The table of verbs is written with them. */
 import type { ErrorCode } from "../base/errors.ts";
+import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 
 /** A signed whole number of 64 bits; a number where it is one of ±(2^53 - 1), else a bigint. */
@@ -56,7 +57,9 @@ export interface FieldFacts extends Details {
   readonly nullable?: boolean;
   readonly choices?: readonly string[];
   readonly item?: FieldFacts;
+  /** An `object` has `members`, or `item` for the values of a map, or `variants`, or is any JSON. */
   readonly members?: Fields;
+  readonly variants?: readonly FieldFacts[];
 }
 
 export class Field<Value = unknown> {
@@ -132,6 +135,18 @@ export function list<Item>(item: Field<Item>, help = ""): Field<readonly Item[]>
 export function object<F extends Fields>(members: F): Field<ValuesOf<F>> {
   return new Field({ type: "object", members, help: "" });
 }
+
+/** An object with arbitrary member names. */
+export function map<Item>(item: Field<Item>, help: string): Field<Readonly<Record<string, Item>>> {
+  return new Field({ type: "object", item: item.facts, help });
+}
+
+export function either<A, B>(a: Field<A>, b: Field<B>, help: string): Field<A | B> {
+  return new Field({ type: "object", variants: [a.facts, b.facts], help });
+}
+
+/** Any JSON value, as opposed to the text of {@link json}. */
+export const anyJson = scalar<Json>("object");
 
 /** Options of verbs that list by name. */
 export const page = {

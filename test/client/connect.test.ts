@@ -188,7 +188,7 @@ suite("over HTTP", () => {
       await using db = await connectHttp(await node.httpUrl(), {
         timeout: "10s",
         async fetch(address, init) {
-          if (init?.method === "PATCH" && sent++ === 0) {
+          if (init?.method === "PATCH" && !address.includes("dry-run") && sent++ === 0) {
             if (lost === "answer") await fetch(address, init);
             offline = true;
             setTimeout(() => (offline = false), 200);

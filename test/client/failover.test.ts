@@ -108,7 +108,8 @@ suite("failover over HTTP", () => {
       timeout: "2s",
       async fetch(address, init) {
         const response = await fetch(address, init);
-        if (init.method === "PATCH" && ++patches === 1) throw new TypeError("Failed to fetch");
+        const isPatch = init.method === "PATCH" && !address.includes("dry-run");
+        if (isPatch && ++patches === 1) throw new TypeError("Failed to fetch");
         if (!address.endsWith("/v1/status")) return response;
         // The two nodes stand for members of one cluster that have not exchanged the patch yet.
         return Response.json({ ...((await response.json()) as object), clusterId: "13" });

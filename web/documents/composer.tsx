@@ -1,6 +1,8 @@
 /** The form that writes a patch, checks it while it is typed, and applies it or tries it out. */
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
+import { BrowserRandom } from "../../src/base/browser-random.ts";
+import { RequestIds } from "../../src/client/request-ids.ts";
 import { copyOf } from "../../src/patch/container.ts";
 import type { Accepted } from "../../src/protocol/documents.ts";
 import { queryText } from "../address.ts";
@@ -142,6 +144,8 @@ function useSending(
 ) {
   const { hash, untilFinal, ifUnchanged } = options;
   const [outcome, setOutcome] = useState<Outcome | undefined>(undefined);
+  /** The last patch that may have been applied without a response. Sending it again reuses its id. */
+  const unconfirmed = useRef<{ body: string; id: string } | undefined>(undefined);
   const send = async (body: string, isDryRun: boolean): Promise<void> => {
     const waiting = { kind: "waiting", isDryRun, untilFinal } as const;
     setOutcome(waiting);
@@ -149,8 +153,12 @@ function useSending(
     const before = isDryRun ? copyOf(live.value) : null;
     const query = isDryRun ? { "dry-run": true } : untilFinal ? { wait: "stable" } : {};
     const condition = hash === undefined ? { "if-none-match": "*" } : { "if-match": `"${hash}"` };
+    if (!isDryRun && unconfirmed.current?.body !== body)
+      unconfirmed.current = { body, id: new RequestIds(new BrowserRandom()).next() };
+    const sent = isDryRun ? undefined : unconfirmed.current;
     const headers = {
       "content-type": "application/json-patch+json",
+      ...(sent && { "idempotency-key": sent.id }),
       ...(ifUnchanged && condition),
     };
     const url = documentUrl(live.name, queryText(query));
@@ -161,6 +169,7 @@ function useSending(
           : { kind: "applied", accepted },
       (error: unknown): Outcome => ({ kind: "failed", isDryRun, error }),
     );
+    if (answer.kind === "applied" && unconfirmed.current === sent) unconfirmed.current = undefined;
     // The outcome of a write is always shown; that of a dry run only while its patch is current.
     setOutcome((current) => (current === waiting || !isDryRun ? answer : current));
   };

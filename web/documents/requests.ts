@@ -1,5 +1,6 @@
 /** Reads of a document's status and history. */
 import type { Json } from "../../src/base/json.ts";
+import { withoutLibraryIds } from "../../src/client/documents/retried-change.ts";
 import type { LinkStatus } from "../../src/documents/vocabulary.ts";
 import type {
   DocumentStatus,
@@ -63,7 +64,7 @@ export async function searchHistory(name: string, search: Search) {
       const query = queryText({ from: next, count: until - next + 1, source, verdict });
       const page = await sendForJson<HistoryPage>(documentUrl(name, `/history${query}`), {
         signal,
-      });
+      }).then(withoutLibraryIds);
       read.push(...page.transactions.filter(({ position }) => position <= until));
       next = page.next !== undefined && page.next > next ? page.next : Infinity;
     }

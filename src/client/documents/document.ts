@@ -19,7 +19,7 @@ import {
 } from "./document-subscription.ts";
 import type { DocumentParts } from "./document-values.ts";
 import { jsonText } from "../json-value.ts";
-import { withoutMarks } from "./marked-change.ts";
+import { withoutLibraryIds } from "./retried-change.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
 /**
@@ -57,12 +57,19 @@ export interface DocumentChangeOptions {
   readonly ifHash?: string;
   /** Reports the result, with the document as `text`, and changes nothing. */
   readonly dryRun?: boolean;
+  /**
+   * Makes the change take effect once across calls and processes. A repeat within ten minutes
+   * returns the first transaction, without `hash`. Another node knows the id only after the change
+   * has reached it. 1 to 64 printable characters without spaces, ideally a UUID.
+   */
+  readonly requestId?: string | undefined;
 }
 
 const changeNames: NamesOf<DocumentChangeOptions & CallLimits> = {
   until: true,
   ifHash: true,
   dryRun: true,
+  requestId: true,
   ...limitNames,
 };
 const historyNames: NamesOf<HistoryQuery & CallLimits> = {
@@ -93,9 +100,9 @@ const evictWaitMs = 2_000;
  * `db.document(name)`. Changes are JSON Patches (RFC 6902). All nodes put them into one order, in
  * which each is applied or rejected.
  *
- * A change takes effect at most once, but has no request id. If its answer is lost, the call
- * rejects with UNKNOWNOUTCOME. Only a patch over HTTP is first looked up in the history and resent
- * if that is safe.
+ * A change takes effect at most once. If its response is lost, it is retried only if it has a
+ * `requestId`; a patch over HTTP gets one automatically. Otherwise the call rejects with
+ * UNKNOWNOUTCOME.
  */
 export class SharedDocument<In, Out> {
   readonly name: string;
@@ -142,7 +149,7 @@ export class SharedDocument<In, Out> {
     const patch = typeof operations === "string" ? operations : jsonText(operations, "the patch");
     const request = { document: this.name, patch, ...conditions(given) };
     const { caller } = this.#parts;
-    return this.#until(await caller.patch(request, given), given);
+    return this.#until(await caller.document("doc.patch", request, given), given);
   }
 
   /** Makes the document this value, in one transaction. Otherwise as {@link patch}. */
@@ -158,7 +165,7 @@ export class SharedDocument<In, Out> {
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
-    return withoutMarks(await this.#parts.caller.document("doc.history", request, { signal }));
+    return withoutLibraryIds(await this.#parts.caller.document("doc.history", request, { signal }));
   }
 
   /**
@@ -220,8 +227,8 @@ export class SharedDocument<In, Out> {
   }
 }
 
-function conditions({ ifHash, dryRun }: DocumentChangeOptions) {
-  return present({ ifHash, dryRun });
+function conditions({ ifHash, dryRun, requestId }: DocumentChangeOptions) {
+  return present({ ifHash, dryRun, requestId });
 }
 
 /** A time goes as text that every version of a node understands. */

@@ -69,6 +69,7 @@ const failures = new Set([
 
 export class HttpChannel implements Channel {
   readonly comesAndGoes = true;
+  ignoresDocumentIds = false;
   moves = 0;
   level = 1;
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
@@ -102,6 +103,10 @@ export class HttpChannel implements Channel {
     });
     this.#time = new LogTime(options.clock);
     this.#asked = this.#time.moment();
+  }
+
+  get isMoving(): boolean {
+    return this.#failover.moving !== undefined;
   }
 
   async call<V extends Verb>(
@@ -186,6 +191,8 @@ export class HttpChannel implements Channel {
     await this.#failover.check(url, status);
     this.#time.stamped(status.timeMs, asked);
     this.level = status.level ?? 1;
+    // Version 0.3.0 has no cluster id. It also ignores the request ids of document changes.
+    this.ignoresDocumentIds = status.clusterId === undefined;
     if (!status.ready) this.#failover.failed(url);
   }
 

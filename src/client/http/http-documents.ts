@@ -90,15 +90,20 @@ function read(path: string): HttpExchange {
 
 function change(
   path: string,
-  { ifHash, untilFinal = false, dryRun = false }: Omit<DocumentRequestOf<"doc.put">, "value">,
+  {
+    ifHash,
+    untilFinal = false,
+    dryRun = false,
+    requestId,
+  }: Omit<DocumentRequestOf<"doc.put">, "value">,
   subtype: string,
-): Pick<HttpExchange, "path" | "headers" | "changes"> {
+): Pick<HttpExchange, "path" | "headers" | "changes" | "requestId"> {
   const query = queryText({
     wait: untilFinal ? "stable" : undefined,
     "dry-run": dryRun ? "true" : undefined,
   });
   const headers = { ...condition(ifHash), "content-type": `application/${subtype}` };
-  return { path: path + query, headers, changes: !dryRun };
+  return { path: path + query, headers, changes: !dryRun, requestId };
 }
 
 function condition(ifHash: string | undefined): Readonly<Record<string, string>> {

@@ -24,6 +24,7 @@ import type {
   Verb,
 } from "../../protocol/requests.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
+import { addressText } from "../addresses.ts";
 import {
   type CallOptions,
   type Channel,
@@ -70,6 +71,7 @@ export interface RespChannelOptions extends FailoverOptions {
 }
 
 export class RespChannel implements Channel {
+  moves = 0;
   readonly #options: RespChannelOptions;
   readonly #failover: Failover;
   readonly #leaders: LeaderLinks;
@@ -80,6 +82,8 @@ export class RespChannel implements Channel {
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   /** The last one, kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
+  /** The address of the latest connection. */
+  #address: string | undefined;
   #closed = false;
   /** Why no node was reached in the last round, while there is no connection. */
   #unreachable: TrubaError | undefined;
@@ -96,6 +100,9 @@ export class RespChannel implements Channel {
       ...ofEveryLink,
       connected: (link) => {
         const level = link.heartbeat?.level;
+        const address = addressText(link.address);
+        if (address !== (this.#address ?? address)) this.moves++;
+        this.#address = address;
         this.#unreachable = undefined;
         this.#heartbeat = link.heartbeat;
         // A node that reports no level has no notices either.

@@ -5,17 +5,15 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import { type ErrorOutcome, errorOf, outcomeOf } from "../../machines/outcome.ts";
-import { callDocument } from "../../node/document-call.ts";
-import type { AnyDocumentRequest, DocumentVerb } from "../../protocol/document-requests.ts";
+import type { DocumentVerb } from "../../protocol/document-requests.ts";
 import { documentVerbNames, documentVerbs } from "../../protocol/document-verbs.ts";
 import type { Rejection } from "../../protocol/documents.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
-import type { Call } from "../call.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
-import { historyPage } from "../http/document-history.ts";
+import { serveDocument } from "../document-call.ts";
 import { writeDocumentAnswer } from "../resp/response-writer.ts";
 import type { RespClient, WriteReply } from "../resp/resp-client.ts";
-import { VerbParser, textIn } from "../verb-call.ts";
+import { type ParsedRequest, VerbParser, textIn } from "../verb-call.ts";
 import { argumentFacts, commandFacts, usageLine } from "../verb-command.ts";
 import { checkResp3 } from "./subscriptions.ts";
 
@@ -28,30 +26,28 @@ function documentCommand(verb: DocumentVerb): ControlCommand {
     kind: "control",
     flags: [...base.flags, "no_multi"],
     control(call, client) {
-      const asked = askedIn(verb, parser, call);
-      // A read must not see later writes of the same connection.
-      if (facts.kind === "read" || client.hasTurns) client.answerInTurn(() => run(asked, client));
-      else client.answerLater(run(asked, client));
+      const request = parser.parse(call);
+      const work = (): Promise<WriteReply> => run(verb, request, client);
+      // A read must not see later writes of the same connection. Nor may they overtake a change
+      // whose request id is being looked up.
+      if (facts.kind === "read" || "requestId" in request || client.hasTurns)
+        client.answerInTurn(work);
+      else client.answerLater(work());
     },
   };
 }
 
-function askedIn(verb: DocumentVerb, parser: VerbParser, call: Call): AnyDocumentRequest {
-  const request: Readonly<Record<string, unknown>> = parser.parse(call);
-  const { from } = request;
-  // The table's numbers of 64 bits are bigints where they are long.
-  const plain = typeof from === "bigint" ? { ...request, from: Number(from) } : request;
-  return { verb, request: plain } as unknown as AnyDocumentRequest;
-}
-
-async function run(asked: AnyDocumentRequest, client: RespClient): Promise<WriteReply> {
-  const { node, clock } = client.context;
-  const { documents } = node;
+async function run(
+  verb: DocumentVerb,
+  request: ParsedRequest,
+  client: RespClient,
+): Promise<WriteReply> {
+  const {
+    node: { documents },
+    clock,
+  } = client.context;
   try {
-    const response =
-      asked.verb === "doc.history"
-        ? await historyPage(documents, asked.request.document, asked.request)
-        : await callDocument({ documents, clock }, asked, client.gone);
+    const response = await serveDocument({ documents, clock }, verb, request, client.gone);
     return (reply) => writeDocumentAnswer(response, reply);
   } catch (error) {
     throw errorOf(documentFailure(error));

@@ -32,7 +32,7 @@ import { type Problem, problemMediaType, problemOf } from "./problem.ts";
 import type { Route } from "./route.ts";
 import { batchRoute } from "./routes/batch-route.ts";
 import { documentEventRoute } from "./routes/document-event-routes.ts";
-import { documentHistoryRoutes } from "./routes/document-history-routes.ts";
+import { documentVerbRoutes } from "./routes/document-verb-routes.ts";
 import { documentRoutes } from "./routes/document-routes.ts";
 import { exerciseRoutes } from "./routes/exercise-routes.ts";
 import { memberRoutes } from "./routes/member-routes.ts";
@@ -189,8 +189,8 @@ export class HttpPort {
       ...scheduleRoutes(requests),
       batchRoute(requests),
       ...subscriptionRoutes(requests, this.#subscriptions),
-      ...documentRoutes(documents, context.clock),
-      ...documentHistoryRoutes(documents),
+      ...documentRoutes(documents),
+      ...documentVerbRoutes({ documents, clock: context.clock }),
       documentEventRoute(this.#documentStreams),
       ...exerciseRoutes(documents),
       ...plainRoutes(requests),

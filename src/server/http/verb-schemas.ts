@@ -65,7 +65,7 @@ export function objectSchema<F extends Fields>(
   return object(Object.fromEntries(members)) as unknown as ObjectSchema<F>;
 }
 
-function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.ZodType {
+export function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.ZodType {
   const described = (more = "") => ({ ...field, description: `${field.help}${more}` });
   switch (field.type) {
     case "queue":
@@ -109,8 +109,15 @@ function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.Zod
       const bounded = field.max === undefined ? items : items.min(field.min ?? 0).max(field.max);
       return bounded.meta(notes(described()));
     }
-    case "object":
-      return objectSchema(must(field.members), side, jsonAsValues);
+    case "object": {
+      const { members, item, variants } = field;
+      const nested = (each: FieldFacts) => valueSchema(each, side, jsonAsValues);
+      let schema: z.ZodType = z.unknown();
+      if (members !== undefined) schema = objectSchema(members, side, jsonAsValues);
+      else if (item !== undefined) schema = z.record(z.string(), nested(item));
+      else if (variants !== undefined) schema = z.union(variants.map(nested));
+      return field.help === "" ? schema : schema.meta(notes(described()));
+    }
     default:
       return field.type satisfies never;
   }

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Accepted } from "../../../src/documents/vocabulary.ts";
-import { DocumentKeys } from "../../../src/server/http/document-keys.ts";
 import { TestServer } from "../test-server.ts";
+import { post } from "./exchanges.ts";
 import { type Asked, HttpWorld } from "./http-world.ts";
 
 const path = "/v1/documents/list";
@@ -35,17 +35,43 @@ suite("changes of documents with an Idempotency-Key", () => {
     assert.deepEqual((await world.good({ method: "GET", path })).json, ["pay", "pay"]);
   });
 
+  test("P3: POST /v1/doc.* and the REST routes share their keys", async () => {
+    await using world = await HttpWorld.start();
+    const document = "list";
+    const verb = (name: string, fields: object, key?: string): Asked =>
+      post(`/v1/doc.${name}`, { document, ...fields }, key ? { "idempotency-key": key } : {});
+    const idOf = async (asked: Asked) => ((await world.good(asked)).json as Accepted).id;
+    const pay = { patch: JSON.stringify(append("pay")) };
+    assert.equal(await idOf(verb("put", { value: "[]" }, "new")), 1);
+    assert.equal(
+      await idOf({ method: "PUT", path, headers: { "idempotency-key": "new" }, json: [] }),
+      1,
+    );
+    assert.deepEqual([await idOf(patch("a", "pay")), await idOf(verb("patch", pay, "a"))], [2, 2]);
+    await world.problem(verb("patch", pay, "new"), "REQUESTREUSED");
+    await world.problem(verb("patch", { ...pay, requestId: "a" }), "BADVALUE");
+    await world.problem(verb("patch", { ...pay, ifHash: "none" }), "HASHCONFLICT");
+    await world.problem(verb("patch", { patch: '[{"op":"remove","path":"/7"}]' }), "PATCHFAILED");
+    await world.problem(verb("get", { document: "absent" }), "NODOCUMENT");
+    await world.problem(verb("evict", { source: "nobody" }), "NOMEMBER");
+    assert.equal(((await world.good(verb("get", {}))).json as { text: string }).text, '["pay"]');
+    for (const name of ["history", "conflicts"]) {
+      const rest = await world.good({ method: "GET", path: `${path}/${name}` });
+      assert.deepEqual((await world.good(verb(name, {}))).json, rest.json);
+    }
+    await world.good(verb("status", {}));
+    const listed = await world.good({ method: "POST", path: "/v1/doc.list" });
+    assert.deepEqual(listed.json, { names: ["default", "list"] });
+    const roles = world.routes.filter(({ id }) => id?.startsWith("doc.")).map(({ role }) => role);
+    assert.equal(roles.join(" "), "read write write read read read read admin");
+  });
+
   test("P3: a key is known after a restart, behind more than a page of later changes", async () => {
     await using server = await TestServer.start();
     const { clock } = server;
     const pay = async (): Promise<number | undefined> => {
-      const { documents } = server.node;
-      const change = { name: "list", requestId: "a", operations: append("pay") };
-      const changed = new DocumentKeys(documents, clock).once(change, async (text) => ({
-        accepted: await documents.patch("list", text),
-        made: false,
-      }));
-      return (await clock.drive(changed)).accepted.id;
+      const text = JSON.stringify(append("pay"));
+      return (await clock.drive(server.node.documents.patch("list", text, { requestId: "a" }))).id;
     };
     const other = () => server.node.documents.patch("list", JSON.stringify(append("other")));
     await clock.drive(server.node.documents.put("list", "[]"));

@@ -1,10 +1,11 @@
 /** `/v1/documents`: documents, read and changed. */
 import { must } from "../../../base/assert.ts";
-import type { Clock } from "../../../base/time/clock.ts";
 import { limits } from "../../../base/limits.ts";
 import { checkedJson, checkedPatch } from "../../../documents/document-change.ts";
 import type { Documents } from "../../../documents/documents.ts";
+import { replacement } from "../../../documents/request-index.ts";
 import type { Accepted, ChangeOptions } from "../../../documents/vocabulary.ts";
+import { documentVerbs } from "../../../protocol/document-verbs.ts";
 import { momentOf } from "../../../protocol/moment.ts";
 import { patchMediaType, textOf } from "../bodies.ts";
 import { Conditions, ifMatch, ifNoneMatch } from "../document-conditions.ts";
@@ -16,7 +17,6 @@ import {
   isConflict,
   viewAnswer,
 } from "../document-forms.ts";
-import { DocumentKeys } from "../document-keys.ts";
 import {
   acceptedSchema,
   documentName,
@@ -41,22 +41,9 @@ const changing = {
   headers: [ifMatch, ifNoneMatch],
   once: true,
 } as const;
-const changeErrors = [
-  "BADCONTENTTYPE",
-  "PATCHFAILED",
-  "HASHCONFLICT",
-  "SOURCECONFLICT",
-  "DOCUMENTDAMAGED",
-] as const;
 
-export function documentRoutes(documents: Documents, clock: Clock): readonly Route[] {
-  const keys = new DocumentKeys(documents, clock);
-  return [
-    listRoute(documents),
-    getRoute(documents),
-    putRoute(documents, keys),
-    patchRoute(documents, keys),
-  ];
+export function documentRoutes(documents: Documents): readonly Route[] {
+  return [listRoute(documents), getRoute(documents), putRoute(documents), patchRoute(documents)];
 }
 
 function listRoute(documents: Documents): Route {
@@ -111,7 +98,7 @@ function getRoute(documents: Documents): Route {
       },
       304: { description: "the client has it", headers: etag },
     },
-    errors: ["BADDOCUMENTNAME", "NODOCUMENT", "HASHCONFLICT", "HISTORYTRIMMED", "DOCUMENTDAMAGED"],
+    errors: ["HASHCONFLICT", ...documentVerbs["doc.get"].errors],
     handle: async (call) => {
       const { at, whole = false } = call.query as { at?: string; whole?: boolean };
       const conditions = new Conditions(call.headers);
@@ -122,7 +109,7 @@ function getRoute(documents: Documents): Route {
   };
 }
 
-function putRoute(documents: Documents, keys: DocumentKeys): Route {
+function putRoute(documents: Documents): Route {
   return {
     ...changing,
     method: "PUT",
@@ -138,27 +125,31 @@ function putRoute(documents: Documents, keys: DocumentKeys): Route {
       200: { description: "the document is this", json: acceptedSchema, headers: etag },
       201: { description: "the document is new", json: acceptedSchema, headers: etag },
     },
-    errors: ["BADDOCUMENTNAME", "BADJSON", ...changeErrors],
+    errors: ["BADCONTENTTYPE", ...documentVerbs["doc.put"].errors],
     handle: async (call) => {
       const name = must(call.parameters["name"]);
       const value = textOf(must(call.bytes));
       const options = changeOptionsOf(call);
       const conditions = new Conditions(call.headers);
-      const put: typeof putOrMake = (change) =>
-        conditions.simple === "any"
+      let status = 200;
+      const put = async (change: (more: ChangeOptions) => Promise<Accepted>): Promise<Accepted> => {
+        const { accepted, made } = await (conditions.simple === "any"
           ? putOrMake(change)
-          : changeIf(documents, name, conditions, change);
-      const putOnce = (requestId: string): Promise<Changed> => {
-        const operations = [{ op: "add", path: "", value: checkedJson(value, "the document") }];
-        return keys.once({ ...options, name, requestId, operations }, (patch) =>
+          : changeIf(documents, name, conditions, change));
+        if (made && options.dryRun !== true) status = 201;
+        return accepted;
+      };
+      // The id is looked up first, since the conditions of a repeat may have ceased to hold.
+      const putOnce = (requestId: string): Promise<Accepted> => {
+        const operations = replacement(checkedJson(value, "the document"));
+        return documents.requestIndex.once({ ...options, name, requestId, operations }, (patch) =>
           put((more) => documents.patch(name, patch, { ...options, ...more })),
         );
       };
-      const { accepted, made } =
-        call.requestId === undefined
-          ? await put((more) => documents.put(name, value, { ...options, ...more }))
-          : await putOnce(call.requestId);
-      return acceptedAnswer(accepted, made && options.dryRun !== true ? 201 : 200);
+      const accepted = await (call.requestId === undefined
+        ? put((more) => documents.put(name, value, { ...options, ...more }))
+        : putOnce(call.requestId));
+      return acceptedAnswer(accepted, status);
     },
   };
 }
@@ -173,7 +164,7 @@ async function putOrMake(put: (more: ChangeOptions) => Promise<Accepted>): Promi
   }
 }
 
-function patchRoute(documents: Documents, keys: DocumentKeys): Route {
+function patchRoute(documents: Documents): Route {
   return {
     ...changing,
     method: "PATCH",
@@ -187,25 +178,20 @@ function patchRoute(documents: Documents, keys: DocumentKeys): Route {
       maxBytes: limits.documentPatchMaxBytes,
     },
     answers: { 200: { description: "accepted", json: acceptedSchema, headers: etag } },
-    errors: ["BADDOCUMENTNAME", "BADJSON", "BADPATCH", ...changeErrors],
+    errors: ["BADCONTENTTYPE", ...documentVerbs["doc.patch"].errors],
     handle: async (call) => {
       const name = must(call.parameters["name"]);
       const patch = textOf(must(call.bytes));
       const options = changeOptionsOf(call);
       const conditions = new Conditions(call.headers);
-      const apply = (text: string): Promise<Changed> =>
+      const apply = (text: string): Promise<Accepted> =>
         changeIf(documents, name, conditions, (more) =>
           documents.patch(name, text, { ...options, ...more }),
-        );
+        ).then(({ accepted }) => accepted);
       const { requestId } = call;
-      const { accepted } =
-        requestId === undefined
-          ? await apply(patch)
-          : await keys.once(
-              { ...options, name, requestId, operations: checkedPatch(patch) },
-              apply,
-            );
-      return acceptedAnswer(accepted);
+      if (requestId === undefined) return acceptedAnswer(await apply(patch));
+      const change = { ...options, name, requestId, operations: checkedPatch(patch) };
+      return acceptedAnswer(await documents.requestIndex.once(change, apply));
     },
   };
 }

@@ -1,29 +1,28 @@
 /**
- * `Idempotency-Key` for changes of documents. The key travels as a member of the change's first
- * operation, which RFC 6902 §4 has everybody ignore. So it is as durable as the change, and every
- * node that has the change knows the key. This file only indexes the recent history.
+ * Request ids of document changes, for all surfaces (P3). The id is stored as a member of the
+ * change's first operation, where RFC 6902 §4 requires it to be ignored. So it is as durable as the
+ * change, and every node that has the change knows the id. This file only indexes recent history.
  */
-import type { Clock } from "../../base/time/clock.ts";
-import { TrubaError } from "../../base/errors.ts";
-import type { Json } from "../../base/json.ts";
-import { limits } from "../../base/limits.ts";
-import { sha256Hex } from "../../base/sha256.ts";
-import { pause } from "../../client/backoff.ts";
+import { TrubaError } from "../base/errors.ts";
+import { Fifo } from "../base/fifo.ts";
+import type { Json } from "../base/json.ts";
+import { limits } from "../base/limits.ts";
+import { sha256Hex } from "../base/sha256.ts";
+import type { Clock } from "../base/time/clock.ts";
+import { pause } from "../client/backoff.ts";
+import { checkRequestId, plainRequestId } from "../machines/once/request-id.ts";
+import { requestIdMember } from "../protocol/documents.ts";
 import type {
   Accepted,
   ChangeOptions,
   DocumentService,
   HistoryQuery,
   PlacedTransaction,
-} from "../../documents/vocabulary.ts";
-import { plainRequestId } from "../../machines/once/request-id.ts";
-import type { Changed } from "./document-forms.ts";
+} from "./vocabulary.ts";
 
-/** Its value is a checksum of the operations, then the key. */
-const member = "idempotencyKey";
 const checksumLength = 16;
 const landmarksMaxCount = 64;
-const finalLookMs = 100;
+const finalPollMs = 100;
 
 type HistoryPlace = Pick<PlacedTransaction, "source" | "id" | "position">;
 
@@ -33,12 +32,19 @@ interface KeyedChange extends ChangeOptions {
   readonly operations: readonly Json[];
 }
 
-export class DocumentKeys {
+/** The operation that replaces a whole document. */
+export function replacement(value: Json): readonly Json[] {
+  return [{ op: "add", path: "", value }];
+}
+
+export class RequestIndex {
   readonly #documents: DocumentService;
   readonly #clock: Clock;
   /** By document and key, the oldest first. */
   readonly #known = new Map<string, HistoryPlace & { checksum: string; seenMs: number }>();
-  readonly #underWay = new Map<string, Promise<Changed>>();
+  readonly #underWay = new Map<string, Promise<Accepted>>();
+  /** The entries of each library client, recorded only while the index is at least half full. */
+  readonly #clients = new Map<string, Fifo<{ entry: string; number: number }>>();
   /**
    * Where earlier readings of a document's history ended. While such a transaction keeps its
    * position, no late one has come before it.
@@ -50,21 +56,24 @@ export class DocumentKeys {
     this.#clock = clock;
   }
 
-  /** Calls `apply` with the patch unless the key is known. Rejects with REQUESTREUSED, too. */
-  async once(change: KeyedChange, apply: (patch: string) => Promise<Changed>): Promise<Changed> {
+  /**
+   * Calls `apply` with the patch that stores the id, unless the id is known. Also rejects with
+   * BADVALUE for a malformed id, REQUESTREUSED, REQUESTDONE or OVERLOADED.
+   */
+  async once(change: KeyedChange, apply: (patch: string) => Promise<Accepted>): Promise<Accepted> {
+    checkRequestId(Buffer.from(change.requestId, "utf8"));
     const key = plainRequestId(change.requestId);
     const entry = `${change.name}\n${key}`;
-    const run = async (): Promise<Changed> => {
+    const run = async (): Promise<Accepted> => {
       await this.#catchUp(change.name);
       const checksum = sha256Hex(JSON.stringify(change.operations)).slice(0, checksumLength);
       const known = this.#known.get(entry);
-      if (known?.checksum === checksum)
-        return { accepted: await this.#recall(change, known), made: false };
+      if (known?.checksum === checksum) return this.#recall(change, known);
       if (known !== undefined)
         throw new TrubaError("REQUESTREUSED", `request id ${key} was used with another change`);
       this.#mustHaveRoom();
       const marked = change.operations.map((each, i) =>
-        i === 0 && isObject(each) ? { ...each, [member]: checksum + key } : each,
+        i === 0 && isObject(each) ? { ...each, [requestIdMember]: checksum + key } : each,
       );
       return apply(JSON.stringify(marked));
     };
@@ -92,7 +101,7 @@ export class DocumentKeys {
         const { vclock } = (await this.#documents.status(name)).view;
         return { source, id, verdict, final, vclock };
       }
-      await pause(this.#clock, finalLookMs, signal);
+      await pause(this.#clock, finalPollMs, signal);
     }
   }
 
@@ -132,12 +141,29 @@ export class DocumentKeys {
   }
 
   #note(name: string, { source, id, position, operations: [first] }: PlacedTransaction): void {
-    const mark = isObject(first) ? first[member] : undefined;
+    const mark = isObject(first) ? first[requestIdMember] : undefined;
     if (typeof mark !== "string" || mark.length > checksumLength + limits.requestIdMaxBytes) return;
     const entry = `${name}\n${mark.slice(checksumLength)}`;
     const checksum = mark.slice(0, checksumLength);
-    this.#known.delete(entry);
+    if (!this.#known.delete(entry)) this.#forgetAnswered(entry);
     this.#known.set(entry, { source, id, position, checksum, seenMs: this.#clock.monotonicMs() });
+  }
+
+  /**
+   * A library id says which earlier requests its client will never resend. Under pressure these are
+   * forgotten early, so that the size of the index does not limit the library's rate of changes.
+   */
+  #forgetAnswered(entry: string): void {
+    const [, client, number, pending] = libraryIdIn(entry) ?? [];
+    if (client === undefined || this.#known.size < limits.documentKeysMaxCount / 2) return;
+    const entries = this.#clients.get(client) ?? new Fifo();
+    this.#clients.set(client, entries);
+    const floor = Number(number) - Number(pending);
+    for (let old = entries.first; old !== undefined && old.number < floor; old = entries.first) {
+      this.#known.delete(old.entry);
+      entries.shift();
+    }
+    entries.push({ entry, number: Number(number) });
   }
 
   #mustHaveRoom(): void {
@@ -145,6 +171,7 @@ export class DocumentKeys {
     for (const [entry, { seenMs }] of this.#known) {
       if (seenMs >= sinceMs) break;
       this.#known.delete(entry);
+      this.#clients.delete(libraryIdIn(entry)?.[1] ?? "");
     }
     if (this.#known.size < limits.documentKeysMaxCount) return;
     const text = `${limits.documentKeysMaxCount} keys of changes are remembered; nothing was done`;
@@ -156,10 +183,16 @@ export class DocumentKeys {
       const count = limits.documentHistoryMaxCount;
       return (await this.#documents.history(name, { count, ...query })).transactions;
     } catch (error) {
-      if (error instanceof TrubaError && error.code === "NODOCUMENT") return [];
+      if (error instanceof TrubaError && /^(NODOCUMENT|HISTORYTRIMMED)$/.test(error.code))
+        return [];
       throw error;
     }
   }
+}
+
+/** The client, the request number and the count of unanswered earlier requests; see request-id.ts. */
+function libraryIdIn(entry: string): RegExpExecArray | null {
+  return /\n~([\w-]{16})~(\d+)~(\d+)$/.exec(entry);
 }
 
 function isObject(value: Json | undefined): value is Readonly<Record<string, Json>> {

@@ -1,0 +1,118 @@
+/** `POST /v1/doc.*` for every document verb, and the routes for history, members and links. */
+import type * as z from "zod";
+import { must } from "../../../base/assert.ts";
+import { TrubaError } from "../../../base/errors.ts";
+import { limits } from "../../../base/limits.ts";
+import { present } from "../../../base/present.ts";
+import type { DocumentService } from "../../../documents/vocabulary.ts";
+import type { DocumentNode } from "../../../node/document-call.ts";
+import type { DocumentVerb } from "../../../protocol/document-requests.ts";
+import { documentVerbNames, documentVerbs } from "../../../protocol/document-verbs.ts";
+import { Field } from "../../../protocol/field.ts";
+import type { VerbFacts } from "../../../protocol/verb-facts.ts";
+import { serveDocument } from "../../document-call.ts";
+import {
+  conflictsQuery,
+  documentName,
+  evictionSchema,
+  historyQuery,
+  linksSchema,
+  source,
+} from "../document-schemas.ts";
+import { type Route, jsonAnswer } from "../route.ts";
+import { objectSchema, valueSchema } from "../verb-schemas.ts";
+import { object } from "../wire-fields.ts";
+
+const parameters = { name: documentName };
+
+export function documentVerbRoutes(node: DocumentNode): readonly Route[] {
+  return [
+    {
+      ...readRoute(node, "history", historyQuery),
+      description: "A page ends early if its patches are large; continue from `next`.",
+    },
+    readRoute(node, "conflicts", conflictsQuery),
+    readRoute(node, "status"),
+    {
+      method: "GET",
+      path: "/v1/document-links",
+      group: "documents",
+      role: "read",
+      summary: "Connections to other nodes",
+      answers: { 200: { description: "the current connections", json: linksSchema } },
+      handle: () => jsonAnswer({ links: node.documents.links() }),
+    },
+    evictRoute(node.documents),
+    ...documentVerbNames.map((verb) => postRoute(node, verb)),
+  ];
+}
+
+/** The parts of a route that come from the verb table. */
+function describe(verb: DocumentVerb): Pick<Route, "role" | "summary" | "answers" | "errors"> {
+  const { kind, role, help, answer, response, errors }: VerbFacts = documentVerbs[verb];
+  const json =
+    response instanceof Field
+      ? valueSchema(response.facts, "response")
+      : objectSchema(response, "response");
+  const answers = { 200: { description: answer, json } };
+  return { role: role ?? (kind === "read" ? "read" : "write"), summary: help, answers, errors };
+}
+
+/** As for other verbs, the request id is the `Idempotency-Key` header. */
+function postRoute(node: DocumentNode, verb: DocumentVerb): Route {
+  const { requestId, ...fields }: VerbFacts["request"] = documentVerbs[verb].request;
+  const json = objectSchema(fields);
+  return {
+    ...describe(verb),
+    method: "POST",
+    path: `/v1/${verb}`,
+    id: verb,
+    group: "verbs",
+    body: { json, optional: json.safeParse({}).success, maxBytes: limits.httpBodyMaxBytes },
+    once: requestId !== undefined,
+    handle: async (call) => {
+      const request = { ...(call.json as object), ...present({ requestId: call.requestId }) };
+      return jsonAnswer(await serveDocument(node, verb, request, call.signal));
+    },
+  };
+}
+
+function readRoute(
+  node: DocumentNode,
+  part: "history" | "conflicts" | "status",
+  query?: z.ZodObject,
+): Route {
+  return {
+    ...describe(`doc.${part}`),
+    ...present({ query }),
+    method: "GET",
+    path: `/v1/documents/{name}/${part}`,
+    group: "documents",
+    parameters,
+    handle: async (call) => {
+      if (call.query["from"] === 0)
+        throw new TrubaError("BADVALUE", "from is 0; places count from 1, or from -1 backwards");
+      const request = { ...call.query, document: call.parameters["name"] };
+      return jsonAnswer(await serveDocument(node, `doc.${part}`, request, call.signal));
+    },
+  };
+}
+
+function evictRoute(documents: DocumentService): Route {
+  return {
+    ...describe("doc.evict"),
+    method: "POST",
+    path: "/v1/documents/{name}/evict",
+    group: "documents",
+    description:
+      "Its transactions above what the remaining members hold are refused everywhere from then on. Answered when the remaining members agree on the cut; whoever goes earlier has asked for it all the same.",
+    parameters,
+    body: { json: object({ source }), maxBytes: limits.httpBodyMaxBytes },
+    answers: { 200: { description: "they agree", json: evictionSchema } },
+    handle: async (call) => {
+      const { source: gone } = call.json as { source: string };
+      const name = must(call.parameters["name"]);
+      return jsonAnswer({ source: gone, cut: await documents.evict(name, gone, call.signal) });
+    },
+  };
+}
