@@ -25,7 +25,7 @@ import { defineVerbs } from "./verb-facts.ts";
 
 const at = text(
   "behind so many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
-  { example: "2" },
+  { example: "2026-01-31T12:00:00Z" },
 );
 const from = int64("first place, from 1 (1); negative: so many from the end") as Field<number>;
 const transactions = page.count.with({ max: limits.documentHistoryMaxCount });

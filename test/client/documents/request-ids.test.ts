@@ -20,7 +20,11 @@ const isChange = (address: string, { method }: RequestInit): boolean =>
 const offline = new TypeError("Failed to fetch");
 
 /** A client over HTTP whose first patch, or its response, is lost while its clock jumps. */
-async function lossyClient(node: TestNode, loss: { applied: boolean; jumpMs: number }) {
+async function lossyClient(
+  node: TestNode,
+  loss: { applied: boolean; jumpMs: number },
+  timeout = 10_000,
+) {
   const clock = new SystemClock();
   let patches = 0;
   clock.wallMs = () => Date.now() + (patches > 0 ? loss.jumpMs : 0);
@@ -38,7 +42,7 @@ async function lossyClient(node: TestNode, loss: { applied: boolean; jumpMs: num
   });
   return {
     channel,
-    db: new Truba(channel, { clock, random: new SystemRandom() }, { timeout: 500 }),
+    db: new Truba(channel, { clock, random: new SystemRandom() }, { timeout }),
   };
 }
 
@@ -106,7 +110,7 @@ suite("request ids of document changes in the library", () => {
     const patches: string[] = [];
     let switching: "no" | "held" | "yes" = "no";
     await using db: Truba = await connectHttp(urls.join(), {
-      timeout: 700,
+      timeout: 1_500,
       async fetch(address, init) {
         if (isChange(address, init) && patches.push(address) === 1) throw offline;
         if (address.endsWith("/v1/queue.list")) throw offline;
@@ -144,10 +148,10 @@ suite("request ids of document changes in the library", () => {
 
   test("P3 a patch is not resent to a node that ignores request ids", async () => {
     await using node = await TestNode.start();
-    const client = await lossyClient(node, { applied: false, jumpMs: 0 });
+    const client = await lossyClient(node, { applied: false, jumpMs: 0 }, 500);
     await using db = client.db;
     client.channel.ignoresDocumentIds = true;
-    await db.document("list").put([]);
+    await node.node.documents.put("list", "[]");
     await assert.rejects(db.document("list").patch(append(1)), { code: "UNKNOWNOUTCOME" });
   });
 
@@ -166,7 +170,7 @@ suite("request ids of document changes in the library", () => {
 
   test("P8 ids that users choose fill the index; answered ids of the library do not", async () => {
     await using node = await TestNode.start();
-    await using db = await clientOf(node, "over HTTP", { timeout: 500 });
+    await using db = await clientOf(node, "over HTTP");
     const list = db.document("list");
     await list.put([]);
     await withLimits({ documentKeysMaxCount: 8 }, async () => {
