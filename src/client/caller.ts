@@ -28,7 +28,7 @@ import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
 import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
-/** How one call may be limited. */
+/** Options that limit one call. */
 export interface CallLimits {
   /** Rejects the call with the signal's reason. A sent request may still take effect. */
   readonly signal?: AbortSignal | undefined;
@@ -37,18 +37,18 @@ export interface CallLimits {
 /** Options of a call that writes. */
 export interface WriteOptions extends CallLimits {
   /**
-   * Makes the write exactly once across calls and processes: a repeat within ten minutes only gets
-   * the first answer. 1 to 64 printable characters without blanks, ideally a UUID. Without it, each
-   * call takes effect once, however often it is resent.
+   * Makes the write take effect once across calls and processes: a repeat within ten minutes
+   * returns the first response. 1 to 64 printable characters without spaces, ideally a UUID.
+   * Without it, each call takes effect once, however often the library resends it.
    */
   readonly requestId?: string | undefined;
 }
 
 /** Options of `queues`, `schedules` and `documents`. */
 export interface ListOptions extends CallLimits {
-  /** Behind this name. */
+  /** List only names after this one. */
   readonly after?: string;
-  /** At most so many, 1 to 1,000. Default 100. */
+  /** The maximum number of names, 1 to 1,000. Default 100. */
   readonly count?: number;
 }
 
@@ -58,7 +58,7 @@ export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...li
 
 const noLimits: CallLimits = {};
 
-/** Retryable, but waiting alone does not help, so the caller gets the error at once. */
+/** These are retryable, but waiting alone does not help, so the caller gets them immediately. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
   "QUEUEFULL",
   "DISKFULL",
@@ -66,7 +66,7 @@ const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
   "DATALOCKED",
 ]);
 
-/** How long a call is tried again, and after which errors. */
+/** How long a call is retried, and after which errors. */
 interface RetryBounds {
   readonly signal?: AbortSignal | undefined;
   /** By the monotonic clock. */
@@ -77,12 +77,14 @@ interface RetryBounds {
 /** A write that waits for its turn. */
 interface WaitingWrite {
   readonly sinceMs: number;
-  /** False if the write was aborted and takes no place. */
+  /**
+   * Starts the write. Returns false if it was aborted, so that the next write can start instead.
+   */
   begin(): boolean;
   refuse(error: Error): void;
 }
 
-/** The seams that a client runs on. */
+/** The clock, randomness and other dependencies of a client. */
 export interface ClientWorld {
   readonly clock: Clock;
   readonly random: Random;
@@ -100,7 +102,7 @@ export class Caller {
   readonly #timeoutMs: number;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
-  /** Writes in flight. Further writes queue up, so a bulk load runs whole and in order. */
+  /** Writes in flight. Further writes queue up, so a bulk load runs completely and in order. */
   #writes = 0;
   readonly #waiting = new Fifo<WaitingWrite>();
   /** Keeps the process alive between attempts, when no connection does. */
@@ -117,12 +119,12 @@ export class Caller {
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
 
-  /** Whether the cluster has feature level 2. Below it, the library does as version 0.4.0 did. */
+  /** Whether the cluster has feature level 2. Below it, the library behaves like version 0.4.0. */
   get hasLevel2(): boolean {
     return (this.channel.level ?? 1) >= 2;
   }
 
-  /** Does one request. Rejects with TrubaError, or with the signal's reason. */
+  /** Sends one request. Rejects with TrubaError, or with the signal's reason. */
   call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
@@ -154,7 +156,7 @@ export class Caller {
     });
   }
 
-  /** Makes attempts without a request id, until one succeeds or `mayTry` refuses its error. */
+  /** Makes attempts until one succeeds or `mayTry` rejects its error. Adds no request id. */
   retried<T>(
     attempt: (options: CallOptions) => Promise<T>,
     { signal }: CallLimits = noLimits,
@@ -167,7 +169,7 @@ export class Caller {
     );
   }
 
-  /** Does several as one atomic group, as {@link Channel.atomic}. */
+  /** Sends several requests as one atomic group; see {@link Channel.atomic}. */
   atomic(
     requests: readonly AnyRequest[],
     limited: WriteOptions = noLimits,
@@ -185,7 +187,7 @@ export class Caller {
     return { inboxId: id };
   }
 
-  /** Retries a write under one id. A write without an id is retried only after a refusal. */
+  /** Retries a write under one id. A write without an id is retried only if it had no effect. */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
     { requestId, signal }: WriteOptions,
@@ -204,7 +206,7 @@ export class Caller {
     try {
       return await attempt(options);
     } catch (error) {
-      // A node of version 0.3.0 forgets by log time, which jumps when its clock is set forward.
+      // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
       const isKnown = (): boolean =>
         hasId &&
         this.clock.wallMs() - sentMs <= repeatMaxMs &&
@@ -227,7 +229,7 @@ export class Caller {
     }
   }
 
-  /** Resolves when a write may begin. Rejects with the signal's reason as soon as there is one. */
+  /** Resolves when a write may begin. Rejects with the signal's reason as soon as it aborts. */
   #turn(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const stop = (): void => reject(signal?.reason as Error);
@@ -248,12 +250,12 @@ export class Caller {
   }
 
   /**
-   * After a write timed out, refuses queued writes older than half the timeout: they would time out
-   * too.
+   * After a write timed out, rejects the writes that have been queued for over half the timeout,
+   * since they would time out too.
    */
   #refuseOverdue(): void {
     const beforeMs = this.clock.monotonicMs() - this.#timeoutMs / 2;
-    const text = `writes before it had no answer within ${this.#timeoutMs} ms`;
+    const text = `not sent: earlier writes got no response within ${this.#timeoutMs} ms`;
     for (;;) {
       const next = this.#waiting.first;
       if (next === undefined || next.sinceMs > beforeMs) return;
@@ -267,7 +269,7 @@ export class Caller {
     return this.clock.monotonicMs() + this.#timeoutMs + waitMs;
   }
 
-  /** Passes the place of a finished write to the oldest waiter. */
+  /** Lets the oldest queued write start in place of a finished one. */
   #leave(): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
       if (next.begin()) return;
@@ -340,7 +342,7 @@ export function isTriedAgain(error: unknown): error is TrubaError {
   return error.code === "UNKNOWNOUTCOME" || (error.retryable && !leftToTheCaller.has(error.code));
 }
 
-/** Whether a write failed because its value is invalid, or because there is no room for it. */
+/** Whether a write failed because its value is invalid, or because the node is full. */
 export function isUnstorable(error: unknown): boolean {
   if (!(error instanceof TrubaError)) return true;
   return isNodeFull(error) || invalid.has(refusedCode(error));
@@ -351,24 +353,24 @@ export function isNodeFull(error: unknown): boolean {
   return code === "DISKFULL" || code === "MEMORYFULL";
 }
 
-/** The error's code; of a group, that of the operation that was refused. */
+/** The error's code; for an atomic group, the code of the operation that failed. */
 export function refusedCode(error: TrubaError): string | undefined {
   return error.code === "EXECABORT" ? (error.cause as GroupRefusal | undefined)?.code : error.code;
 }
 
 const invalid: ReadonlySet<unknown> = new Set(["BADVALUE", "TOOLARGE", "SESSIONTOOLONG"]);
 
-/** The change may have happened: version 0.3.0 says STOPPED if it is written but not final. */
+/** The change may have been applied: version 0.3.0 reports STOPPED if it is not final yet. */
 const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
 
-/** Whether another attempt may do better, and this one has done nothing. */
+/** Whether this attempt had no effect and a retry may succeed. */
 function isRefusal(error: unknown): error is TrubaError {
   return isTriedAgain(error) && !openOutcomes.has(error.code);
 }
 
 const withoutId: ReadonlySet<Verb> = new Set(["record.check", "queue.check"]);
 
-/** Whether a verb is a write, which a request id makes exactly once. */
+/** Whether a verb is a write that accepts a request id. */
 export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
   const kind = verbKinds[verb];

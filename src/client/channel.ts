@@ -28,9 +28,9 @@ export const waitingVerbs: ReadonlySet<Verb> = new Set(waiting);
 export type WaitingRequest = Extract<AnyRequest, { verb: (typeof waiting)[number] }>;
 
 export interface CallOptions {
-  /** Makes a write exactly once (P3): the same id with the same request has the same outcome. */
+  /** Makes a write take effect once (P3): a repeat with the same id has the same outcome. */
   readonly requestId?: string | undefined;
-  /** Ends the wait for tasks or for an answer. A sent request may still take effect. */
+  /** Ends the wait for tasks or for a response. A sent request may still take effect. */
   readonly signal?: AbortSignal | undefined;
   /** Deadline, by the monotonic clock. Default: the client's `timeout` plus any `waitMs`. */
   readonly untilMs?: number | undefined;
@@ -40,7 +40,7 @@ export interface TaskDemand {
   readonly queue: string;
   readonly leaseMs?: number;
   readonly credit: number;
-  /** The part of the credit for tasks that cannot start at once. Needs feature level 2. */
+  /** The part of the credit for tasks that cannot start immediately. Needs feature level 2. */
   readonly ahead?: number | undefined;
 }
 
@@ -51,11 +51,11 @@ export interface SessionDemand {
 
 /** Receives the items of a subscription. */
 export interface SubscriptionSink<Item> {
-  /** At most as many as there was credit for. */
+  /** Delivers items, never more than the credit allows. */
   items(items: readonly Item[]): void;
   /**
-   * The channel or the queue has ended. With NOCONNECTION, the delivered items have gone back too.
-   * Called once, and not after `close`.
+   * The channel was closed or the queue was deleted. With NOCONNECTION, the node has also taken
+   * back the delivered items. Called once, and not after `close`.
    */
   ended(error: Error): void;
 }
@@ -76,14 +76,14 @@ export type Watching = Pick<Subscription, "close">;
 /** The tasks of one queue that a client holds. */
 export interface QueueLeases {
   readonly queue: string;
-  /** None is held, and every settlement is answered. */
+  /** No task is held, and no acknowledgement is in flight. */
   readonly isIdle: boolean;
 }
 
 export interface Channel {
-  /** The network is unreliable, as in a browser: answers get lost in ordinary use. */
+  /** The network is unreliable, as in a browser: responses get lost in ordinary use. */
   readonly comesAndGoes?: boolean;
-  /** An answer is lost only with the node, so writes need no request ids. */
+  /** A response is lost only if the node stops, so writes need no request ids. */
   readonly isLossless?: boolean;
   /** The feature level that the node has reported. Default 1. */
   readonly level?: number;
@@ -109,9 +109,9 @@ export interface Channel {
   atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<readonly unknown[]>;
   /** Writes a push into the inbox of a log in PostgreSQL, within the transaction. */
   insert?(insertion: Insertion): Promise<void>;
-  /** Brings tasks of a queue as they come, as far as there is credit; each is leased. */
+  /** Subscribes to the tasks of a queue, up to the credit. Each delivered task is leased. */
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
-  /** Brings due sessions of these kinds, as far as there is credit. */
+  /** Subscribes to due sessions of these kinds, up to the credit. */
   sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription;
   /** As `call`, for documents. The request id of a change is a field of its request. */
   document<V extends DocumentVerb>(
@@ -119,19 +119,19 @@ export interface Channel {
     request: DocumentRequestOf<V>,
     options?: Omit<CallOptions, "requestId">,
   ): Promise<DocumentResponseOf<V>>;
-  /** The nodes of a key. Rejects as `call`. */
+  /** Finds the nodes that hold a key. Rejects as `call` does. */
   where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
   /** Reports the changes of a document. A missing document appears as `{}`. */
   watch(document: string, sink: WatchSink): Watching;
   /**
-   * Calls `listener` when a connection is lost and its tasks and sessions, unless detached, have
-   * gone back. Absent in a channel without connections. A channel with several connections reports
-   * the loss of the one that owns `leases`, or without them of the one that owns the sessions.
+   * Calls `listener` when a connection is lost, so that the node takes back its tasks and sessions,
+   * unless detached. Absent in a channel without connections. With several connections, it reports
+   * the one that owns `leases`, or by default the one that owns the sessions.
    */
   onLoss?(listener: () => void, leases?: QueueLeases): void;
-  /** Calls `listener` with news of the tasks and sessions that are held, unless detached. */
+  /** Calls `listener` with notifications about held tasks and sessions that are not detached. */
   onNotice?(listener: (notice: Notice) => void): void;
-  /** Estimated log time, ms since 1970; leases end by it. A reading from the node may lower it. */
+  /** Estimated log time, which leases expire by, in ms since 1970. It may step backwards. */
   serverNowMs(): number;
   /**
    * Asks the node for its time. Resolves when {@link serverNowMs} is updated or the request has
@@ -140,13 +140,13 @@ export interface Channel {
   askTime?(): Promise<void>;
   /** Calls `listener` when log time has jumped ahead. */
   onTimeJump?(listener: () => void): void;
-  /** Held tasks and sessions go back at once and uncounted, unless they are detached. */
+  /** Releases held tasks and sessions without counting the delivery, unless they are detached. */
   close(): Promise<void>;
 }
 
 /** Why an atomic group was not applied. */
 export interface GroupRefusal {
-  /** Which of its requests was refused, from 0. */
+  /** The index of the request that failed, from 0. */
   readonly index: number;
   readonly code: string;
   readonly text: string;

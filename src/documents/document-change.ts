@@ -1,4 +1,4 @@
-/** A client's change of a document, from its text to the answer after the commit. */
+/** Parses and applies a client's document change, and responds after the commit. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { bareText } from "../base/files/given-text.ts";
@@ -21,7 +21,7 @@ export async function changeDocument(
 ): Promise<Accepted> {
   const { untilFinal = false, lenient = false, dryRun = false, ifHash, signal } = options;
   signal?.throwIfAborted();
-  // Nothing may come between this look and the submission.
+  // Nothing may be awaited between this check and the submission.
   const conflict = ifHash === undefined ? undefined : hashConflict(document, ifHash);
   if (conflict !== undefined) {
     // The conflicting state may not be durable yet.
@@ -56,13 +56,13 @@ async function writtenUntilFinal(
     if (!(error instanceof TrubaError) || !error.retryable) throw error;
     throw new TrubaError(
       "UNKNOWNOUTCOME",
-      `transaction ${made.id} of ${made.source} in document ${document.name} is written; whether it is final is not known: ${error.message}`,
+      `transaction ${made.id} of ${made.source} in document ${document.name} was written, but may not be final: ${error.message}`,
       { cause: error },
     );
   }
 }
 
-/** Parses JSON and refuses inexact numbers. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
+/** Parses JSON and rejects inexact numbers. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
 export function checkedJson(text: string, what: string): Json {
   const bytes = Buffer.byteLength(text, "utf8");
   if (bytes > limits.documentPatchMaxBytes) {
@@ -75,7 +75,7 @@ export function checkedJson(text: string, what: string): Json {
   try {
     value = parseJson(text, what);
   } catch (error) {
-    // A number beyond all doubles is none of JSON's business.
+    // A number that overflows a double is valid JSON, so report it as inexact.
     if (isJson(text)) refuseInexact(text, what);
     throw error;
   }
@@ -103,14 +103,14 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Operations, not decoded yet. Throws as {@link checkedJson}, and BADPATCH. */
+/** Parses a patch without checking its operations. Throws as {@link checkedJson}, or BADPATCH. */
 export function checkedPatch(text: string): readonly Json[] {
   const operations = checkedJson(text, "the patch");
   if (Array.isArray(operations)) return operations as readonly Json[];
   throw new TrubaError("BADPATCH", "a JSON Patch is an array of operations");
 }
 
-/** The document with the transaction, durable. */
+/** Resolves with the document's version once the transaction is durable. */
 async function written(document: Document, { source, id }: StoredTransaction): Promise<Version> {
   try {
     // Hashing a large document blocks the node for a tenth of a second, so only reads do it.
@@ -119,7 +119,7 @@ async function written(document: Document, { source, id }: StoredTransaction): P
   } catch (error) {
     throw new TrubaError(
       "UNKNOWNOUTCOME",
-      `whether transaction ${id} of ${source} in document ${document.name} is durable is not known`,
+      `transaction ${id} of ${source} in document ${document.name} may or may not be durable`,
       { cause: error },
     );
   }
@@ -147,7 +147,7 @@ function failed(rejection: Rejection): TrubaError {
   return new TrubaError("PATCHFAILED", rejection.text, { cause: rejection });
 }
 
-/** The error, if the hash does not match. It may be given in capitals or as a quoted entity tag. */
+/** Returns an error if the hash differs. `given` may be upper case or a quoted entity tag. */
 function hashConflict(document: Document, given: string): TrubaError | undefined {
   const wanted = bareText(given).toLowerCase();
   const { replica, name } = document;
@@ -159,6 +159,6 @@ function hashConflict(document: Document, given: string): TrubaError | undefined
     "HASHCONFLICT",
     wanted === "*" || wanted === "none"
       ? `document ${name} ${has}`
-      : `document ${name} ${has}; wanted is ${wanted}`,
+      : `document ${name} ${has}; expected ${wanted}`,
   );
 }

@@ -67,12 +67,12 @@ export interface DocumentsParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly wal: Wal;
-  /** `documents` of the data directory; made when the first document is written there. */
+  /** The subdirectory `documents` of the data directory, created on the first write. */
   readonly directory: string;
   /** The node's name, under which it writes unless it had to take another. */
   readonly source: Source;
   readonly entryMaxBytes: number;
-  /** How long history is kept; absent: for ever. */
+  /** How long history is kept. Default: forever. */
   readonly historyDays?: number | undefined;
   /** Asks for a turn of the node. */
   readonly wake: () => void;
@@ -191,7 +191,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   // The node's turns
 
-  /** There is something that {@link seal} would stage or merge. */
+  /** Whether {@link seal} has anything to stage or merge. */
   get gathered(): boolean {
     return this.#changed.size > 0 || this.#journal.gathered || this.#own.due;
   }
@@ -233,7 +233,7 @@ export class Documents implements DocumentService, DocumentExchange {
       for (const document of this.#loadedDocuments()) if (document.tentative) document.unsettle();
   }
 
-  /** Nothing is in hand. */
+  /** Whether no change is pending or being committed. */
   get idle(): boolean {
     return this.#changed.size === 0 && this.#sealed.size === 0 && this.#journal.idle;
   }
@@ -324,7 +324,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#watchers >= limits.documentWatchersMaxCount) {
       throw new TrubaError(
         "OVERLOADED",
-        `${this.#watchers} watchers follow documents of this node, as many as may`,
+        `the node has reached its limit of ${this.#watchers} document watchers`,
         { retryAfterMs: limits.overloadedRetryAfterMs },
       );
     }
@@ -360,7 +360,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (source === document.replica.source)
       throw new TrubaError("BADVALUE", `${source} is this node, which cannot evict itself`);
     if (!document.replica.members().some((member) => member.source === source))
-      throw new TrubaError("NOMEMBER", `${source} takes no part in document ${name}`);
+      throw new TrubaError("NOMEMBER", `${source} is not a member of document ${name}`);
     return document.evict(source, signal);
   }
 
@@ -521,7 +521,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#registry.size >= limits.documentsMaxCount) {
       throw new TrubaError(
         "OVERLOADED",
-        `the node has ${this.#registry.size} documents, as many as it may; ${name} would be one more`,
+        `cannot create ${name}: the node has reached its limit of ${this.#registry.size} documents`,
         { retryAfterMs: limits.documentIdleMs },
       );
     }
@@ -543,20 +543,20 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#failed !== undefined) throw stopped();
   }
 
-  /** Throws unless the node takes writes now. */
+  /** Throws unless the node accepts writes now. */
   #mustTake(): void {
     if (this.#failed !== undefined) throw stopped();
     if (this.refusal !== undefined) throw this.refusal;
     if (this.#journal.openBytes > limits.pipelineMaxBytes) {
       throw new TrubaError(
         "OVERLOADED",
-        `${this.#journal.openBytes} bytes of documents wait for the disk; the limit is ${limits.pipelineMaxBytes}`,
+        `${this.#journal.openBytes} bytes of document changes are waiting for the disk; the limit is ${limits.pipelineMaxBytes}`,
         { retryAfterMs: limits.overloadedRetryAfterMs },
       );
     }
   }
 
-  /** The document, to be looked at. Throws TrubaError NODOCUMENT. */
+  /** Loads a document for reading. Throws TrubaError NODOCUMENT. */
   async #existing(name: string): Promise<Document> {
     this.#mustRun();
     const known = this.#registry.get(name);
@@ -567,7 +567,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#obtain(name).use();
   }
 
-  /** The document, to be changed. */
+  /** Loads or creates a document for writing. */
   async #writable(name: string): Promise<Document> {
     this.#mustTake();
     const document = await this.#obtain(name).use();
@@ -575,7 +575,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return document;
   }
 
-  /** Acts on a link's news once the document is loaded. A damaged document ignores it. */
+  /** Applies a link's notification once the document is loaded. A damaged document ignores it. */
   #later(name: string, act: (document: Document) => void): void {
     if (this.refusal !== undefined) return;
     const work = async (): Promise<void> => {
@@ -640,7 +640,7 @@ export class Documents implements DocumentService, DocumentExchange {
     for (const document of this.#registry.values()) {
       if (!document.isUnusedSince(sinceMs)) continue;
       if (this.#failed !== undefined) return;
-      // Names that were looked up and never written must not add up to the limit of documents.
+      // Names that were looked up but never written must not count towards the document limit.
       if (!document.exists) this.#registry.delete(document.name);
       else if (document.isCheckpointed || (await document.checkpoint())) {
         if (!document.maybeUnload(sinceMs)) continue;
@@ -672,7 +672,7 @@ export class Documents implements DocumentService, DocumentExchange {
     try {
       await journal.whenDurable(this.#restate());
     } catch {
-      // The node stops.
+      // The node is stopping.
       return false;
     }
     for (const document of this.#registry.values())

@@ -40,14 +40,14 @@ export function replacement(value: Json): readonly Json[] {
 export class RequestIndex {
   readonly #documents: DocumentService;
   readonly #clock: Clock;
-  /** By document and key, the oldest first. */
+  /** Keyed by document name and request id, oldest first. */
   readonly #known = new Map<string, HistoryPlace & { checksum: string; seenMs: number }>();
   readonly #underWay = new Map<string, Promise<Accepted>>();
   /** The entries of each library client, recorded only while the index is at least half full. */
   readonly #clients = new Map<string, Fifo<{ entry: string; number: number }>>();
   /**
-   * Where earlier readings of a document's history ended. While such a transaction keeps its
-   * position, no late one has come before it.
+   * The last transaction of each earlier scan of a document's history. While it keeps its position,
+   * no late transaction has been inserted before it, so the next scan can start there.
    */
   readonly #landmarks = new Map<string, readonly HistoryPlace[]>();
 
@@ -86,7 +86,9 @@ export class RequestIndex {
     }
   }
 
-  /** It has no hash: the document may have changed since, and the caller has not seen that. */
+  /**
+   * The result has no hash: the document may contain later changes that the caller has not seen.
+   */
   async #recall({ name, untilFinal, signal }: KeyedChange, place: HistoryPlace): Promise<Accepted> {
     const { source, id, position: from } = place;
     for (;;) {
@@ -94,7 +96,7 @@ export class RequestIndex {
       if (found === undefined)
         throw new TrubaError(
           "REQUESTDONE",
-          `the request was done, as transaction ${id} of ${source}`,
+          `the request was already applied, as transaction ${id} of ${source}`,
         );
       const { verdict, final } = found;
       if (final || untilFinal !== true) {
@@ -126,7 +128,7 @@ export class RequestIndex {
     }
   }
 
-  /** A position before which no key needs to be known. */
+  /** A position before which all request ids have expired. */
   async #recentFrom(name: string): Promise<number> {
     const [oldest] = await this.#page(name, { count: 1 });
     const [newest] = await this.#page(name, { from: -1 });
@@ -174,7 +176,7 @@ export class RequestIndex {
       this.#clients.delete(libraryIdIn(entry)?.[1] ?? "");
     }
     if (this.#known.size < limits.documentKeysMaxCount) return;
-    const text = `${limits.documentKeysMaxCount} keys of changes are remembered; nothing was done`;
+    const text = `the node has reached its limit of ${limits.documentKeysMaxCount} request ids for document changes; nothing was done`;
     throw new TrubaError("OVERLOADED", text, { retryAfterMs: limits.requestIdRetryAfterMs });
   }
 
@@ -190,7 +192,7 @@ export class RequestIndex {
   }
 }
 
-/** The client, the request number and the count of unanswered earlier requests; see request-id.ts. */
+/** Parses `~CLIENT~N~B` at the end of an entry; see machines/once/request-id.ts. */
 function libraryIdIn(entry: string): RegExpExecArray | null {
   return /\n~([\w-]{16})~(\d+)~(\d+)$/.exec(entry);
 }

@@ -43,7 +43,7 @@ export interface ChangeOptions {
   readonly ifHash?: string;
   /** A `replace` of a missing member becomes an `add` before the transaction is made. */
   readonly lenient?: boolean;
-  /** Preview the result without making a transaction. */
+  /** Preview the result without creating a transaction. */
   readonly dryRun?: boolean;
   /** A repeat with the same id returns the first transaction, without a hash (P3). */
   readonly requestId?: string;
@@ -56,7 +56,7 @@ export interface LinkStatus {
   readonly address: string;
   readonly direction: "dialed" | "accepted";
   readonly state: "up" | "connecting" | "waiting";
-  /** Unknown until it has spoken. */
+  /** `unknown` until the peer has sent a message. */
   readonly kind: "truba" | "plain" | "unknown";
   /** The name of a Truba peer. */
   readonly source: Source | null;
@@ -68,9 +68,9 @@ export interface LinkStatus {
   readonly transactionsReceived: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /** Transactions that it has not been sent yet. */
+  /** Transactions that have not been sent to the peer yet. */
   readonly backlog: number;
-  /** The link's fault in words; empty: none. */
+  /** A description of the link's current problem; empty if there is none. */
   readonly trouble: string;
   /** Until the next attempt; `null` unless waiting. */
   readonly retryInMs: number | null;
@@ -81,7 +81,7 @@ export interface LinkStatus {
  * BADDOCUMENTNAME, NODOCUMENT, DOCUMENTDAMAGED, STOPPED, SHUTTINGDOWN or OVERLOADED.
  */
 export interface DocumentService {
-  /** The node's own name as an author, before any document gave it another. */
+  /** The node's own name as an author. A document may use a name derived from it. */
   readonly source: Source;
   /** Sorted names after `after`: at most `count` (default 100, at most 1,000). */
   list(after?: string, count?: number): readonly string[];
@@ -95,7 +95,7 @@ export interface DocumentService {
   /** Replaces the document, and resolves when that is durable. BADJSON, TOOLARGE, HASHCONFLICT. */
   put(name: string, text: string, options?: ChangeOptions): Promise<Accepted>;
   history(name: string, query?: HistoryQuery): Promise<HistoryPage>;
-  /** Among the last `count` transactions (default 1,000). */
+  /** Finds conflicts among the last `count` transactions (default 1,000). */
   conflicts(name: string, count?: number): Promise<readonly Conflict[]>;
   status(name: string): Promise<DocumentStatus>;
   links(): readonly LinkStatus[];
@@ -110,9 +110,9 @@ export interface DocumentService {
 
 export interface DocumentListener {
   event(event: DocumentEvent): void;
-  /** Whether it takes events now. If not, it gets a snapshot after {@link DocumentWatch.resume}. */
+  /** Whether it accepts events. If not, it gets a snapshot after {@link DocumentWatch.resume}. */
   ready(): boolean;
-  /** Nothing more comes. */
+  /** The watch has ended; no further events follow. */
   ended(error: Error): void;
 }
 

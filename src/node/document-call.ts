@@ -1,4 +1,4 @@
-/** Does requests about documents, for the surfaces that have them as plain objects. */
+/** Runs a document request that is given as a plain object. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { ChangeOptions, DocumentService } from "../documents/vocabulary.ts";
@@ -9,16 +9,16 @@ import type {
 } from "../protocol/document-requests.ts";
 import { momentOf } from "../protocol/moment.ts";
 
-/** The node, as requests about documents see it. */
+/** The parts of a node that document requests need. */
 export interface DocumentNode {
   readonly documents: DocumentService;
   readonly clock: Clock;
 }
 
-/** A day: timers go no further than some weeks. */
+/** One day. Timers overflow after a few weeks. */
 const waitMaxMs = 86_400_000;
 
-/** Rejects with TrubaError, or with the signal's reason. A begun change may still be done. */
+/** Rejects with TrubaError, or with the signal's reason. A started change may still be applied. */
 export async function callDocument(
   { documents, clock }: DocumentNode,
   asked: AnyDocumentRequest,
@@ -32,11 +32,11 @@ export async function callDocument(
     }
     case "doc.put": {
       const { document, value, ...options } = asked.request;
-      return documents.put(document, value, heeding(options, signal));
+      return documents.put(document, value, withSignal(options, signal));
     }
     case "doc.patch": {
       const { document, patch, ...options } = asked.request;
-      return documents.patch(document, patch, heeding(options, signal));
+      return documents.patch(document, patch, withSignal(options, signal));
     }
     case "doc.history": {
       const { document, ...query } = asked.request;
@@ -57,7 +57,7 @@ export async function callDocument(
   }
 }
 
-/** Waits at most `waitMs`; the eviction goes on regardless. */
+/** Waits at most `waitMs`; the eviction continues regardless. */
 async function evict(
   { documents, clock }: DocumentNode,
   { document, source, waitMs = 0 }: DocumentRequestOf<"doc.evict">,
@@ -78,6 +78,6 @@ async function evict(
   }
 }
 
-function heeding(options: ChangeOptions, signal: AbortSignal | undefined): ChangeOptions {
+function withSignal(options: ChangeOptions, signal: AbortSignal | undefined): ChangeOptions {
   return signal === undefined ? options : { ...options, signal };
 }

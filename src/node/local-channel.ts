@@ -39,10 +39,10 @@ import type { Requests } from "./requests.ts";
 import { insertIntoInbox } from "./store/inbox-insert.ts";
 import type { TakeSubscription } from "./takes.ts";
 
-/** Calls after which the event loop gets a turn. */
+/** The number of calls after which the channel yields to the event loop. */
 const turnCalls = 1_024;
 
-/** The node, as the channel to it sees it. */
+/** The parts of a node that the channel needs. */
 export interface LocalNode extends PlacingNode {
   readonly identity: { readonly clusterId: string };
   readonly requests: Requests;
@@ -57,12 +57,12 @@ export class LocalChannel implements Channel {
   readonly #owner: Owner;
   readonly #subscriptions = new Set<TakeSubscription>();
   readonly #watches = new Set<Watching>();
-  /** Shared by the waiting calls that bring no signal: making one for each is slow. */
+  /** Shared by the waiting calls that have no signal, since creating one per call is slow. */
   readonly #closing = new AbortController();
-  /** Pops, takes and reads that wait. */
+  /** Aborts the waiting pops, takes and reads on close. */
   readonly #waiting = new Set([this.#closing]);
   readonly #onClose: () => Promise<void>;
-  /** Has the process live until a call is answered. */
+  /** Keeps the process alive while a call is pending. */
   readonly #hold: ProcessHold | undefined;
   /** Calls since the last yield: a loop of instant reads must not starve the event loop. */
   #inTurn = 0;
@@ -90,7 +90,7 @@ export class LocalChannel implements Channel {
     this.#hold = hold;
   }
 
-  /** In a cluster, installing a peer's checkpoint can lose answers. */
+  /** In a cluster, installing a peer's checkpoint can lose responses. */
   get isLossless(): boolean {
     return this.#requests.isAlone;
   }
@@ -111,7 +111,7 @@ export class LocalChannel implements Channel {
     try {
       return await this.#do(verb, request, options);
     } finally {
-      // Delay the answer, not the request, so that concurrent calls keep their order.
+      // Delay the response, not the request, so that concurrent calls keep their order.
       if (isLast) await nextTurn(this.#clock);
       this.#hold?.give();
     }

@@ -1,6 +1,6 @@
 /**
- * Document requests. They have no partition and no request id, run on the node that receives them,
- * and cannot be part of an atomic group.
+ * Document requests. They have no partition, run on the node that receives them, and cannot be part
+ * of an atomic group.
  */
 import type { documentVerbs } from "./document-verbs.ts";
 import type { TypesOf } from "./verb-facts.ts";

@@ -24,19 +24,21 @@ import {
 import { defineVerbs } from "./verb-facts.ts";
 
 const at = text(
-  "behind so many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
+  "the version after this many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
   { example: "2026-01-31T12:00:00Z" },
 );
-const from = int64("first place, from 1 (1); negative: so many from the end") as Field<number>;
+const from = int64(
+  "first position, from 1 (1); a negative number counts from the end",
+) as Field<number>;
 const transactions = page.count.with({ max: limits.documentHistoryMaxCount });
 const conditions = {
   ifHash: text(
     "only if the document has this hash; * = if it exists, none = if it does not",
   ).option("IFHASH"),
   untilFinal: flag(
-    "answer when the verdict can change no more; the connection's later requests wait",
+    "respond when the verdict is final; the connection's later requests wait",
   ).option("FINAL"),
-  dryRun: flag("show the result; nothing is made").option("DRYRUN"),
+  dryRun: flag("show the result without changing the document").option("DRYRUN"),
   requestId: text(
     "request id: a repeat within ten minutes returns the first transaction, without a hash",
   ).option("REQUEST"),
@@ -56,24 +58,28 @@ const group = { group: "documents", since: "0.3.0" } as const;
 export const documentVerbs = defineVerbs(group, {
   "doc.get": {
     kind: "read",
-    help: "A document as it is, or as it was. The answer shows only durable changes.",
+    help: "Returns the current or an earlier version of a document. Only durable changes are visible.",
     request: { document, at: at.option("AT") },
     response: view,
     errors: readErrors,
   },
   "doc.put": {
     kind: "change",
-    help: "Makes the document this value. Answered when it is durable.",
-    request: { document, value: json("JSON", { example: '{"0":["Hello"]}' }), ...conditions },
+    help: "Replaces the whole document. Responds when the change is durable.",
+    request: {
+      document,
+      value: json("the new value, as JSON", { example: '{"0":["Hello"]}' }),
+      ...conditions,
+    },
     response: accepted,
     errors: changeErrors,
   },
   "doc.patch": {
     kind: "change",
-    help: "Applies a JSON Patch, all of it or nothing. Answered when it is durable.",
+    help: "Applies a JSON Patch atomically. Responds when the change is durable.",
     request: {
       document,
-      patch: json("operations, as RFC 6902 has them", {
+      patch: json("the JSON Patch (RFC 6902)", {
         example: '[{"op":"add","path":"/0","value":["Hello"]}]',
       }),
       ...conditions,
@@ -83,48 +89,52 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.history": {
     kind: "read",
-    help: "Transactions in their order, with their verdicts.",
+    help: "Lists a document's transactions in order, with their verdicts.",
     request: {
       document,
       from: from.option("FROM"),
       count: transactions,
-      source: source.option("SOURCE", "only those of this node"),
-      verdict: choice(["ok", "rejected"], "only these").option("VERDICT"),
+      source: source.option("SOURCE", "only transactions from this source"),
+      verdict: choice(["ok", "rejected"], "only transactions with this verdict").option("VERDICT"),
     },
     response: history,
     errors: readErrors,
   },
   "doc.conflicts": {
     kind: "read",
-    help: "Changes that a concurrent transaction overwrote, shifted or made fail.",
+    help: "Lists changes that a concurrent transaction overwrote, shifted or caused to fail.",
     request: {
       document,
-      count: transactions.with({ help: "among so many last transactions (1,000)" }),
+      count: transactions.with({ help: "number of recent transactions to examine (1,000)" }),
     },
     response: conflicts,
     errors: readErrors,
   },
   "doc.status": {
     kind: "read",
-    help: "How a document stands on this node, and its members as this node knows them.",
+    help: "Returns a document's status and members, as this node knows them.",
     request: { document },
     response: status,
     errors: ["NODOCUMENT", "DOCUMENTDAMAGED"],
   },
   "doc.list": {
     kind: "read",
-    help: "Names of documents, sorted.",
+    help: "Lists document names in sorted order.",
     request: page,
     response: { names: list(document, "sorted") },
   },
   "doc.evict": {
     kind: "change",
     role: "admin",
-    help: "A member that is gone for good holds back finality no longer, once the others have agreed. To ask again does no harm.",
-    request: { document, source, waitMs: duration("how long to wait for them (0)").option("WAIT") },
+    help: "Evicts a permanently lost member, so that it stops delaying finality once the others agree. Safe to repeat.",
+    request: {
+      document,
+      source,
+      waitMs: duration("how long to wait for their agreement (0)").option("WAIT"),
+    },
     response: {
       cut: count(
-        "its transactions above this are refused everywhere; nil = not agreed yet",
+        "all nodes reject the member's transactions above this id; nil = not agreed yet",
       ).orNull(),
     },
     errors: ["NODOCUMENT", "NOMEMBER", "DOCUMENTDAMAGED"],

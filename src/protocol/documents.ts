@@ -10,7 +10,7 @@ export const requestIdMember = "idempotencyKey";
 /** A node's name as a transaction author: 1 to 128 bytes of UTF-8, no control characters. */
 export type Source = string;
 
-/** How many transactions of each source are held, from its first on without a gap. */
+/** The number of transactions held from each source, counted from its first without gaps. */
 export type VectorClock = Readonly<Record<Source, number>>;
 
 /**
@@ -18,25 +18,25 @@ export type VectorClock = Readonly<Record<Source, number>>;
  * within one millisecond.
  */
 export interface Stamp {
-  /** Milliseconds since 1970, whole, below 2^48. */
+  /** Milliseconds since 1970, an integer below 2^48. */
   readonly ms: number;
   /** 0 to 2^32 - 1. */
   readonly counter: number;
 }
 
-/** The outcome of a transaction at its place in the order. */
+/** The outcome of a transaction at its position in the order. */
 export type Verdict = { readonly kind: "ok" } | Rejection;
 
-/** The transaction changed nothing: one of its operations could not be done at its place. */
+/** The transaction changed nothing, because one of its operations failed at its position. */
 export interface Rejection {
   readonly kind: "rejected";
-  /** Which operation, from 0. */
+  /** The index of the failed operation, from 0. */
   readonly operation: number;
   readonly op: string;
   readonly path: string;
-  /** Stable word for the reason, see `PatchFailure`. */
+  /** A stable code for the reason; see `PatchFailure`. */
   readonly reason: string;
-  /** For people. */
+  /** The human-readable reason. */
   readonly text: string;
   /** The expected and actual values of a `test`; absent if there was no value. */
   readonly expected?: Json;
@@ -47,14 +47,14 @@ export interface Rejection {
 export interface PlacedTransaction {
   readonly source: Source;
   readonly id: number;
-  /** Place in the order, from 1; that of a transaction that is not final may change. */
+  /** Position in the order, from 1. It may change until the transaction is final. */
   readonly position: number;
-  /** `null`: a plain peer's, not adopted yet; it stands at the end. */
+  /** `null` for a plain peer's transaction that is not adopted yet; it is placed last. */
   readonly stamp: Stamp | null;
-  /** Without Truba's own member. */
+  /** The patch, without Truba's ordering metadata. */
   readonly operations: readonly Json[];
   readonly verdict: Verdict;
-  /** Nothing can come before it any more: place and verdict stay. */
+  /** Whether the position and the verdict can no longer change. */
   readonly final: boolean;
   /** `record`: an adoption, join or eviction; it does not change the document. */
   readonly kind: "patch" | "record";
@@ -80,12 +80,12 @@ export interface Conflict {
 /** A document as of one moment. */
 export interface DocumentView {
   readonly name: string;
-  /** Canonical JSON: no blanks, members sorted by UTF-16 code units (RFC 8785 §3.2.3). */
+  /** Canonical JSON: no whitespace, members sorted by UTF-16 code units (RFC 8785 §3.2.3). */
   readonly text: string;
   /** SHA-256 of `text`, in hexadecimal. */
   readonly hash: string;
   readonly vclock: VectorClock;
-  /** Transactions in the order, final ones among them, and rejected ones. */
+  /** The number of transactions; `final` and `rejected` count subsets of them. */
   readonly transactions: number;
   readonly final: number;
   readonly rejected: number;
@@ -93,18 +93,18 @@ export interface DocumentView {
 
 /** A patch that was accepted and is durable. */
 export interface Accepted {
-  /** Absent: the patch had no operations, or it was a dry run, and no transaction was made. */
+  /** Absent if no transaction was created: the patch was empty, or this was a dry run. */
   readonly source?: Source;
   readonly id?: number;
   readonly verdict: Verdict;
   readonly final: boolean;
   /**
-   * The document after the patch. `hash` is absent above `documentHashedMaxBytes`, because hashing
-   * a large document is slow.
+   * The document after the patch. `hash` is absent in the response to a repeated request id, and
+   * above `documentHashedMaxBytes`, because hashing a large document is slow.
    */
   readonly vclock: VectorClock;
   readonly hash?: string;
-  /** Of a dry run: the document as it would be, canonical. */
+  /** In a dry run: the resulting document, as canonical JSON. */
   readonly text?: string;
 }
 
@@ -141,9 +141,9 @@ export interface MemberStatus {
   /** Its last reported state; `null` if it has never reported. */
   readonly vclock: VectorClock | null;
   readonly hash: string | null;
-  /** Its clock as last heard: it issues nothing at or before that. */
+  /** Its last reported clock. It issues no transaction at or before this stamp. */
   readonly clock: Stamp | null;
-  /** Wall-clock time when it was last heard of, ms. */
+  /** When it last reported, in ms since 1970. */
   readonly heardMs: number | null;
   /** An evicted member's transactions above this are refused everywhere; `null`: not agreed yet. */
   readonly cut?: number | null;
@@ -162,14 +162,14 @@ export interface DocumentStatus {
   readonly source: Source;
   readonly view: Omit<DocumentView, "text">;
   readonly agreement: Agreement;
-  /** Nothing can come at or before this; `null`: nothing is final yet. */
+  /** No new transaction can appear at or before this stamp; `null` if nothing is final yet. */
   readonly frontier: Stamp | null;
   readonly members: readonly MemberStatus[];
   readonly lenient: boolean;
   /** Bytes of the document in memory and of its history on disk, approximately. */
   readonly stateBytes: number;
   readonly historyBytes: number;
-  /** Transactions that were undone and done again since the start, and the longest such run. */
+  /** Transactions undone and reapplied since the node started, and the most at one time. */
   readonly redone: number;
   readonly redoneLongest: number;
   /**
@@ -183,9 +183,9 @@ export interface DocumentStatus {
   };
 }
 
-/** Which part of a history is asked for. */
+/** Selects a part of a document's history. */
 export interface HistoryQuery {
-  /** First place, from 1. Default 1; negative: so many from the end. */
+  /** The first position, from 1. Default 1. A negative number counts from the end. */
   readonly from?: number;
   /** At most 1,000; default 100. */
   readonly count?: number;
@@ -193,10 +193,10 @@ export interface HistoryQuery {
   readonly verdict?: "ok" | "rejected";
 }
 
-/** A part of the transactions of a document, in their order. */
+/** A page of a document's transactions, in order. */
 export interface HistoryPage {
   readonly transactions: readonly PlacedTransaction[];
-  /** Of the whole document. */
+  /** The number of transactions in the whole document. */
   readonly total: number;
   readonly final: number;
   /** `from` of the next page; absent: this was the last. */

@@ -1,9 +1,9 @@
-/** The fields of requests and responses, as data. The table of verbs is written with them. */
+/** Describes request and response fields as data. The verb table is built from these. */
 import type { ErrorCode } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 
-/** A signed whole number of 64 bits; a number where it is one of ±(2^53 - 1), else a bigint. */
+/** A signed 64-bit integer: a number within ±(2^53 - 1), otherwise a bigint. */
 export type Int64 = number | bigint;
 
 /** Text that names something. The REPL completes these, and the first two decide the slot. */
@@ -16,22 +16,22 @@ export type FieldType =
   | "json"
   | "bytes"
   | "int64"
-  /** A whole number from 0 to 2^53 - 1. */
+  /** An integer from 0 to 2^53 - 1. */
   | "count"
-  /** Milliseconds. As a word it has its units (`1m30s`) or is a number of seconds. */
+  /** Milliseconds. As a command argument it has units (`1m30s`) or is a number of seconds. */
   | "duration"
-  /** Milliseconds since 1970. As a word and in JSON it may also be RFC 3339. */
+  /** Milliseconds since 1970. As a command argument and in JSON it may also be RFC 3339. */
   | "moment"
-  /** The word alone is `true`. */
+  /** An option without a value; its keyword alone means `true`. */
   | "flag"
   | "choice"
   /** A list of names, joined by commas. */
   | "kinds"
   /** A list of pairs of task and lease. */
   | "leases"
-  /** A list of byte strings, behind their number. */
+  /** A list of byte strings, preceded by their count. */
   | "payloads"
-  /** These two have no words, so they stand in responses only. */
+  /** These two have no command syntax, so they appear only in responses. */
   | "list"
   | "object";
 
@@ -43,21 +43,21 @@ interface Details {
   readonly code?: ErrorCode;
   /** For OpenAPI, whose sample requests include each option that has an example. */
   readonly example?: unknown;
-  /** The word of a duration is a number of milliseconds, as with Redis' PX. */
+  /** As a command argument, this duration is a number of milliseconds, like Redis' PX. */
   readonly inMs?: boolean;
 }
 
 export interface FieldFacts extends Details {
   readonly type: FieldType;
   readonly help: string;
-  /** In capitals; stands before the value. A field without one is positional. */
+  /** The upper-case keyword that precedes the value. A field without one is positional. */
   readonly word?: string;
   readonly optional?: boolean;
-  /** As a word, `NONE` stands for `null`. */
+  /** As a command argument, `NONE` stands for `null`. */
   readonly nullable?: boolean;
   readonly choices?: readonly string[];
   readonly item?: FieldFacts;
-  /** An `object` has `members`, or `item` for the values of a map, or `variants`, or is any JSON. */
+  /** An `object` has `members`, a map's `item`, or `variants`. With none of them it is any JSON. */
   readonly members?: Fields;
   readonly variants?: readonly FieldFacts[];
 }
@@ -71,7 +71,7 @@ export class Field<Value = unknown> {
     this.facts = facts;
   }
 
-  /** An option of a request, written behind `word`. */
+  /** Makes this field a request option with the keyword `word`. */
   option(word: string, help = this.facts.help): Field<Value | undefined> {
     return this.with({ word, help }).optional();
   }
@@ -150,15 +150,21 @@ export const anyJson = scalar<Json>("object");
 
 /** Options of verbs that list by name. */
 export const page = {
-  after: text("names behind this one").option("AFTER"),
-  count: count("at most so many (100)", { min: 1, max: limits.listMaxCount }).option("COUNT"),
-};
-
-/** Options of verbs that hand out. */
-export const taking = {
-  count: count("at most so many (1)", { min: 1, max: limits.takeMaxCount, example: 1 }).option(
+  after: text("only names after this one").option("AFTER"),
+  count: count("maximum number of results (100)", { min: 1, max: limits.listMaxCount }).option(
     "COUNT",
   ),
+};
+
+/** Options of verbs that deliver tasks or sessions. */
+export const taking = {
+  count: count("maximum number of items (1)", {
+    min: 1,
+    max: limits.takeMaxCount,
+    example: 1,
+  }).option("COUNT"),
   waitMs: duration("how long to wait (0)", { max: limits.waitMaxMs }).option("WAIT"),
-  detached: flag("what is taken outlives the connection, as always over HTTP").option("DETACHED"),
+  detached: flag("keep the items after the connection closes, as HTTP always does").option(
+    "DETACHED",
+  ),
 };

@@ -1,8 +1,8 @@
 /**
- * A row of the table of verbs (`verbs.ts`).
+ * A row of the verb table (`verbs.ts`).
  *
- * As words a request is `VERB field … [WORD field] … [REQUEST id]`. Positional fields come first,
- * in the order of the row. Options follow in any order.
+ * As a command, a request is `VERB field … [WORD field] … [REQUEST id]`. Positional fields come
+ * first, in the order of the row. Options follow in any order.
  */
 import type { ErrorCode } from "../base/errors.ts";
 import { Field, type FieldFacts, type Fields, type ValuesOf } from "./field.ts";
@@ -13,33 +13,33 @@ export interface VerbField extends FieldFacts {
 
 interface VerbRow {
   /**
-   * - `write`: one operation of the log; takes a request id and may stand in a group.
+   * - `write`: one operation of the log; accepts a request id and is allowed in a group.
    * - `admin`: as `write`, but not in a group.
-   * - `take`: hands out, and may wait.
+   * - `take`: delivers tasks or sessions, and may wait.
    * - `read`: changes nothing.
-   * - `change`: writes a document; no request id, no group.
+   * - `change`: writes a document; not allowed in a group. Its request id, if any, is a field.
    */
   readonly kind: "write" | "admin" | "take" | "read" | "change";
   /** Default: the role `read` for reads, `write` for all others. */
   readonly role?: "admin";
-  /** The version that brought the verb. Default: that of its group. */
+  /** The version that introduced the verb. Default: the version of its group. */
   readonly since?: string;
   readonly help: string;
   readonly request: Fields;
-  /** A single field stands for a response whose type is declared elsewhere. */
+  /** A single field describes a response whose type is declared elsewhere. */
   readonly response: Fields | Field;
-  /** Besides the codes of its fields, and those that any request may get. */
+  /** Error codes in addition to those of its fields and those that any request may get. */
   readonly errors?: readonly ErrorCode[];
 }
 
 export interface Derived {
   readonly group: "records" | "queues" | "sessions" | "workflows" | "schedules" | "documents";
   readonly since: string;
-  /** Those of the request, in order. */
+  /** The request's fields, in order. */
   readonly fields: readonly VerbField[];
-  /** The response, for people. */
+  /** A human-readable description of the response. */
   readonly answer: string;
-  /** With the codes of its fields. */
+  /** Includes the error codes of its fields. */
   readonly errors: readonly ErrorCode[];
 }
 
@@ -85,7 +85,7 @@ export function namedFields(fields: Fields): readonly VerbField[] {
   return Object.entries(fields).map(([name, { facts }]) => ({ ...facts, name }));
 }
 
-/** A short response is explained; a long one is listed. */
+/** Describes each field of a short response; for a long one, lists only the names. */
 function answerOf(response: Fields | Field): string {
   if (response instanceof Field) return response.facts.help;
   const fields = namedFields(response);

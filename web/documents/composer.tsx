@@ -144,7 +144,9 @@ function useSending(
 ) {
   const { hash, untilFinal, ifUnchanged } = options;
   const [outcome, setOutcome] = useState<Outcome | undefined>(undefined);
-  /** The last patch that may have been applied without a response. Sending it again reuses its id. */
+  /**
+   * The last patch that may have been applied without a response. Sending it again reuses its id.
+   */
   const unconfirmed = useRef<{ body: string; id: string } | undefined>(undefined);
   const send = async (body: string, isDryRun: boolean): Promise<void> => {
     const waiting = { kind: "waiting", isDryRun, untilFinal } as const;

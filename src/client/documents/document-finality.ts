@@ -12,7 +12,7 @@ export interface TransactionName {
 
 const pageCount = 1_000;
 
-/** Gives the final verdict. Rejects with the signal's reason, the watch's error, or CLOSED. */
+/** Returns the final verdict. Rejects with the signal's reason, the watch's error, or CLOSED. */
 export async function whenFinal(
   document: DocumentParts<never, unknown>,
   transaction: TransactionName,
@@ -28,7 +28,7 @@ export async function whenFinal(
   try {
     do {
       for (let event = reader.feed.take(); event !== undefined; event = reader.feed.take()) {
-        // Before a snapshot it may have become final unseen.
+        // The transaction may have become final before this snapshot.
         const verdict =
           event.kind === "snapshot"
             ? await finalVerdict(document, transaction, signal).catch(failed)

@@ -1,4 +1,4 @@
-/** A document as its users see it: read, patched, followed. */
+/** The public API for reading, changing and watching a document. */
 import { present } from "../../base/present.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
@@ -29,13 +29,13 @@ import { type NamesOf, optionsOf } from "../options.ts";
 export interface PatchOperation {
   readonly op: "add" | "remove" | "replace" | "move" | "copy" | "test";
   readonly path: string;
-  /** Of `move` and `copy`. */
+  /** The source location for `move` and `copy`. */
   readonly from?: string;
   /** For `add`, `replace` and `test`: any JSON value. */
   readonly value?: unknown;
 }
 
-/** Where in time to look. */
+/** Selects the version of a document to read. */
 export interface DocumentGetOptions {
   /**
    * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
@@ -46,7 +46,7 @@ export interface DocumentGetOptions {
 
 const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitNames };
 
-/** How a change is to be made. */
+/** Options of `patch` and `put`. */
 export interface DocumentChangeOptions {
   /**
    * `durable` (default): on disk, but patches of other nodes may still precede it and change its
@@ -86,13 +86,13 @@ export interface DocumentState<Out> {
   /** SHA-256 of its canonical JSON (RFC 8785), for `ifHash`. Equal documents hash the same. */
   readonly hash: string;
   readonly vclock: VectorClock;
-  /** Transactions in the order; those of them that are final; those that are rejected. */
+  /** The number of transactions; `final` and `rejected` count subsets of them. */
   readonly transactions: number;
   readonly final: number;
   readonly rejected: number;
 }
 
-/** How long one request waits for members to agree: shorter than a connection may be silent. */
+/** How long one request waits for members to agree; shorter than a connection's silence limit. */
 const evictWaitMs = 2_000;
 
 /**
@@ -152,7 +152,7 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.document("doc.patch", request, given), given);
   }
 
-  /** Makes the document this value, in one transaction. Otherwise as {@link patch}. */
+  /** Replaces the whole document in one transaction. Otherwise it behaves like {@link patch}. */
   async put(value: In, options?: DocumentChangeOptions & CallLimits): Promise<Accepted> {
     const given = optionsOf(options, changeNames, "put");
     const text = await this.#parts.values.textOf(value);
@@ -161,7 +161,7 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.document("doc.put", request, given), given);
   }
 
-  /** A page of transactions, in order; pass `next` as `from` to go on. Rejects with NODOCUMENT. */
+  /** Returns a page of transactions; pass `next` as `from` to continue. Rejects with NODOCUMENT. */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
@@ -181,7 +181,9 @@ export class SharedDocument<In, Out> {
     return (await this.#parts.caller.document("doc.conflicts", request, limits)).conflicts;
   }
 
-  /** The document's status and members, as the asked node sees them. Rejects with NODOCUMENT. */
+  /**
+   * The document's status and members, as the connected node sees them. Rejects with NODOCUMENT.
+   */
   async status(options?: CallLimits): Promise<DocumentStatus> {
     const limited = optionsOf(options, limitNames, "status");
     return this.#parts.caller.document("doc.status", { document: this.name }, limited);
@@ -231,7 +233,7 @@ function conditions({ ifHash, dryRun, requestId }: DocumentChangeOptions) {
   return present({ ifHash, dryRun, requestId });
 }
 
-/** A time goes as text that every version of a node understands. */
+/** Formats a position or a time as text that every version of a node understands. */
 function momentText(at: number | Date | string): string {
   const isTime = typeof at === "object" && !Number.isNaN(at.getTime());
   const moment = momentOf(isTime ? at.toISOString() : String(at));

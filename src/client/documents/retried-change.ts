@@ -1,7 +1,7 @@
 /**
- * Retries a document change under its request id (P3). Documents have no leader, so a node knows the
- * id only after the change has reached it. After a lost response the client therefore asks for the
- * id first, and resends the change only to the node that got the lost attempt.
+ * Retries a document change under its request id (P3). Documents have no leader, so a node knows
+ * the id only after the change has reached it. After a lost response the client therefore asks for
+ * the id first, and resends the change only to the node that got the lost attempt.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";

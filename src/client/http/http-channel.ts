@@ -1,7 +1,7 @@
 /**
- * The channel over HTTP, for browsers: a request is a POST, a subscription a stream of server-sent
- * events. Work taken by a POST belongs to no connection: it returns when its lease or silence ends.
- * Work delivered by a stream returns when the stream ends.
+ * The HTTP channel, for browsers: a request is a POST, and a subscription is a stream of
+ * server-sent events. Work taken by a POST belongs to no connection, so it is released when its
+ * lease or silence timeout expires. Work delivered by a stream is released when the stream ends.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import type { Fetch } from "../../base/network/browser-fetch.ts";
@@ -48,17 +48,17 @@ export interface HttpChannelOptions {
   readonly clock: Clock;
   /** How long a request may take. Default 10 s. */
   readonly timeoutMs?: number;
-  /** `https://node.example`, without a slash at its end. */
+  /** `https://node.example`, without a trailing slash. */
   readonly url: string;
-  /** Further nodes, for when that one fails. */
+  /** Other nodes to try if `url` fails. */
   readonly others?: readonly string[];
   /** Whether to learn further nodes from the cluster. Default true. */
   readonly discover?: boolean | undefined;
-  /** For a node that wants one. */
+  /** The access token, if the node requires one. */
   readonly token?: string | undefined;
 }
 
-/** After these another node is looked for. */
+/** The error codes that start a search for another node. */
 const failures = new Set([
   ...nodeTroubles,
   "NOCONNECTION",
@@ -76,12 +76,12 @@ export class HttpChannel implements Channel {
   readonly #options: HttpChannelOptions;
   readonly #streams = new Set<HttpStream>();
   readonly #failover: HttpFailover;
-  /** Of the node in use. */
+  /** The streams of the current node. */
   #shared: SharedStreams;
   readonly #inFlight = new Set<AbortController>();
   #closed = false;
   readonly #time: LogTime;
-  /** When the node was asked for its time last. */
+  /** When the node was last asked for its time. */
   #asked: ClockReading;
   /** Requests wait for this check of the node's cluster id. */
   #checking: Promise<void> | undefined;
@@ -97,7 +97,7 @@ export class HttpChannel implements Channel {
       moved: () => {
         this.moves++;
         this.#shared = this.#sharedStreams(this.#failover.url);
-        const left = new TrubaError("NOCONNECTION", "the client has gone to another node");
+        const left = new TrubaError("NOCONNECTION", "the client switched to another node");
         for (const stream of Array.from(this.#streams)) stream.end(left);
       },
     });
@@ -158,7 +158,7 @@ export class HttpChannel implements Channel {
 
   watch(document: string, sink: WatchSink): Watching {
     const stream = this.#stream(`${documentPath(document)}/events`, sink, false);
-    // Nothing that it brought is held, so it need not stay.
+    // A watch holds no work, so its stream can be released immediately.
     return { close: () => stream.release() };
   }
 
@@ -166,7 +166,7 @@ export class HttpChannel implements Channel {
     this.#noticeListeners.push(listener);
   }
 
-  /** HTTP has no heartbeats, so reading the time refreshes it now and then. */
+  /** HTTP has no heartbeats, so reading the time periodically refreshes it. */
   serverNowMs(): number {
     if (this.#time.sinceMs(this.#asked) >= limits.clientSilenceMs) void this.askTime();
     return this.#time.now();
@@ -174,7 +174,7 @@ export class HttpChannel implements Channel {
 
   askTime(): Promise<void> {
     return this.ready().catch(() => {
-      // The estimate runs on by the local clocks.
+      // The estimate keeps advancing with the local clocks.
     });
   }
 
@@ -182,7 +182,7 @@ export class HttpChannel implements Channel {
     this.#time.onJump(listener);
   }
 
-  /** Resolves when the node has told its time. Rejects with TrubaError. */
+  /** Resolves when the node has reported its time. Rejects with TrubaError. */
   async ready(untilMs?: number): Promise<void> {
     const asked = this.#time.moment();
     this.#asked = asked;
@@ -210,7 +210,9 @@ export class HttpChannel implements Channel {
     return status;
   }
 
-  /** What a request must wait for, if anything. Rejects with TrubaError. */
+  /**
+   * The failover or cluster id check that a request must await, if any. Rejects with TrubaError.
+   */
   #nodeChosen(): Promise<void> | undefined {
     const check = (): Promise<void> | undefined => {
       if (!this.#failover.isInDoubt) return undefined;
@@ -261,10 +263,10 @@ export class HttpChannel implements Channel {
     onAbort(sent.signal, abort);
     const maxMs = this.#maxMs(sent);
     const timer = afterSilence(this.#options.clock, maxMs, () =>
-      controller.abort(new Error(`no answer within ${Math.round(maxMs)} ms`)),
+      controller.abort(new Error(`no response within ${Math.round(maxMs)} ms`)),
     );
     this.#inFlight.add(controller);
-    /** Set when the request leaves. */
+    /** Set when the request is sent. */
     let url: string | undefined;
     try {
       const chosen = sent.url === undefined ? this.#nodeChosen() : undefined;
@@ -294,7 +296,7 @@ export class HttpChannel implements Channel {
     }
   }
 
-  /** A silent node is asked again while there is time. */
+  /** The timeout of one attempt. It is capped, so that there is time to retry a silent node. */
   #maxMs({ waitMs = 0, untilMs }: HttpExchange): number {
     const { clock, timeoutMs = Infinity } = this.#options;
     const leftMs = untilMs === undefined ? timeoutMs + waitMs : untilMs - clock.monotonicMs();
@@ -314,7 +316,7 @@ export class HttpChannel implements Channel {
   }
 }
 
-/** The JSON of an answer; `undefined` if it has none. */
+/** Parses the response body; `undefined` if it is not JSON. */
 async function jsonOf(response: Response): Promise<unknown> {
   const text = await response.text();
   try {
@@ -326,7 +328,7 @@ async function jsonOf(response: Response): Promise<unknown> {
 
 function failureOf(cause: unknown, url: string, changes = false): TrubaError {
   if (cause instanceof TrubaError) return cause;
-  // Node's fetch tells that nothing was sent; a browser's does not.
+  // Node's fetch reports that nothing was sent; a browser's does not.
   const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";
   const code = changes && !isUnsent ? "UNKNOWNOUTCOME" : "NOCONNECTION";
   return new TrubaError(code, `${url}: ${errorText(cause)}`, { cause });

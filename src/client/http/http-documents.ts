@@ -45,7 +45,7 @@ export function wholeExchange(
   return read(documentPath(request.document) + queryText({ at: request.at, whole: "true" }));
 }
 
-/** The response in an answer. Rejects with TrubaError BADANSWER. */
+/** Converts an HTTP response to the verb's response. Rejects with TrubaError BADANSWER. */
 export async function answerOf(asked: AnyDocumentRequest, response: Response): Promise<object> {
   const text = await response.text();
   if (asked.verb === "doc.get") return viewOf(asked.request.document, text, response.headers);
@@ -61,9 +61,9 @@ function objectIn(text: string): object {
   try {
     value = JSON.parse(text);
   } catch {
-    throw badAnswer("something else than JSON");
+    throw badAnswer("a body that is not JSON");
   }
-  if (typeof value !== "object" || value === null) throw badAnswer("something else than an object");
+  if (typeof value !== "object" || value === null) throw badAnswer("JSON that is not an object");
   return value;
 }
 

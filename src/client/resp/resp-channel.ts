@@ -66,7 +66,7 @@ import { type Insertion, noInbox } from "../queues/transaction.ts";
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
-  /** Does {@link Channel.insert} for the cluster that the heartbeat describes. */
+  /** Implements {@link Channel.insert} for the cluster that the heartbeat describes. */
   readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
 }
 
@@ -80,7 +80,7 @@ export class RespChannel implements Channel {
   readonly #unsent: Unsent[] = [];
   readonly #lossListeners: { listener: () => void; leases: QueueLeases | undefined }[] = [];
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
-  /** The last one, kept while no node is reachable. */
+  /** The latest heartbeat, which is kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
   /** The address of the latest connection. */
   #address: string | undefined;
@@ -223,7 +223,7 @@ export class RespChannel implements Channel {
   /** Resolves when connected. Rejects with CLOSED, or the last error once all addresses failed. */
   ready(untilMs?: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      // A worker that began before the placement table came would stay on the first connection.
+      // A worker started before the placement table arrives would stay on the first connection.
       const send = (): void => resolve(this.#leaders.fetched);
       this.#later({ endMs: this.#endMs(untilMs), send, refuse: reject });
     });
@@ -234,7 +234,7 @@ export class RespChannel implements Channel {
     this.#closed = true;
     this.#timer?.cancel();
     this.#refuseUnsent(channelClosed());
-    // It tells an orderly end from a crash.
+    // QUIT lets the node distinguish an orderly close from a crash.
     void this.#failover.link?.ask(["QUIT"]);
     const over = Promise.all([this.#failover.close(), this.#leaders.close()]);
     this.#subscriptions.end(channelClosed());
@@ -257,8 +257,8 @@ export class RespChannel implements Channel {
   }
 
   /**
-   * Replies come in order, so a request that blocked at the node would delay all later ones.
-   * Instead it is tried without waiting, and then a subscription brings the first items.
+   * Replies arrive in order, so a request that blocked at the node would delay all later ones.
+   * Instead it is tried without waiting, and then a subscription delivers the first items.
    */
   async #wait(
     { verb, request }: WaitingRequest,
@@ -302,7 +302,7 @@ export class RespChannel implements Channel {
     return subscription;
   }
 
-  /** Sends at once, or when there is a connection. Without a place it is not routed. */
+  /** Sends now, or once connected. A request without a `place` uses the first connection. */
   #later(unsent: Unsent, place?: RequestPlace): void {
     const { link } = this.#failover;
     const { clientPendingMaxCount: maxCount, clientPendingMaxBytes: maxBytes } = limits;
@@ -312,7 +312,7 @@ export class RespChannel implements Channel {
     this.#startTimer();
     if (this.#closed) unsent.refuse(channelClosed());
     else if (count >= maxCount || bytes >= maxBytes) {
-      const text = `the client has ${count} requests without an answer; the limit is ${maxCount}, or ${maxBytes} bytes that have not left`;
+      const text = `the client has ${count} pending requests; the limit is ${maxCount} requests or ${maxBytes} unsent bytes`;
       const retryAfterMs = limits.overloadedRetryAfterMs;
       unsent.refuse(new TrubaError("OVERLOADED", text, { retryAfterMs }));
     } else if (place !== undefined && this.#router.isActive) this.#router.send(unsent, place);
@@ -339,7 +339,7 @@ export class RespChannel implements Channel {
     this.#timer = afterSilence(clock, Math.min(1_000, Math.max(5, timeoutMs / 10)), () => {
       this.#timer = undefined;
       const nowMs = clock.monotonicMs();
-      const text = `no answer within ${timeoutMs} ms`;
+      const text = `no response within ${timeoutMs} ms`;
       const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text);
       for (const link of [this.#failover.link, ...this.#leaders.links])
         link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));

@@ -1,11 +1,11 @@
-/** Answers about documents out of RESP3: see protocol/document-fields.ts. */
+/** Decodes document responses from RESP3; see protocol/document-fields.ts. */
 import { TrubaError } from "../../base/errors.ts";
 import { documentJsonFields } from "../../protocol/document-fields.ts";
 import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { badAnswer, errorIn, textIn } from "./resp-responses.ts";
 
-/** The answer or event in a reply. Throws TrubaError: the reply's error, or BADANSWER. */
+/** Decodes a response or an event. Throws TrubaError: the reply's error, or BADANSWER. */
 export function documentAnswerIn(reply: RespReply): object {
   if (reply instanceof RespError) throw documentError(reply);
   if (!(reply instanceof Map)) throw badAnswer("a map", reply);

@@ -1,4 +1,4 @@
-/** Requests as the words of RESP, by the table of verbs. */
+/** Encodes requests as RESP commands, following the verb table. */
 import { must } from "../../base/assert.ts";
 import type { AnyDocumentRequest } from "../../protocol/document-requests.ts";
 import type { AnyRequest, Lease } from "../../protocol/requests.ts";
@@ -90,7 +90,7 @@ function writePayloads(out: RequestBuffer, payloads: readonly Uint8Array[]): voi
   for (const payload of payloads) out.raw(payload);
 }
 
-/** Milliseconds as seconds with up to three decimals, never in exponents. */
+/** Formats milliseconds as seconds with up to three decimals, never in exponent notation. */
 export function secondsText(ms: number): string {
   const whole = Math.floor(ms / 1_000);
   const rest = ms - whole * 1_000;

@@ -1,7 +1,8 @@
 /**
- * DOC.*: the verbs of documents, and DOC.WATCH. Documents are on no partition, so requests go
- * straight to the document registry. Changes start on arrival, so those of one turn share a sync. A
- * read waits until the connection's earlier requests are answered, and so do the changes after it.
+ * DOC.*: the document verbs, and DOC.WATCH. Documents are on no partition, so requests go straight
+ * to the document registry. Changes start on arrival, so those of one turn share a sync. A read, or
+ * a change with a request id, waits for the connection's earlier requests and delays its later
+ * ones.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { type ErrorOutcome, errorOf, outcomeOf } from "../../machines/outcome.ts";
@@ -28,8 +29,7 @@ function documentCommand(verb: DocumentVerb): ControlCommand {
     control(call, client) {
       const request = parser.parse(call);
       const work = (): Promise<WriteReply> => run(verb, request, client);
-      // A read must not see later writes of the same connection. Nor may they overtake a change
-      // whose request id is being looked up.
+      // Later changes must not overtake a read, or the lookup of a request id.
       if (facts.kind === "read" || "requestId" in request || client.hasTurns)
         client.answerInTurn(work);
       else client.answerLater(work());
@@ -71,7 +71,7 @@ const watchFields: readonly VerbField[] = [
 ];
 const watchParser = new VerbParser("DOC.WATCH", watchFields);
 
-/** Opens in its turn; so nothing is pushed before its id is answered. */
+/** The watch opens in request order, so no event is pushed before the reply with its id. */
 const watch: PlainCommand = {
   kind: "plain",
   name: "DOC.WATCH",
@@ -82,7 +82,7 @@ const watch: PlainCommand = {
   since: "0.3.0",
   usage: usageLine(watchFields),
   arguments: argumentFacts(watchFields),
-  help: "Pushes a document as it changes: `>3 truba.document id event`, a snapshot first, and again when the client was too slow for the changes; at the end `>4 truba.ended id code text`. SUBSCRIPTION.CLOSE ends it. RESP3 only.",
+  help: "Pushes a document's changes as `>3 truba.document id event`. It sends a snapshot first, and another whenever the client falls behind. The last push is `>4 truba.ended id code text`. SUBSCRIPTION.CLOSE ends it. RESP3 only.",
   answer: "the id of the subscription on this connection, a number",
   keys: [0, 0, 0],
   run(call, client, reply) {

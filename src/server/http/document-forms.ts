@@ -1,4 +1,4 @@
-/** Maps HTTP to `DocumentService`: query options, views as answers, and conditional changes. */
+/** Maps HTTP to `DocumentService`: query options, responses, and conditional changes. */
 import { TrubaError } from "../../base/errors.ts";
 import type {
   Accepted,
@@ -16,7 +16,7 @@ const conditionTriesMaxCount = 8;
 /** Longer clocks are omitted, as many clients allow 16 KiB of headers. The status has them. */
 const vclockHeaderMaxLength = 4_096;
 
-/** The document itself, or 304. Throws Refusal HASHCONFLICT. */
+/** Responds with the document, or with 304. Throws Refusal HASHCONFLICT. */
 export function viewAnswer(view: DocumentView, conditions: Conditions): Answer {
   const headers = {
     etag: tagOf(view.hash),
@@ -32,12 +32,12 @@ export function viewAnswer(view: DocumentView, conditions: Conditions): Answer {
   return { status: 200, headers, body: jsonText(view.text) };
 }
 
-/** JSON that is text already. */
+/** A response body from JSON that is already serialized. */
 export function jsonText(text: string): Answer["body"] {
   return { kind: "bytes", bytes: Buffer.from(text, "utf8"), contentType: "application/json" };
 }
 
-/** Headers are ASCII, sources need not be. */
+/** Escapes non-ASCII characters, which source names may contain but headers may not. */
 function vclockHeader({ vclock }: DocumentView): Readonly<Record<string, string>> {
   const text = JSON.stringify(vclock).replaceAll(
     /[^\x20-\x7e]/g,
@@ -46,7 +46,7 @@ function vclockHeader({ vclock }: DocumentView): Readonly<Record<string, string>
   return text.length <= vclockHeaderMaxLength ? { "truba-vclock": text } : {};
 }
 
-/** The answer to an accepted change. */
+/** The response to an accepted change. */
 export function acceptedAnswer(accepted: Accepted, status = 200): Answer {
   const { hash, text } = accepted;
   const headers = text === undefined && hash !== undefined ? { etag: tagOf(hash) } : {};
@@ -59,7 +59,7 @@ export interface Changed {
   readonly made: boolean;
 }
 
-/** Applies `change` if the conditions hold then. Throws its errors, or TrubaError HASHCONFLICT. */
+/** Applies `change` if the conditions hold. Throws its errors, or TrubaError HASHCONFLICT. */
 export async function changeIf(
   documents: DocumentService,
   name: string,

@@ -15,9 +15,11 @@ export const acceptedSchema = schemaOf(responses.accepted);
 
 const hash = schemaOf(responses.hash).optional();
 
-/** The same in the words of the exercise. */
+/** An accepted change, with the field names of the exercise. */
 export const replacedSchema = object({
-  Source: source.nullable().meta({ description: "author of the transaction; null: none was made" }),
+  Source: source
+    .nullable()
+    .meta({ description: "author of the transaction; null if none was created" }),
   Id: schemaOf(responses.id).nullable(),
   final: schemaOf(responses.final),
   vclock,
@@ -30,12 +32,12 @@ export const listedSchema = object({
       name: documentName,
       vclock,
       hash: hash.meta({ description: "absent: not computed since the last change" }),
-      tentative: flag("something is not final yet"),
+      tentative: flag("whether a transaction is not final yet"),
     }),
   ),
   next: documentName
     .optional()
-    .meta({ description: "`after` of the next page; absent: that was all" }),
+    .meta({ description: "`after` of the next page; absent on the last page" }),
 });
 
 const none = { description: "null: not known" } as const;
@@ -43,10 +45,10 @@ const none = { description: "null: not known" } as const;
 export const linksSchema = object({
   links: z.array(
     object({
-      address: text({ description: "of the other node", example: "127.0.0.1:8081" }),
-      direction: choice(["dialed", "accepted"], { description: "who began" }),
-      state: choice(["up", "connecting", "waiting"], { description: "how it stands" }),
-      kind: choice(["truba", "plain", "unknown"], { description: "what the other node is" }),
+      address: text({ description: "address of the peer", example: "127.0.0.1:8081" }),
+      direction: choice(["dialed", "accepted"], { description: "which side opened the link" }),
+      state: choice(["up", "connecting", "waiting"], { description: "state of the link" }),
+      kind: choice(["truba", "plain", "unknown"], { description: "kind of peer" }),
       source: source.nullable().meta(none),
       sinceMs: count({ description: "when it entered this state, in ms since 1970" }),
       roundTripMs: z
@@ -56,37 +58,37 @@ export const linksSchema = object({
       skewMs: z
         .number()
         .nullable()
-        .meta({ description: "their wall clock minus ours, in ms", examples: [-3] }),
+        .meta({ description: "the peer's wall clock minus this node's, in ms", examples: [-3] }),
       transactionsSent: count({ description: "transactions sent" }),
       transactionsReceived: count({ description: "transactions received" }),
       bytesSent: count({ description: "bytes sent" }),
       bytesReceived: count({ description: "bytes received" }),
-      backlog: count({ description: "transactions that it has not been sent yet" }),
-      trouble: text({ description: "what is wrong with it, for people; empty: nothing" }),
-      retryInMs: count({ description: "until the next attempt, in ms" }).nullable(),
+      backlog: count({ description: "transactions not yet sent to the peer" }),
+      trouble: text({ description: "the link's current problem; empty if there is none" }),
+      retryInMs: count({ description: "time until the next attempt, in ms" }).nullable(),
     }),
   ),
 });
 
 export const listQuery = objectSchema(documentVerbs["doc.list"].request);
 
-/** The name of the document stands in the path. */
+/** The document name is in the path, not the query. */
 const inPath = { document: true } as const;
 
 export const readQuery = objectSchema(documentVerbs["doc.get"].request)
   .omit(inPath)
   .extend({
     whole: flag(
-      "answer {name, text, hash, vclock, transactions, final, rejected} instead of the document alone: for vector clocks that are too long for a header",
+      "return {name, text, hash, vclock, transactions, final, rejected} instead of the document alone: for vector clocks that are too long for a header",
     ).optional(),
   });
 
 export const writeQuery = object({
   wait: choice(["durable", "stable"], {
     description:
-      "stable: answer when the verdict is final; durable, which is the default: when it is on disk",
+      "when to respond: durable (default) once the change is on disk, stable once its verdict is final",
   }).optional(),
-  "dry-run": flag("show the result; nothing is made").optional(),
+  "dry-run": flag("show the result without changing the document").optional(),
 });
 
 const history = documentVerbs["doc.history"].request;
@@ -99,5 +101,5 @@ export const conflictsQuery = objectSchema(documentVerbs["doc.conflicts"].reques
 
 export const evictionSchema = object({
   source,
-  cut: count({ description: "its transactions above this are refused everywhere", example: 12 }),
+  cut: count({ description: "all nodes reject its transactions above this id", example: 12 }),
 });

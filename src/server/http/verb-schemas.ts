@@ -1,4 +1,4 @@
-/** The JSON schemas of requests and responses, made from the table of verbs. */
+/** The JSON schemas of requests and responses, derived from the verb table. */
 import * as z from "zod";
 import { must } from "../../base/assert.ts";
 import type { Field, FieldFacts, Fields } from "../../protocol/field.ts";
@@ -36,7 +36,7 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
   if (field === undefined) return request;
   const inBase64 = valueSchema(field, "request").meta({ examples: undefined });
   const asText = text({
-    description: `the same as text, instead of ${field.name}; it is kept in UTF-8`,
+    description: `the same as text, instead of ${field.name}; it is stored as UTF-8`,
     // The payload of a workflow's schedule must be JSON.
     example: verb === "schedule.create" ? '{"report":"daily"}' : "hello",
   });

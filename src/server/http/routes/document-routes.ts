@@ -1,4 +1,4 @@
-/** `/v1/documents`: documents, read and changed. */
+/** `/v1/documents`: the REST routes that list, read and change documents. */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { checkedJson, checkedPatch } from "../../../documents/document-change.ts";
@@ -52,9 +52,9 @@ function listRoute(documents: Documents): Route {
     path: "/v1/documents",
     group: "documents",
     role: "read",
-    summary: "Documents by name, some at a time",
+    summary: "Lists documents by name, a page at a time",
     query: listQuery,
-    answers: { 200: { description: "some documents", json: listedSchema } },
+    answers: { 200: { description: "a page of documents", json: listedSchema } },
     handle: (call) => {
       const { after, count = 100 } = call.query as { after?: string; count?: number };
       const names = documents.list(after, count);
@@ -74,13 +74,16 @@ function getRoute(documents: Documents): Route {
     path,
     group: "documents",
     role: "read",
-    summary: "A document, now or as it was",
+    summary: "Returns the current or an earlier version of a document",
     description:
-      "Canonical JSON (RFC 8785): members sorted by name, no blanks. The answer shows only durable changes.",
+      "Canonical JSON (RFC 8785): members sorted by name, no whitespace. Only durable changes are visible.",
     parameters,
     query: readQuery,
     headers: [
-      { ...ifNoneMatch, description: "answer 304 if the document has one of these hashes still" },
+      {
+        ...ifNoneMatch,
+        description: "respond with 304 if the document still has one of these hashes",
+      },
       ifMatch,
     ],
     answers: {
@@ -89,14 +92,15 @@ function getRoute(documents: Documents): Route {
         mediaType: "application/json",
         headers: {
           ...etag,
-          "Truba-Vclock": "vector clock, as JSON in ASCII; left out if it is long: see whole",
-          "Truba-Transactions": "transactions in the order",
-          "Truba-Final": "those of them that are final",
-          "Truba-Rejected": "those of them that are rejected",
-          "Accept-Patch": "what PATCH takes",
+          "Truba-Vclock":
+            "vector clock, as JSON in ASCII; omitted if it is long (see the parameter whole)",
+          "Truba-Transactions": "number of transactions",
+          "Truba-Final": "number of final transactions",
+          "Truba-Rejected": "number of rejected transactions",
+          "Accept-Patch": "media type that PATCH accepts",
         },
       },
-      304: { description: "the client has it", headers: etag },
+      304: { description: "not modified", headers: etag },
     },
     errors: ["HASHCONFLICT", ...documentVerbs["doc.get"].errors],
     handle: async (call) => {
@@ -113,8 +117,8 @@ function putRoute(documents: Documents): Route {
   return {
     ...changing,
     method: "PUT",
-    summary: "Makes the document this value, any JSON",
-    description: "One transaction that replaces everything. To change a part of it, PATCH.",
+    summary: "Replaces the whole document with any JSON value",
+    description: "One transaction that replaces everything. Use PATCH to change a part.",
     body: {
       raw: "the value",
       mediaType: "application/json",
@@ -122,8 +126,8 @@ function putRoute(documents: Documents): Route {
       maxBytes: limits.documentPatchMaxBytes,
     },
     answers: {
-      200: { description: "the document is this", json: acceptedSchema, headers: etag },
-      201: { description: "the document is new", json: acceptedSchema, headers: etag },
+      200: { description: "the document was replaced", json: acceptedSchema, headers: etag },
+      201: { description: "the document was created", json: acceptedSchema, headers: etag },
     },
     errors: ["BADCONTENTTYPE", ...documentVerbs["doc.put"].errors],
     handle: async (call) => {
@@ -168,9 +172,9 @@ function patchRoute(documents: Documents): Route {
   return {
     ...changing,
     method: "PATCH",
-    summary: "Applies a JSON Patch (RFC 6902), all of it or nothing",
+    summary: "Applies a JSON Patch (RFC 6902) atomically",
     description:
-      "A document that does not exist begins as {}. Answered when the transaction is on disk; with wait=stable when nothing can come before it any more: then its verdict, which may be rejected, stays.",
+      "A document that does not exist begins as {}. Responds when the transaction is on disk. With wait=stable it responds when the verdict, possibly a rejection, is final.",
     body: {
       raw: "a JSON Patch",
       mediaType: patchMediaType,

@@ -91,7 +91,7 @@ function readRoute(
     parameters,
     handle: async (call) => {
       if (call.query["from"] === 0)
-        throw new TrubaError("BADVALUE", "from is 0; places count from 1, or from -1 backwards");
+        throw new TrubaError("BADVALUE", "from is 0; positions count from 1, or from -1 backwards");
       const request = { ...call.query, document: call.parameters["name"] };
       return jsonAnswer(await serveDocument(node, `doc.${part}`, request, call.signal));
     },
@@ -105,10 +105,10 @@ function evictRoute(documents: DocumentService): Route {
     path: "/v1/documents/{name}/evict",
     group: "documents",
     description:
-      "Its transactions above what the remaining members hold are refused everywhere from then on. Answered when the remaining members agree on the cut; whoever goes earlier has asked for it all the same.",
+      "All nodes then reject its transactions beyond those that the remaining members hold. Responds when those members agree on the cut. Disconnecting earlier does not cancel the eviction.",
     parameters,
     body: { json: object({ source }), maxBytes: limits.httpBodyMaxBytes },
-    answers: { 200: { description: "they agree", json: evictionSchema } },
+    answers: { 200: { description: "the members have agreed", json: evictionSchema } },
     handle: async (call) => {
       const { source: gone } = call.json as { source: string };
       const name = must(call.parameters["name"]);
