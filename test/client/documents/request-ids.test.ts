@@ -175,9 +175,9 @@ suite("request ids of document changes in the library", () => {
     await list.put([]);
     await withLimits({ documentKeysMaxCount: 8 }, async () => {
       for (let n = 0; n < 20; n++) await list.patch(append(n));
+      const { documents } = node.node;
       const fill = async (): Promise<void> => {
-        for (let n = 0; n < 9; n++)
-          await node.node.documents.put("list", "1", { requestId: `${n}` });
+        for (let n = 0; n < 9; n++) await documents.put("list", "1", { requestId: `${n}` });
       };
       await assert.rejects(fill, { code: "OVERLOADED" });
     });
