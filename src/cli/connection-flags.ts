@@ -1,4 +1,6 @@
-/** The connection flags that commands share. connection-options.ts, loaded on demand, applies them. */
+/**
+ * The connection flags that commands share. connection-options.ts, loaded on demand, applies them.
+ */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 
 /** The environment variable that provides the default of `--address`. */

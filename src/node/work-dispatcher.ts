@@ -26,7 +26,8 @@ export interface ItemsSink<Item> {
 
 export interface TakeSubscription {
   /**
-   * Allows `count` more items. See {@link WorkDispatcher.tasks} for `ahead`, which is unchanged if omitted.
+   * Allows `count` more items. See {@link WorkDispatcher.tasks} for `ahead`, which is unchanged if
+   * omitted.
    */
   credit(count: number, ahead?: number): void;
   close(): void;

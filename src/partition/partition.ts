@@ -1,7 +1,7 @@
 /**
  * One replica of a partition: the write pipeline from submission to response, over a log and a
- * state. The stages are in batch-builder.ts, outbox.ts, apply.ts and answer.ts. This file coordinates
- * them, and rejects operations that must not enter the log.
+ * state. The stages are in batch-builder.ts, outbox.ts, apply.ts and answer.ts. This file
+ * coordinates them, and rejects operations that must not enter the log.
  *
  *     loads     applies the log until this process is registered as a writer (writers.ts)
  *     serves    accepts operations; without a known leader they are held for a limited time

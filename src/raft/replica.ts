@@ -1,7 +1,7 @@
 /**
  * One replica's state and its role transitions. The rest of the core consists of functions over
- * this state: election.ts, replication.ts, follower.ts, read-index.ts and membership.ts. Code outside
- * src/raft/ accesses it only through raft.ts.
+ * this state: election.ts, replication.ts, follower.ts, read-index.ts and membership.ts. Code
+ * outside src/raft/ accesses it only through raft.ts.
  */
 import { assert } from "../base/assert.ts";
 import { randomBelow } from "../base/random.ts";

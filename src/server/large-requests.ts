@@ -4,7 +4,10 @@
  */
 import type { ClientConnection } from "./client-connection.ts";
 
-type Sender = Pick<ClientConnection, "hasPartialRequest" | "heldBytes" | "closed" | "isPaused" | "holdUntil">;
+type Sender = Pick<
+  ClientConnection,
+  "hasPartialRequest" | "heldBytes" | "closed" | "isPaused" | "holdUntil"
+>;
 
 /** Larger than a single socket read. */
 const largeBytes = 131_072;

@@ -7,9 +7,9 @@
  *     an id in a format 1 batch    kept by the rules of version 0.3.0       released-outcomes.ts
  *
  * No id expires early. The leader measures the ten minutes and logs an operation that removes the
- * expired ids (partition/request-id-expiry.ts), so jumps in log time have no effect. When the memory for
- * ids is full, requests with new ids wait before they enter the log (partition/request-id-budget.ts).
- * Outcomes therefore depend only on the log.
+ * expired ids (partition/request-id-expiry.ts), so jumps in log time have no effect. When the
+ * memory for ids is full, requests with new ids wait before they enter the log
+ * (partition/request-id-budget.ts). Outcomes therefore depend only on the log.
  */
 import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";

@@ -1,8 +1,8 @@
 /**
  * Backs up a running node, one backup at a time. Each partition in the backup is a prefix of its
  * log and contains every write acknowledged before the backup started. The node keeps serving,
- * because the backup only reads checkpoint files, locally or from other nodes (cut-collector.ts). The
- * files stay pinned until they are sent. On PostgreSQL, the backup also contains the committed
+ * because the backup only reads checkpoint files, locally or from other nodes (cut-collector.ts).
+ * The files stay pinned until they are sent. On PostgreSQL, the backup also contains the committed
  * pushes that are still in the inbox (inbox-cut.ts).
  */
 import { afterSilence, delay } from "../../base/time/clock.ts";
