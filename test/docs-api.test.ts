@@ -1,12 +1,12 @@
 /**
- * docs/reference/api.md lists exactly the public names, and its examples run. Each name has a
- * docstring.
+ * Checks the library's documentation: docs/reference/api.md lists exactly the exports, each export
+ * has a docstring, and the TypeScript examples of all pages run.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { session } from "../src/client/definitions.ts";
+import { Pages } from "../scripts/tidy/references.ts";
 import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { exportsOf, undocumented } from "./docs-exports.ts";
@@ -15,69 +15,69 @@ import { TemporaryDirectory } from "./resources.ts";
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "reference", "api.md"), "utf8");
 const [text = "", table = ""] = page.split("\n## All names\n");
-const doors = ["src/index.ts", "src/browser.ts"] as const;
-const names = doors.map((door) => exportsOf(root, door).map(({ name }) => name));
+const entryPoints = ["src/index.ts", "src/browser.ts"] as const;
+const names = entryPoints.map((entry) => exportsOf(root, entry).map(({ name }) => name));
 const both = [...new Set(names.flat())].sort();
 
+/** Its examples need PostgreSQL, so test/processes/postgres-inbox.test.ts runs them. */
+const postgresPage = "docs/guides/transactions.md";
+
 suite("docs/reference/api.md", () => {
-  test("its table of names has those that the doors export, all of them and no others", () => {
-    const listed = [...table.matchAll(/^\| `(\w+)` \|/gm)].map(([, name = ""]) => name);
-    assert.deepEqual([...listed].sort(), both);
-    assert.deepEqual(listed, [...listed].sort(), "sorted");
+  const index = [...table.matchAll(/^\| \[([^\]]+)\]\(#[\w-]+\) \| (.*) \|$/gm)].flatMap(
+    ([, section = "", cell = ""]) =>
+      cell.split(", ").map((name) => ({ section, name: name.replaceAll("`", "") })),
+  );
+
+  test("the index lists every export of the package once, and nothing else", () => {
+    assert.deepEqual(index.map(({ name }) => name).sort(), both);
   });
 
-  test("each name stands in the section that the table points at", () => {
-    const sections = new Map(
-      text.split("\n## ").map((section) => {
-        const [title = ""] = section.split("\n");
-        return [title.toLowerCase().replaceAll(" ", "-"), section];
-      }),
+  test("each export appears in the section that the index links to", () => {
+    const sections = new Map(text.split("\n## ").map((body) => [body.split("\n")[0], body]));
+    const missing = index.filter(
+      ({ section, name }) => !new RegExp(`\\b${name}\\b`).test(sections.get(section) ?? ""),
     );
-    const astray = [...table.matchAll(/^\| `(\w+)` \| \[[^\]]+\]\(#([\w-]+)\) \|$/gm)]
-      .filter(
-        ([, name = "", link = ""]) => !new RegExp(`\\b${name}\\b`).test(sections.get(link) ?? ""),
-      )
-      .map(([row]) => row);
-    assert.deepEqual(astray, []);
-    const rows = table.split("\n").filter((line) => line.startsWith("| `"));
-    assert.equal(rows.filter((row) => /\]\(#[\w-]+\) \|$/.test(row)).length, both.length);
+    assert.deepEqual(missing, []);
+  });
+});
+
+suite("the manual", () => {
+  const pages = new Pages(root).all().filter(({ path }) => path.startsWith("docs/"));
+
+  test("docs/README.md links to every page of the manual", () => {
+    const contents = readFileSync(join(root, "docs", "README.md"), "utf8");
+    const unlisted = pages
+      .map(({ path }) => path.slice("docs/".length))
+      .filter((path) => path !== "README.md" && !contents.includes(`](${path})`));
+    assert.deepEqual(unlisted, []);
   });
 
-  test("its links lead somewhere", () => {
-    const anchors = [...page.matchAll(/^#+ (.*)$/gm)].map(([, title = ""]) =>
-      title.toLowerCase().replaceAll(" ", "-"),
-    );
-    const links = [...page.matchAll(/\]\(#([^)]*)\)/g)].map(([, link = ""]) => link);
-    assert.deepEqual(
-      links.filter((link) => !anchors.includes(link)),
-      [],
-    );
-  });
-
-  test("its examples compile under the strictest settings, run, and print what they say", async (t) => {
-    const examples = examplesOf(page);
-    assert.ok(examples.length >= 10, `${examples.length} examples`);
-    await using node = await TestNode.start({ sessions: [session("checkout")] });
+  test("its examples compile under the strictest settings, run, and print the output shown", async (t) => {
+    const examples = pages
+      .filter(({ path }) => path !== postgresPage)
+      .flatMap(({ path, lines }) =>
+        examplesOf(lines.join("\n")).map((example) => ({ ...example, path })),
+      );
+    assert.ok(examples.length >= 20, `found only ${examples.length} examples`);
+    await using node = await TestNode.start({ sessions: [] });
     using folder = new TemporaryDirectory();
-    // The page has the well-known ports; these are free ones.
-    const ran = new ExampleFolder(folder.path, examples, {
+    // The pages show the default ports; the test substitutes free ones.
+    const programs = new ExampleFolder(folder.path, examples, {
       "127.0.0.1:8765": node.address,
       "http://127.0.0.1:8080": await node.httpUrl(),
     });
-    const [typeErrors, outcomes] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+    const [typeErrors, outcomes] = await Promise.all([programs.typeErrors(), programs.outcomes()]);
     assert.equal(typeErrors, "");
-    for (const [i, { line, expected }] of examples.entries())
-      await t.test(`line ${line}`, () => {
-        const { printed, error } = outcomes[i] ?? { printed: [], error: "did not run" };
-        assert.equal(error, undefined);
-        assert.ok(expected.length > 0, "an example shows what comes of it");
-        assert.deepEqual(printed, expected);
+    for (const [i, { path, line, expected }] of examples.entries())
+      await t.test(`the example at ${path}:${line} prints the output shown`, () => {
+        assert.ok(expected.length > 0, "every example must show its output");
+        assert.deepEqual(outcomes[i], { printed: expected, error: undefined });
       });
   });
 });
 
-suite("the doors", () => {
-  test("browsers get the names of Node but for what needs Node", () => {
+suite("the package's entry points", () => {
+  test("the browser entry point exports everything that does not require Node.js", () => {
     const [node = [], browser = []] = names;
     assert.deepEqual(node.filter((name) => !browser.includes(name)).sort(), [
       "BackupResult",
@@ -101,8 +101,8 @@ suite("the doors", () => {
     ]);
   });
 
-  for (const door of doors)
-    test(`everything that ${door} exports has a docstring, its methods too`, () => {
-      assert.deepEqual(undocumented(root, door), []);
+  for (const entry of entryPoints)
+    test(`everything that ${entry} exports has a docstring, including its methods`, () => {
+      assert.deepEqual(undocumented(root, entry), []);
     });
 });

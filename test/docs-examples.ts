@@ -10,10 +10,12 @@ const repository = join(import.meta.dirname, "..");
 
 /** One program of a page. */
 export interface Example {
-  /** Line of the page on which it begins. */
+  /** The page's path, for error messages. */
+  readonly path?: string;
+  /** The line of the page on which the program begins. */
   readonly line: number;
   readonly text: string;
-  /** What it must print. */
+  /** The lines that the program must print. */
   readonly expected: readonly string[];
 }
 
@@ -35,13 +37,13 @@ export function examplesOf(page: string): Example[] {
   }));
 }
 
-/** What came of the examples, by their order: what they printed, or how they failed. */
+/** The output of one example, and its error if it failed. */
 export interface Outcome {
   readonly printed: readonly string[];
   readonly error: string | undefined;
 }
 
-/** The examples as files of a folder, in which `truba` is this repository's source. */
+/** Writes examples to a directory in which `truba` resolves to this repository's source. */
 export class ExampleFolder {
   readonly #path: string;
   readonly #examples: readonly Example[];
@@ -66,18 +68,20 @@ export class ExampleFolder {
     writeFileSync(join(path, "run.mjs"), runner(examples.length));
   }
 
-  /** What the compiler has to say, with lines of the page. */
+  /** Returns the compiler's errors, with the line numbers of the page. */
   async typeErrors(): Promise<string> {
     const tsc = join(repository, "node_modules", "typescript", "bin", "tsc");
     const { output } = await this.#run([tsc, "-p", "."]);
     return output.replaceAll(
       /^example-(\d+)\.ts\((\d+),/gm,
-      (_, number: string, line: string) =>
-        `line ${Number(line) + (this.#examples[Number(number)]?.line ?? 0) - 1} (`,
+      (_, number: string, offset: string) => {
+        const { path = "line", line = 0 } = this.#examples[Number(number)] ?? {};
+        return `${path} ${line + Number(offset) - 1} (`;
+      },
     );
   }
 
-  /** Runs them, one after the other. */
+  /** Runs the examples in order, in one process. */
   async outcomes(): Promise<readonly Outcome[]> {
     const tsx = join(repository, "node_modules", "tsx", "dist", "esm", "index.mjs");
     const { output } = await this.#run(["--import", `file://${tsx}`, "run.mjs"]);
@@ -108,7 +112,7 @@ export class ExampleFolder {
   }
 }
 
-/** The repository's own, and the package by its name. */
+/** The repository's compiler settings, plus path mappings for the package name. */
 const settings = {
   extends: join(repository, "tsconfig.json"),
   compilerOptions: {
@@ -123,7 +127,7 @@ const settings = {
   include: ["example-*.ts"],
 };
 
-/** Runs each example in its folder. A leftover timer must not keep the process alive. */
+/** Returns a script that runs each example in its own working directory. */
 function runner(count: number): string {
   return `
 for (let i = 0; i < ${count}; i++) {

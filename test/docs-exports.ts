@@ -1,40 +1,40 @@
-/** What a module exports, where it is declared, and what of it has no docstring. */
+/** Lists an entry point's exports, and finds those without a docstring. */
 import { readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { parseSync } from "oxc-parser";
 import type { Class, Comment, Program, TSInterfaceDeclaration } from "oxc-parser";
 
-/** A name that a door exports, with the file that declares it. */
+/** An exported name, with the file that declares it. */
 export interface Exported {
   readonly name: string;
   readonly file: string;
 }
 
-/** The exports of a door, which only re-exports. */
-export function exportsOf(root: string, door: string): Exported[] {
-  const { program } = parse(join(root, door));
+/** Lists the exports of an entry point, which may contain only re-exports. */
+export function exportsOf(root: string, entry: string): Exported[] {
+  const { program } = parse(join(root, entry));
   return program.body.flatMap((statement) => {
     if (statement.type === "ExportAllDeclaration")
-      return exportsOf(root, join(dirname(door), statement.source.value));
+      return exportsOf(root, join(dirname(entry), statement.source.value));
     if (statement.type !== "ExportNamedDeclaration" || statement.source === null)
-      throw new Error(`${door} has a ${statement.type}; a door only re-exports, by name`);
-    const file = join(dirname(join(root, door)), statement.source.value);
+      throw new Error(`${entry} has a ${statement.type}; an entry point may only re-export`);
+    const file = join(dirname(join(root, entry)), statement.source.value);
     return statement.specifiers.map(({ exported, local }) => {
       if (
         exported.type !== "Identifier" ||
         local.type !== "Identifier" ||
         exported.name !== local.name
       )
-        throw new Error(`${door} gives something another name than it has in ${file}`);
+        throw new Error(`${entry} renames an export of ${file}`);
       return { name: exported.name, file };
     });
   });
 }
 
 /** The exports without a docstring, as `file: name` or `file: name.method`. */
-export function undocumented(root: string, door: string): string[] {
-  const silent: string[] = [];
-  for (const { name, file } of exportsOf(root, door)) {
+export function undocumented(root: string, entry: string): string[] {
+  const missing: string[] = [];
+  for (const { name, file } of exportsOf(root, entry)) {
     const { program, text, docs } = parse(file);
     const where = `${relative(root, file)}: ${name}`;
     let found = false;
@@ -48,26 +48,26 @@ export function undocumented(root: string, door: string): string[] {
             ? [declaration.id.name]
             : [];
       if (!names.includes(name)) continue;
-      // Overloads share the first one's.
-      if (!found && !hasDoc(text, docs, statement.start)) silent.push(where);
+      // Overloads share the docstring of the first signature.
+      if (!found && !hasDoc(text, docs, statement.start)) missing.push(where);
       found = true;
       if (declaration.type === "ClassDeclaration" || declaration.type === "TSInterfaceDeclaration")
-        silent.push(
-          ...silentMembers(declaration, text, docs).map((member) => `${where}.${member}`),
+        missing.push(
+          ...undocumentedMethods(declaration, text, docs).map((member) => `${where}.${member}`),
         );
     }
-    if (!found) silent.push(`${where} (not found)`);
+    if (!found) missing.push(`${where} (not found)`);
   }
-  return silent;
+  return missing;
 }
 
 /** Methods without a docstring. Fields and constructors need none. */
-function silentMembers(
+function undocumentedMethods(
   { body }: Class | TSInterfaceDeclaration,
   text: string,
   docs: readonly Comment[],
 ): string[] {
-  const silent: string[] = [];
+  const missing: string[] = [];
   const seen = new Set<string>();
   for (const member of body.body) {
     const isMethod =
@@ -75,12 +75,12 @@ function silentMembers(
       (member.type === "MethodDefinition" && member.kind === "method" && !member.accessibility);
     if (!isMethod || member.key.type !== "Identifier" || member.computed) continue;
     const { name } = member.key;
-    // Overloads share the first one's.
+    // Overloads share the docstring of the first signature.
     if (seen.has(name)) continue;
     seen.add(name);
-    if (!hasDoc(text, docs, member.start)) silent.push(name);
+    if (!hasDoc(text, docs, member.start)) missing.push(name);
   }
-  return silent;
+  return missing;
 }
 
 function hasDoc(text: string, docs: readonly Comment[], start: number): boolean {

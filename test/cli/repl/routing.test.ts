@@ -1,4 +1,4 @@
-/** The REPL in a spread cluster (docs/reference/repl.md#when-nodes-go). */
+/** The REPL in a spread cluster (docs/reference/repl.md#failover). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
