@@ -71,7 +71,8 @@ export class ExampleFolder {
   /** Returns the compiler's errors, with the line numbers of the page. */
   async typeErrors(): Promise<string> {
     const tsc = join(repository, "node_modules", "typescript", "bin", "tsc");
-    const { output } = await this.#run([tsc, "-p", "."]);
+    // Parallel checkers repeat much of the work, which costs CPU time.
+    const { output } = await this.#run([tsc, "--singleThreaded", "-p", "."]);
     return output.replaceAll(
       /^example-(\d+)\.ts\((\d+),/gm,
       (_, number: string, offset: string) => {
