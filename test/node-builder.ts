@@ -6,10 +6,6 @@ import { NodeNetwork } from "../src/base/network/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
 import { SystemClock } from "../src/base/time/system-clock.ts";
 import { Node, type NodeOptions } from "../src/node/node.ts";
-import { byRound } from "./round.ts";
-
-/** Each start fills segments with zeros, so smaller ones make every test faster. */
-const walSegmentBytes = byRound({ short: 4_194_304, long: 16_777_216 });
 
 export type NodeSetup = Partial<Environment & NodeOptions>;
 
@@ -28,7 +24,7 @@ export async function openNode({
   using _ = keepAlive();
   return await Node.open(
     { clock, files, random, network, logger },
-    { dataDirectory: "data", partitions: 4, walSegmentBytes, ...options },
+    { dataDirectory: "data", partitions: 4, walSegmentBytes: 16_777_216, ...options },
   );
 }
 
