@@ -42,7 +42,7 @@ export class RequestIndex {
   readonly #clock: Clock;
   /** Keyed by document name and request id, oldest first. */
   readonly #known = new Map<string, HistoryPlace & { checksum: string; seenMs: number }>();
-  readonly #underWay = new Map<string, Promise<Accepted>>();
+  readonly #inFlight = new Map<string, Promise<Accepted>>();
   /** The entries of each library client, recorded only while the index is at least half full. */
   readonly #clients = new Map<string, Fifo<{ entry: string; number: number }>>();
   /**
@@ -71,18 +71,18 @@ export class RequestIndex {
       if (known?.checksum === checksum) return this.#recall(change, known);
       if (known !== undefined)
         throw new TrubaError("REQUESTREUSED", `request id ${key} was used with another change`);
-      this.#mustHaveRoom();
+      this.#checkCapacity();
       const marked = change.operations.map((each, i) =>
         i === 0 && isObject(each) ? { ...each, [requestIdMember]: checksum + key } : each,
       );
       return apply(JSON.stringify(marked));
     };
-    const running = this.#underWay.get(entry)?.then(run, run) ?? run();
-    this.#underWay.set(entry, running);
+    const running = this.#inFlight.get(entry)?.then(run, run) ?? run();
+    this.#inFlight.set(entry, running);
     try {
       return await running;
     } finally {
-      if (this.#underWay.get(entry) === running) this.#underWay.delete(entry);
+      if (this.#inFlight.get(entry) === running) this.#inFlight.delete(entry);
     }
   }
 
@@ -168,7 +168,7 @@ export class RequestIndex {
     entries.push({ entry, number: Number(number) });
   }
 
-  #mustHaveRoom(): void {
+  #checkCapacity(): void {
     const sinceMs = this.#clock.monotonicMs() - limits.onceWindowMs;
     for (const [entry, { seenMs }] of this.#known) {
       if (seenMs >= sinceMs) break;
