@@ -1,4 +1,4 @@
-/** docs/reference/attempts.md with real processes. `npm run test:long` plays 10,000 tasks. */
+/** Checks docs/reference/attempts.md with real processes. `npm run test:long` runs 10,000 tasks. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
@@ -7,7 +7,7 @@ import { byRound, longRoundOnly } from "../round.ts";
 import { attemptRounds } from "./fixtures/attempt-rounds.ts";
 import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
 
-/** Works until nothing is left. The text "poison" kills its process. */
+/** Works until no task or session is left. The payload "poison" kills the process. */
 const program = `
   const { open, queue, session } = await import(process.argv[1]);
   const db = await open(process.argv[2]);
@@ -26,9 +26,9 @@ const program = `
   console.log((await orders.list())[0].lastError);
   await db.close();`;
 
-suite("what counts as an attempt, with real processes", { skip: notBuilt }, () => {
+suite("counting attempts with real processes", { skip: notBuilt }, () => {
   for (const taker of byRound({ short: ["worker"], long: ["worker", "consumer"] })) {
-    test(`a crash of a ${taker} kills the task that ran, and none that was prefetched`, async () => {
+    test(`a crash of a ${taker} counts against the running task, not against prefetched ones`, async () => {
       using folder = new TemporaryDirectory();
       const library = pathToFileURL(join(dirname(main), "..", "index.js")).href;
       const args = ["--input-type=module", "-e", program, library, folder.path, taker];
@@ -41,7 +41,7 @@ suite("what counts as an attempt, with real processes", { skip: notBuilt }, () =
   }
 
   test(
-    "under throttling and a rolling restart, exactly the poison tasks die",
+    "only poison tasks die during throttling and a rolling restart",
     { skip: longRoundOnly },
     async () => {
       const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });

@@ -1,4 +1,4 @@
-/** `truba backup` and `truba restore` as an operator meets them, on both engines. */
+/** Runs `truba backup` and `truba restore` as an operator would, on both engines. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
@@ -36,7 +36,7 @@ let directory: TemporaryDirectory;
 before(() => (directory = new TemporaryDirectory()));
 after(() => directory[Symbol.dispose]());
 
-/** A path that does not exist, alone in its directory. */
+/** Returns an unused path in a new, empty directory. */
 function place(): string {
   return join(fs.mkdtempSync(join(directory.path, "place-")), "x");
 }
@@ -94,7 +94,7 @@ async function filledBackup(tasks = 3): Promise<string> {
 }
 
 suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
-  test("of a node with --http off: to a private file and through a pipe, for admins only", async () => {
+  test("backs up a node without HTTP to a private file or a pipe, for admins only", async () => {
     const [admin, writer] = [tokenOf("admin", randomUUID()), tokenOf("write", randomUUID())];
     await using server = await ServerProcess.start({ settings: tokensYaml(admin, writer) });
     await using db = await connect(server.address, { token: writer.secret });
@@ -119,19 +119,26 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     await assertFilled(copy);
   });
 
-  test("over HTTP and from the library's stream", { skip: longRoundOnly }, async () => {
-    await using db = await open(place());
-    await fill(db);
-    const { url } = await db.listen({ port: 0 });
-    for (const source of [() => db.backup(), async () => (await fetch(`${url}/v1/backup`)).body]) {
-      const file = place();
-      await fs.promises.writeFile(file, (await source()) ?? "");
-      await assertRestores(file);
-    }
-  });
+  test(
+    "restores backups that were taken over HTTP and from the library's stream",
+    { skip: longRoundOnly },
+    async () => {
+      await using db = await open(place());
+      await fill(db);
+      const { url } = await db.listen({ port: 0 });
+      for (const source of [
+        () => db.backup(),
+        async () => (await fetch(`${url}/v1/backup`)).body,
+      ]) {
+        const file = place();
+        await fs.promises.writeFile(file, (await source()) ?? "");
+        await assertRestores(file);
+      }
+    },
+  );
 
   test(
-    "of a killed node's folder, which stays as it is; not of a running one's",
+    "backs up a killed node's directory without changing it, and rejects one in use",
     { skip: longRoundOnly },
     async () => {
       await using server = await ServerProcess.start();
@@ -147,7 +154,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "of a cluster, through a follower, restore a cluster under the old names",
+    "backs up a cluster through a follower, and restores it under the old node names",
     { skip: longRoundOnly },
     async () => {
       const file = place();
@@ -180,7 +187,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "show their progress on a terminal, and are not written to one",
+    "shows a backup's progress on a terminal, and refuses to write the backup to one",
     { skip: longRoundOnly || noTerminal },
     async () => {
       await using server = await ServerProcess.start();
@@ -193,7 +200,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "that are truncated, damaged or newer are refused, as is a target in use",
+    "rejects truncated, damaged and newer backups, and a non-empty target directory",
     { skip: longRoundOnly },
     async () => {
       const good = await filledBackup();
@@ -216,7 +223,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "kill -9 of a backup or of its node leaves nothing that passes for complete",
+    "kill -9 of a backup or its node leaves no partial file that passes verification",
     { skip: longRoundOnly },
     async () => {
       await using server = await ServerProcess.start();
@@ -247,13 +254,13 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "kill -9 of a restore leaves a folder that no node starts on, until it is run again",
+    "after kill -9 of a restore, no node starts on the directory until it is repeated",
     { skip: longRoundOnly },
     async () => {
       const file = await filledBackup(100);
       const bytes = fs.readFileSync(file);
       const data = place();
-      // The input stays open, so that the restore waits there.
+      // Standard input stays open, so the restore blocks after these bytes.
       for (const sent of [bytes.length >> 1, bytes.length]) {
         await using restore = begin(["restore", "-", "--data", data]);
         await new Promise((resolve) => restore.child.stdin.write(bytes.subarray(0, sent), resolve));
@@ -278,7 +285,7 @@ suite(
     after(() => server[Symbol.asyncDispose]());
     const flagsOf = (schema: string) => ["--log", server.url, "--log-schema", schema];
 
-    test("data moves from a folder to the database, and back in three ways", async () => {
+    test("restores a local backup into PostgreSQL, and moves the data back in three ways", async () => {
       const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
       const log = flagsOf(schema);
       await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
@@ -300,7 +307,7 @@ suite(
       assert.match(stdout, /: 8 partitions/);
       await using folder = await open(other);
       await assertFilled(folder, { documents: false, tasks: 4 });
-      // An instance with an empty folder finds everything in the database.
+      // An instance with an empty data directory loads everything from the database.
       await using db = await open(place(), {
         log: server.url,
         logSchema: schema,
@@ -309,7 +316,7 @@ suite(
       await assertFilled(db, { documents: false, tasks: 4 });
     });
 
-    test("a refused or killed restore leaves the database as it was", async () => {
+    test("a rejected or killed restore leaves the database unchanged", async () => {
       const bytes = fs.readFileSync(await filledBackup(100));
       const [file, data, { schema }] = [place(), place(), freshLog(server)];
       const words = ["--data", data, ...flagsOf(schema)];

@@ -15,14 +15,14 @@ const settings = `sessions:
     spread: 0
 `;
 
-/** The fields of the only element of an array that is a field of a reply. */
+/** Asserts that the reply's field `name` is an array of one map. Returns a getter for that map. */
 function onlyOf(reply: unknown, name: string): (field: string) => unknown {
   const items = fieldOf(reply, name);
   assert.ok(Array.isArray(items) && items.length === 1, `${name}: ${JSON.stringify(reply)}`);
   return (field) => fieldOf(items[0], field);
 }
 
-suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
+suite("queues and sessions through Redis clients", { skip: notBuilt }, () => {
   const server = new ServerProcess({ settings });
   before(() => server.start());
   after(() => server[Symbol.asyncDispose]());
@@ -30,7 +30,7 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
   for (const [index, [name, connect]] of Object.entries(clients).entries()) {
     const queue = `{c${index}}jobs`;
 
-    test(`${name}: a task from push to acknowledgement`, async () => {
+    test(`${name} pushes, pops and acknowledges a task`, async () => {
       errors.length = 0;
       const client = await connect(server.port);
       const send = (...words: readonly string[]): Promise<unknown> => client.send(queue, words);
@@ -55,7 +55,7 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
       assert.deepEqual(errors, []);
     });
 
-    test(`${name}: a session, and its step with a task in one group`, async () => {
+    test(`${name} appends to a session and pushes a task in one atomic group`, async () => {
       const client = await connect(server.port);
       const send = (...words: readonly string[]): Promise<unknown> => client.send(queue, words);
       const opened = await send("SESSION.NEW", "payment", "TAG", `c${index}`, "DATA", "first");
@@ -75,14 +75,14 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
       const shown = await send("SESSION.GET", session);
       assert.deepEqual(fieldOf(shown, "records"), ["first", "second"]);
       const counted = await send("QUEUE.COUNT", queue);
-      assert.equal(Number(fieldOf(counted, "waiting")), 2, "nothing half");
+      assert.equal(Number(fieldOf(counted, "waiting")), 2, "the aborted group must have no effect");
       await client.close();
       const back = await connect(server.port);
       const taken = await back.send(queue, ["SESSION.TAKE", "payment", "WAIT", "5"]);
       assert.equal(
         onlyOf(taken, "sessions")("session"),
         session,
-        "it goes back with its connection",
+        "the session must be released when its connection closes",
       );
       const newer = String(onlyOf(taken, "sessions")("epoch"));
       await back.send(queue, ["SESSION.DELETE", session, newer]);
@@ -103,7 +103,7 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
       /^BADVALUE DELAY is "soon"; it must be/m,
     );
     assert.match(redisCli(port, "COMMAND", "DOCS", "queue.push"), /summary Adds a task\./);
-    // Each call has its own connection, so the first call's task is back.
+    // Each call uses its own connection, so the task popped earlier has returned to the queue.
     assert.match(redisCli(port, "QUEUE.POP", "cli", "WAIT", "1"), /deliveries 2\n/);
     assert.match(redisCli(port, "QUEUE.POP", "none", "WAIT", "1"), /^NOQUEUE /);
   });

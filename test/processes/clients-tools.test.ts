@@ -14,10 +14,10 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
-/** Gives a program a terminal. */
+/** The program that runs a command in a pseudo terminal. */
 const terminal = "script";
 
-suite("tools", { skip: notBuilt }, () => {
+suite("standard command-line tools", { skip: notBuilt }, () => {
   const server = new ServerProcess();
   before(() => server.start());
   after(() => server[Symbol.asyncDispose]());
@@ -31,7 +31,7 @@ suite("tools", { skip: notBuilt }, () => {
   suite("redis-cli", { skip: missing("redis-cli") }, () => {
     const key = keyOf(1);
 
-    test("sets, gets and deletes, over RESP2 and RESP3", async () => {
+    test("redis-cli sets, gets and deletes records over RESP2 and RESP3", async () => {
       assert.equal((await cli("SET", key, "hello world")).stdout, "OK\n");
       assert.equal((await cli("-3", "GET", key)).stdout, "hello world\n");
       assert.equal(
@@ -44,7 +44,7 @@ suite("tools", { skip: notBuilt }, () => {
       assert.match((await cli("-3", "HELLO", "3")).stdout, /truba_version/);
     });
 
-    test("follows the cluster (-c), checks it, and looks for big keys", async () => {
+    test("redis-cli works with -c, --cluster check, --bigkeys and --scan", async () => {
       assert.equal((await cli("-c", "SET", key, "x")).stdout, "OK\n");
       const check = await runTool("redis-cli", ["--cluster", "check", `127.0.0.1:${server.port}`]);
       assert.equal(check.code, 0, check.stdout + check.stderr);
@@ -55,7 +55,7 @@ suite("tools", { skip: notBuilt }, () => {
       assert.match((await cli("--scan")).stdout, new RegExp(key));
     });
 
-    test("runs a pipe of commands (--pipe) and a group", async () => {
+    test("redis-cli runs commands with --pipe and inside MULTI", async () => {
       const count = byRound({ short: 2_000, long: 20_000 });
       const input = Array.from({ length: count }, (_, i) => setRequest(i)).join("");
       const piped = await runTool("redis-cli", ["-p", String(server.port), "--pipe"], input);
@@ -66,10 +66,10 @@ suite("tools", { skip: notBuilt }, () => {
     });
 
     test(
-      "in a terminal: greets, hints, answers and leaves",
+      "redis-cli shows its prompt, hints, replies and help in a terminal",
       { skip: missing(terminal) },
       async () => {
-        // Without a width, redis-cli would ask for the cursor's position and get no answer.
+        // Without a width, redis-cli would query the cursor position and never get a reply.
         const command = `stty cols 150 rows 40; exec redis-cli -p ${server.port}`;
         const environment = { TERM: "xterm", HOME: dirname(server.data) };
         await using typed = new RunningProcess([terminal, "-qefc", command, "/dev/null"], {
@@ -98,7 +98,7 @@ suite("tools", { skip: notBuilt }, () => {
   });
 
   test(
-    "redis-benchmark sets and gets, alone and in pipelines",
+    "redis-benchmark runs SET and GET with and without pipelining",
     { skip: missing("redis-benchmark") },
     async () => {
       const count = byRound({ short: 500, long: 5_000 });
@@ -113,7 +113,7 @@ suite("tools", { skip: notBuilt }, () => {
           assert.doesNotMatch(done.stdout + done.stderr, /error/i);
         }
       }
-      // By the names of the tests.
+      // Also run one of its built-in tests.
       const named = await runTool(
         "redis-benchmark",
         `-p ${server.port} -t set -n 10 -q`.split(" "),
@@ -122,7 +122,7 @@ suite("tools", { skip: notBuilt }, () => {
     },
   );
 
-  test("nc gets one line for each request", { skip: missing("nc") }, async () => {
+  test("nc receives one reply line for each request", { skip: missing("nc") }, async () => {
     const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
     const value = `'{"name": "Chapayev's Mustache comb"}'`;
     assert.equal((await nc(`SET 12345 ${value}\n`)).stdout, "Error: Key is not a proper UUID4\n");

@@ -8,14 +8,14 @@ import { keyOf, textOf } from "./fixtures/client.ts";
 import { notBuilt, ServerProcess } from "./fixtures/program.ts";
 import { clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
 
-suite("clients of Redis", { skip: notBuilt }, () => {
+suite("records through Redis clients", { skip: notBuilt }, () => {
   const server = new ServerProcess();
   before(() => server.start());
   after(() => server[Symbol.asyncDispose]());
 
   let next = 1;
   for (const [name, connect] of Object.entries(clients)) {
-    test(`${name} connects, writes, reads, deletes, groups and scans`, async () => {
+    test(`${name} writes, reads and deletes records, and runs MULTI and FCALL`, async () => {
       errors.length = 0;
       const client = await connect(server.port);
       const key = keyOf(next++);
@@ -46,7 +46,7 @@ suite("clients of Redis", { skip: notBuilt }, () => {
       assert.deepEqual(errors, []);
     });
 
-    test(`${name}: a repeat with the same request id answers the same and is not applied`, async () => {
+    test(`${name} gets the first reply for a repeated request id, and the write is not reapplied`, async () => {
       const client = await connect(server.port);
       const key = keyOf(next++);
       const set = ["SET", key, "first", "NX", "REQUEST", `${name.replaceAll(" ", "-")}-${key}`];
@@ -58,7 +58,7 @@ suite("clients of Redis", { skip: notBuilt }, () => {
     });
   }
 
-  test("a client whose connection was lost re-sends by itself; with a request id nothing happens twice (P3)", async () => {
+  test("P3: writes with request ids apply once when a client resends them after reconnecting", async () => {
     const key = keyOf(next++);
     const client = new Redis6({
       port: server.port,
@@ -76,7 +76,7 @@ suite("clients of Redis", { skip: notBuilt }, () => {
     for (let i = 0; i < 100; i++) {
       answers.push(client.call("RECORD.SET", key, `${i}`, "REQUEST", `resend-${i}`));
       if (i % 5 !== 0) continue;
-      // The write is under way; its connection is closed at about the time of its answer.
+      // The write is in flight; its connection is killed at about the time of the reply.
       const list = textOf(await killer.call("CLIENT", "LIST"));
       const id = /^id=(\d+) [^\n]*name=victim /m.exec(list)?.[1];
       if (id !== undefined) await killer.call("CLIENT", "KILL", "ID", id);

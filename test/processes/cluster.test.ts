@@ -1,4 +1,4 @@
-/** A cluster of real processes, as its users see it (docs/operations/cluster.md). */
+/** Tests a cluster of real processes through its public interfaces (docs/operations/cluster.md). */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -22,7 +22,7 @@ import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
 const key = keyOf(1);
 
-suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
+suite("a follower in a cluster of three nodes", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;
   let follower: ServerProcess;
   before(async () => {
@@ -31,7 +31,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
   });
   after(() => cluster[Symbol.asyncDispose]());
 
-  test("HEARTBEAT and where say the same on every surface", async () => {
+  test("HEARTBEAT and where return the same result on every surface", async () => {
     const nodes = cluster.nodes.map(({ address, url }, at) => ({
       address,
       role: at === 0 ? "leader" : "follower",
@@ -60,7 +60,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     );
   });
 
-  test("it is ready, and Redis' commands name all nodes", async () => {
+  test("a follower is ready, and WAIT, CLUSTER and ROLE report all nodes", async () => {
     assert.equal((await fetch(`${follower.url}/health/ready`)).status, 200);
     using client = await follower.connect();
     assert.deepEqual(
@@ -84,9 +84,9 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     );
   });
 
-  test("Created (n replicas) counts the nodes that have the write", async () => {
+  test('the reply "Updated (n replicas)" counts the nodes that have the write', async () => {
     const put = await fetch(`${follower.url}/v1/records/${key}`, { method: "PUT", body: "v" });
-    assert.match(await put.text(), /"copies":2/, "others are answered by a majority");
+    assert.match(await put.text(), /"copies":2/, "HTTP must respond once a majority has the write");
     using lines = await openLines(follower.port);
     const repl = async (line: string): Promise<string> =>
       (await run(["repl", "-P", String(follower.port), "-c", line])).stdout.trim();
@@ -98,7 +98,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     assert.equal(answer, "Updated (2 replicas)");
   });
 
-  test("a replication factor that is set here holds everywhere", async () => {
+  test("a replication factor that is set at a follower applies on other nodes", async () => {
     assert.equal((await run(["set", "replication-factor", "2", "-a", follower.address])).code, 0);
     await using db = await connect(cluster.node(1).address);
     await eventually(async () => (await db.where(key)).nodes.length === 2);
@@ -115,7 +115,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
         stock.map(async (client, at) => {
           for (let n = 1; n <= 40; n++) {
             if (n === 20) void cluster.node(0).kill();
-            // Done twice, it would answer with its own value.
+            // If the write were applied twice, it would return its own value.
             const old = await client.send("", ["SET", `count ${at}`, String(n), "GET"]);
             assert.equal(old, n === 1 ? null : String(n - 1));
             assert.equal(await client.get(`count ${at}`), String(n));
@@ -142,7 +142,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
 });
 
 suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
-  test("P1 P2 P3 under load on every surface, leaders die and pause, and a follower dies", async () => {
+  test("P1 P2 P3: load on every surface survives kills of leaders and followers, and pauses", async () => {
     const { operations, tasks } = await runClusterRounds({
       rounds: [
         { fault: "kill", role: "leader", holdMs: 0 },
@@ -153,7 +153,7 @@ suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
     assert.ok(operations > 200 && tasks > 10, `${operations} operations, ${tasks} tasks`);
   });
 
-  test("P10 grows from a folder of version 0.3.0 by two commands, and outlives its node", async () => {
+  test("P10: a 0.3.0 data directory grows into a cluster that survives the original node", async () => {
     await using cluster = new ProcessCluster();
     const stored = join(import.meta.dirname, "../stored/0.3.0");
     const data = join(cluster.directory.path, "old");
@@ -175,7 +175,7 @@ suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
       return replies.map((reply) => textOf(reply).replace(/copies \d/, ""));
     };
     const first = await cluster.add({ data });
-    // The sample's leases are long over, which the node finds a moment after its start.
+    // The sample's leases expired long ago, which the node notices shortly after it starts.
     await eventually(async () => !(await readAll(first)).join().includes("leased 1"));
     const held = await readAll(first);
     assert.match(held.join(), /status found.*first-jobs/s);
@@ -190,7 +190,7 @@ suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
   });
 
   test(
-    "with tokens and TLS exchanges documents by the cluster's secret",
+    "nodes with tokens and TLS exchange documents using the cluster's secret",
     { skip: noOpenssl },
     async () => {
       using certificates = new Certificates();

@@ -1,4 +1,4 @@
-/** The overview and the queues in the console: each action against a real node. */
+/** Runs each action of the console's overview and queue views against a real node. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
@@ -11,7 +11,7 @@ import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 
-/** Creates a queue whose tasks have died of `reason`. Resolves with their numbers. */
+/** Creates a queue with dead tasks that failed with `reason`. Resolves with their numbers. */
 async function deadTasks(db: Truba, name: string, payloads: readonly string[], reason: string) {
   const tasks = db.queue(queue(name, { maxDeliveries: 1 }));
   await tasks.create();
@@ -26,7 +26,7 @@ async function deadTasks(db: Truba, name: string, payloads: readonly string[], r
 suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   const shared = sharedConsole();
 
-  test("revives a dead task in three clicks from the overview, and shows users' text as text", async () => {
+  test("revives a dead task in three clicks from the overview, and escapes markup", async () => {
     const { db, ui } = shared;
     const large = JSON.stringify({ note: markup, text: "x".repeat(50_000) });
     const [first = 0, second = 0] = await deadTasks(
@@ -58,7 +58,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   });
 
   test(
-    "pages through dead tasks, and names the count before it revives or purges all",
+    "pages through dead tasks, and shows the count before reviving or purging all",
     { skip: longRoundOnly },
     async () => {
       const { db, ui } = shared;
@@ -140,7 +140,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "pauses, alters and deletes a queue, and keeps a setting that changed meanwhile",
+    "pauses, alters and deletes a queue, and keeps a setting that was changed concurrently",
     { skip: longRoundOnly },
     async () => {
       const { db, ui } = shared;
@@ -178,7 +178,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("follows a task's progress to its result", { skip: longRoundOnly }, async () => {
+  test("shows a task's progress and then its result", { skip: longRoundOnly }, async () => {
     const { db, ui } = shared;
     const reports = db.queue(queue("reports", { result: json<{ url: string }>(), keep: "1h" }));
     await reports.create();
@@ -188,7 +188,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
       await once(finished.signal, "abort");
       return { url: "/sales.pdf" };
     });
-    // After a failure too, or the worker would wait for its handler for ever.
+    // Release the handler even if the test fails, or the worker would wait for it forever.
     using _release = { [Symbol.dispose]: () => finished.abort() };
     const { task } = await reports.push(new Uint8Array([0, 255]));
     await ui.visit("queues/reports?state=leased");
@@ -204,7 +204,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   });
 
   test(
-    "searches, sorts and pages the queues, each with a URL",
+    "searches, sorts and pages queues, and keeps the search and order over a reload",
     { skip: longRoundOnly },
     async () => {
       const { db, ui } = shared;
@@ -229,17 +229,21 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("opens with charts of the work that was done before", { skip: longRoundOnly }, async () => {
-    const { ui } = shared;
-    const { origin } = new URL(ui.page.url());
-    await eventually(async () => {
-      const { tasks } = (await (await fetch(`${origin}/v1/activity`)).json()) as Activity;
-      return tasks.done.some((count) => count > 0);
-    });
-    await ui.visit("");
-    for (const title of ["Throughput", "Failures", "Backlog"]) {
-      const name = await ui.page.getByRole("img", { name: title }).getAttribute("aria-label");
-      assert.match(name ?? "", /at its highest: tasks [0.]*[1-9]/);
-    }
-  });
+  test(
+    "the overview charts work that was done before the page was opened",
+    { skip: longRoundOnly },
+    async () => {
+      const { ui } = shared;
+      const { origin } = new URL(ui.page.url());
+      await eventually(async () => {
+        const { tasks } = (await (await fetch(`${origin}/v1/activity`)).json()) as Activity;
+        return tasks.done.some((count) => count > 0);
+      });
+      await ui.visit("");
+      for (const title of ["Throughput", "Failures", "Backlog"]) {
+        const name = await ui.page.getByRole("img", { name: title }).getAttribute("aria-label");
+        assert.match(name ?? "", /at its highest: tasks [0.]*[1-9]/);
+      }
+    },
+  );
 });

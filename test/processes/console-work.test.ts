@@ -1,4 +1,4 @@
-/** Workflows, sessions, schedules and records in the console: each action against a real node. */
+/** Runs the console's actions on workflows, sessions, schedules and records against a real node. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -58,7 +58,7 @@ suite(
         await checkPage(ui.page, "workflows");
         await ui.link("Overview").click();
         await ui.link("1 failed run of order").focus();
-        // A finding that appears above the focused one must not take its place.
+        // A finding that appears above the focused one must not take over the focus.
         await db.queue("default").push("x");
         await (await db.queue("default").pop())?.nack({ dead: true });
         await ui.sees("1 dead task in default");
@@ -181,7 +181,7 @@ suite(
     );
 
     test(
-      "edits and deletes a record only at the version that was shown, and keeps its expiry",
+      "edits or deletes a record only if its version is unchanged, and keeps its expiry",
       { skip: longRoundOnly },
       async () => {
         const { db, ui } = shared;
@@ -210,7 +210,7 @@ suite(
         ] as const) {
           await ui.button(button).click();
           const { version } = await records.set("..", `theirs before ${button}`);
-          // The view follows the change, and the dialog must not.
+          // The view must show the new version, while the dialog keeps the old one.
           await ui.sees(`theirs before ${button}`);
           await ui.submit(submit);
           await ui.sees(`somebody has written version ${version}`);

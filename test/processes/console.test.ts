@@ -1,4 +1,4 @@
-/** The console's frame: empty views, tokens, the keyboard, a lost node, and the cluster. */
+/** The console as a whole: empty views, tokens, keyboard use, lost nodes and the cluster view. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -16,7 +16,7 @@ import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, anyPort, notBuilt, run } from "./fixtures/program.ts";
 import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
-// These run in the page.
+// These scripts run in the page.
 const focused = `document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent`;
 const inlineScript = `try {
   const script = document.createElement("script");
@@ -32,7 +32,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
   after(() => browser.close());
 
   test(
-    "says what to do in each empty view of an embedded database",
+    "each empty view of an embedded database says what to do next",
     { skip: longRoundOnly },
     async () => {
       await using db = await open({ memory: true });
@@ -72,7 +72,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("loads nothing from elsewhere, calls only documented routes, and runs nothing inline", async () => {
+  test("the console calls only documented routes of its own origin, and blocks inline scripts", async () => {
     await using server = await ServerProcess.start({ http: anyPort });
     await using context = await browser.newContext();
     const page = await context.newPage();
@@ -98,7 +98,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
   });
 
   test(
-    "signs in by keyboard, and shows a token only the actions of its role",
+    "signs in by keyboard, and shows only the actions that the token's role allows",
     { skip: longRoundOnly },
     async () => {
       const settings = tokensYaml(
@@ -158,7 +158,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "leads from the overview to the reason why a handler is paused",
+    "the overview links to the reason why a handler is paused",
     { skip: longRoundOnly },
     async () => {
       await using handler = createServer((_, answer) =>
@@ -175,7 +175,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("is operated by the keyboard alone", { skip: longRoundOnly }, async () => {
+  test("the console can be operated by keyboard alone", { skip: longRoundOnly }, async () => {
     await using server = await ServerProcess.start({ http: anyPort });
     await fetch(`${server.url}/v1/queues/emails`, { method: "PUT" });
     await using ui = await ConsolePage.open(browser, server.url);
@@ -204,7 +204,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
   });
 
   test(
-    "maps three nodes, downloads a backup, and shows a killed node until it is back",
+    "shows the replicas of three nodes, downloads a backup, and reports killed nodes",
     { skip: longRoundOnly },
     async () => {
       await using cluster = await ProcessCluster.start();

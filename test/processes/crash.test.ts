@@ -1,4 +1,4 @@
-/** kill -9, over and over. `npm run crash -- --rounds 200` goes on for longer. */
+/** Kills a node repeatedly under load. `npm run crash -- --rounds 200` runs more rounds. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { byRound } from "../round.ts";
@@ -27,7 +27,7 @@ suite("kill -9 under mixed load", { skip: notBuilt }, () => {
       onRound() {},
     });
     t.diagnostic(JSON.stringify(summary));
-    assert.ok(summary.steps > size.steps, "there was load");
+    assert.ok(summary.steps > size.steps, "too few steps were run");
     assert.ok(summary.repeats > 50, "requests were cut off and repeated");
     assert.ok(summary.killsDuringStart > 0);
     assert.ok(summary.digestsCompared > 0);

@@ -1,4 +1,4 @@
-/** P7 on a real disk: a start and `truba log verify` agree on each kind of damage. */
+/** P7 on a real disk: `truba serve` and `truba log verify` agree on each kind of damage. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -16,8 +16,9 @@ const flags = ["--partitions", "2"];
 const keys = Array.from({ length: 300 }, (_, number) => keyOf(number));
 
 /**
- * `clean`: stopped by SIGTERM, one segment, checkpoints with log behind them. `killed`: kill -9 in
- * the second segment, everything still in the log.
+ * The data directory to damage.
+ * - `clean`: stopped by SIGTERM; one segment, and checkpoints followed by more log entries.
+ * - `killed`: killed in the second segment; all data is still in the log.
  */
 type Base = "clean" | "killed";
 
@@ -25,7 +26,7 @@ interface DamageCase {
   readonly title: string;
   readonly base: Base;
   readonly damage: (node: StoppedNode) => void;
-  /** The text of the refusal; `undefined`: the start is accepted. */
+  /** The expected error. If absent, the node must start. */
   readonly refused?: RegExp;
   /** The short round plays it too. It has only the base `clean`. */
   readonly isShort?: true;
@@ -33,12 +34,12 @@ interface DamageCase {
 
 const rows: readonly DamageCase[] = [
   {
-    title: "row 1 and 2: whole batches, then nothing: accepted",
+    title: "rows 1 and 2: accepts a log of complete batches",
     base: "clean",
     damage() {},
   },
   {
-    title: "row 2: bits turned over behind the end of the log: accepted",
+    title: "row 2: accepts flipped bits after the end of the log",
     base: "clean",
     damage(node) {
       const end = node.last.offset + node.last.bytes;
@@ -46,109 +47,108 @@ const rows: readonly DamageCase[] = [
     },
   },
   {
-    title: "row 3: a batch is zeros and others follow: refused",
+    title: "row 3: rejects a zeroed batch in the middle of the log",
     base: "clean",
     damage: (node) => node.zero(node.middle),
     refused: /row 3\)/,
   },
   {
-    title: "row 4: the last batch has no valid commit: dropped, nothing acknowledged is in a seal",
+    title: "row 4: drops a final seal whose commit record is invalid, and loses no write",
     base: "clean",
     damage: (node) => node.flipLog(node.last, commitOffset(node.last) + 20),
     isShort: true,
   },
   {
-    title: "row 5: a record of the last batch is damaged, its commit is valid: dropped",
+    title: "row 5: drops the last batch if it has a damaged record and a valid commit",
     base: "clean",
     damage: (node) => node.flipLog(node.last, node.last.offset + 20),
   },
   {
-    title: "row 6: a damaged commit, others follow: refused",
+    title: "row 6: rejects a damaged commit record in the middle of the log",
     base: "clean",
     damage: (node) => node.flipLog(node.middle, commitOffset(node.middle) + 20),
     refused: /row 6\)/,
   },
   {
-    title:
-      "row 7: a damaged body, its commit valid, others follow: refused with the record's identity",
+    title: "row 7: rejects a damaged record body in the middle of the log, and names the entry",
     base: "clean",
     damage: (node) => node.flipLog(node.middle, must(node.middle.records[0]).offset + 80),
     refused: /entry of group \d, index \d+, term 1.*row 7\)/,
     isShort: true,
   },
   {
-    title: "row 8: a batch with a sequence out of turn: refused",
+    title: "row 8: rejects a batch with an unexpected sequence number",
     base: "clean",
     damage: (node) => node.forge({ kind: kinds.trim, group: 0, index: 1 }, node.last.sequence + 5),
     refused: /row 8\)/,
   },
   {
-    title: "row 9: a record kind of a newer Truba: refused with DATAVERSION",
+    title: "row 9: rejects a record kind from a newer version with DATAVERSION",
     base: "clean",
     damage: (node) => node.giveKind(node.middle, 99),
     refused: /DATAVERSION: .*row 9\)/,
   },
   {
-    title: "row 10: a link to a segment that is missing: refused",
+    title: "row 10: rejects a link to a missing segment",
     base: "killed",
     damage: (node) => fs.unlinkSync(node.segment(2)),
     refused: /row 10\)/,
   },
   {
-    title: "row 10: a damaged header of the first segment: refused",
+    title: "row 10: rejects a first segment with a damaged header",
     base: "clean",
     damage: (node) => node.flip(node.segment(1), 30),
     refused: /row 10\)/,
   },
   {
-    title: "row 11: a segment without a link to it: accepted, becomes a spare",
+    title: "row 11: accepts a new segment that is not linked yet",
     base: "clean",
     damage: (node) => node.addUnlinked(),
   },
   {
-    title: "row 12: a gap in the ids of the segments: refused",
+    title: "row 12: rejects a gap in the segment ids",
     base: "killed",
     damage: (node) => fs.renameSync(node.segment(2), node.segment(3)),
     refused: /row 12\)/,
   },
   {
-    title: "row 13: no segment, although checkpoints exist: refused",
+    title: "row 13: rejects checkpoints without any log segment",
     base: "clean",
     damage: (node) => fs.unlinkSync(node.segment(1)),
     refused: /wal holds no segment, although /,
   },
   {
-    title: "row 13: no log at all, although checkpoints exist: refused",
+    title: "row 13: rejects checkpoints without a log directory",
     base: "clean",
     damage: (node) => fs.rmSync(join(node.data, "wal"), { recursive: true }),
     refused: /wal holds no segment, although /,
   },
   {
-    title: "row 14: an entry behind a gap in its group's indexes: refused",
+    title: "row 14: rejects an entry after a gap in its group's indexes",
     base: "clean",
     damage: (node) => node.forge({ kind: kinds.entry, group: 0, index: 1_000_000 }),
     refused: /row 14\)/,
   },
   {
-    title: "row 15: the segment with the oldest entries is missing: refused",
+    title: "row 15: rejects a log that lacks the segment with the oldest entries",
     base: "killed",
     damage: (node) => fs.unlinkSync(node.segment(1)),
     refused: /row 15\)/,
   },
   {
-    title: "row 16: a restated record that is not so: refused",
+    title: "row 16: rejects a restated record that contradicts the log",
     base: "clean",
     damage: (node) => node.forge({ kind: kinds.last, group: 0, index: 77, restated: true }),
     refused: /row 16\)/,
   },
   {
-    title: "row 17: a segment that was cut off: refused",
+    title: "row 17: rejects a truncated segment",
     base: "clean",
     damage: (node) => fs.truncateSync(node.segment(1), 8_000_000),
     refused: /row 17\)/,
   },
   {
-    title: "row 18: a segment under the name of another: refused",
+    title: "row 18: rejects a segment that has another segment's file name",
     base: "killed",
     damage: (node) => fs.copyFileSync(node.segment(1), node.segment(2)),
     refused: /row 18\)/,
@@ -157,49 +157,49 @@ const rows: readonly DamageCase[] = [
 
 const others: readonly DamageCase[] = [
   {
-    title: "a run file that is missing",
+    title: "a missing run file",
     base: "clean",
     damage: (node) => fs.unlinkSync(must(node.checkpoints(/\.run$/)[0])),
     refused: /DATADAMAGED: .*\.run: the run file is missing/,
   },
   {
-    title: "a run file that was cut off",
+    title: "a truncated run file",
     base: "clean",
     damage: (node) => fs.truncateSync(must(node.checkpoints(/\.run$/)[0]), 100),
     refused: /DATADAMAGED: .*\.run: the run file has 100 bytes/,
   },
   {
-    title: "a bit in a run's rows",
+    title: "a flipped bit in a run file",
     base: "clean",
     damage: (node) => node.flip(must(node.checkpoints(/\.run$/)[0]), 1_000, 5),
     refused: /DATADAMAGED: .*\.run: block 0 at offset 32: /,
   },
   {
-    title: "a bit in a manifest",
+    title: "a flipped bit in a manifest",
     base: "clean",
     damage: (node) => node.flip(must(node.checkpoints(/manifest$/)[0]), 50, 3),
     refused: /DATADAMAGED: .*manifest: the checksum/,
   },
   {
-    title: "a manifest that is missing beside its runs",
+    title: "a missing manifest",
     base: "clean",
     damage: (node) => fs.unlinkSync(must(node.checkpoints(/manifest$/)[0])),
     refused: /DATADAMAGED: .*manifest: the manifest is missing/,
   },
   {
-    title: "a partition that is missing, its log trimmed",
+    title: "a missing partition whose log is trimmed",
     base: "clean",
     damage: (node) => fs.rmSync(join(node.data, "partitions", "0001"), { recursive: true }),
     refused: /DATADAMAGED: .*the log of partition 1 begins at entry/,
   },
   {
-    title: "a bit in node.json",
+    title: "a flipped bit in node.json",
     base: "clean",
     damage: (node) => node.flip(join(node.data, "node.json"), 20, 2),
     refused: /DATADAMAGED: .*node\.json is damaged/,
   },
   {
-    title: "node.json that is missing",
+    title: "a missing node.json",
     base: "clean",
     damage: (node) => fs.unlinkSync(join(node.data, "node.json")),
     refused: /DATADAMAGED: .*node\.json is missing/,
@@ -214,7 +214,7 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
   });
   after(() => bases[Symbol.dispose]());
 
-  /** Damages a copy of the base and starts on it. */
+  /** Damages a copy of the base directory and starts a node on it. */
   async function tryStart({ base, damage, refused }: DamageCase): Promise<void> {
     using place = new TemporaryDirectory();
     const data = join(place.path, "data");
@@ -227,10 +227,12 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
   for (const damaged of rows)
     test(damaged.title, { skip: !damaged.isShort && longRoundOnly }, () => tryStart(damaged));
   for (const damaged of others)
-    test(`${damaged.title}: refused, naming it`, { skip: longRoundOnly }, () => tryStart(damaged));
+    test(`refuses to start with ${damaged.title}, and names it`, { skip: longRoundOnly }, () =>
+      tryStart(damaged),
+    );
 });
 
-/** Exit code 1, the file named, nothing changed; `truba log verify` says the same. */
+/** Expects exit code 1, a matching error and unchanged files, also from `truba log verify`. */
 async function mustRefuse(data: string, words: RegExp): Promise<void> {
   const unchanged = fingerprint(data);
   const ended = await runServe({ data, flags });
@@ -247,7 +249,9 @@ async function mustRefuse(data: string, words: RegExp): Promise<void> {
   assert.equal(fingerprint(data), unchanged, "verify changes nothing");
 }
 
-/** `truba log verify` finds nothing, all acknowledged writes are there, and the node goes on. */
+/**
+ * Expects that `truba log verify` passes, and that the node has all writes and accepts new ones.
+ */
 async function mustAccept(data: string): Promise<void> {
   const verified = await run(["log", "verify", "--data", data]);
   assert.equal(verified.code, 0, verified.stdout + verified.stderr);
@@ -272,7 +276,7 @@ async function makeClean(data: string): Promise<void> {
   assert.deepEqual(seal, [kinds.pad], "a clean stop seals the log");
 }
 
-/** Killed when the log begins its second segment, before a checkpoint frees the first. */
+/** Kills the node when the log starts its second segment, before a checkpoint frees the first. */
 async function makeKilled(data: string): Promise<void> {
   await using server = await ServerProcess.start({ data, flags });
   using client = await server.connect();

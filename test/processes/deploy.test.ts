@@ -22,7 +22,7 @@ const rules = groups.flatMap((group) => group.rules);
 
 suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
   test(
-    "the nodes of the Compose file form a cluster, and have the alerts' metrics",
+    "the Compose file's nodes form a cluster and export the metrics that the alerts use",
     { skip: longRoundOnly },
     async () => {
       await using deployment = await Deployment.install(composeNodes());
@@ -51,7 +51,7 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
     },
   );
 
-  test("each alert has a test, and is named in the section of the runbook that it links", () => {
+  test("each alert has a test, and appears in the runbook section that it links to", () => {
     const runbook = readFileSync(join(repository, "docs/operations/runbook.md"), "utf8");
     const named = runbook.split(/^## /m).flatMap((section) => {
       const title = must(section.split("\n")[0]).toLowerCase();

@@ -1,4 +1,4 @@
-/** `truba dev`: a cluster on this machine, from its first line to Ctrl-C. */
+/** Runs `truba dev`, a local cluster, from startup to Ctrl-C. */
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,10 +11,10 @@ import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 
-/** The first of six free ports in a row. */
+/** Returns the first of six consecutive free ports. */
 async function freePorts(): Promise<number> {
   for (;;) {
-    // Below the ports that outgoing connections take.
+    // Stay below the ephemeral ports of outgoing connections.
     const first = 10_000 + ((await freePort()) % 20_000);
     const tried = await Promise.allSettled(
       Array.from({ length: 6 }, async (_, at) => {
@@ -30,7 +30,7 @@ async function freePorts(): Promise<number> {
 }
 
 suite("truba dev", { skip: notBuilt || noTerminal }, () => {
-  test("runs three nodes, goes on when one is killed, and stops all with Ctrl-C", async () => {
+  test("dev runs three nodes, keeps serving when one is killed, and stops all on Ctrl-C", async () => {
     using directory = new TemporaryDirectory();
     const port = await freePorts();
     const line = `dev --wal-segment-bytes 16MiB --nodes 3 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
@@ -58,7 +58,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
   });
 
   test(
-    "--demo finishes orders, has failures that a retry mends, and stops quietly",
+    "dev --demo produces failures that a retry repairs, and stops quietly",
     { skip: longRoundOnly },
     async () => {
       using directory = new TemporaryDirectory();
@@ -95,27 +95,35 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     },
   );
 
-  test("--demo says which token it needs", { skip: longRoundOnly }, async () => {
-    using directory = new TemporaryDirectory();
-    const port = await freePorts();
-    const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
-    writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
-    const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;
-    const { code, stderr } = await run(line.split(" "), { directory: directory.path });
-    assert.match(stderr, /the demo did not start: .*NOAUTH.*set TRUBA_TOKEN/);
-    assert.equal(code, 1);
-    assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
-  });
+  test(
+    "dev --demo asks for TRUBA_TOKEN when tokens are configured",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const port = await freePorts();
+      const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
+      writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
+      const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;
+      const { code, stderr } = await run(line.split(" "), { directory: directory.path });
+      assert.match(stderr, /the demo did not start: .*NOAUTH.*set TRUBA_TOKEN/);
+      assert.equal(code, 1);
+      assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
+    },
+  );
 
-  test("refuses wrong flags by name, with exit code 2", { skip: longRoundOnly }, async () => {
-    for (const [flag, text] of [
-      ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
-      ["--name=a", /"--name=a" differs from node to node/],
-      ["--partitions=0", /^node-1 \|.*--partitions/m],
-    ] as const) {
-      const { code, stderr } = await run(["dev", flag]);
-      assert.match(stderr, text);
-      assert.equal(code, 2);
-    }
-  });
+  test(
+    "dev rejects an invalid flag by name, with exit code 2",
+    { skip: longRoundOnly },
+    async () => {
+      for (const [flag, text] of [
+        ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
+        ["--name=a", /"--name=a" differs from node to node/],
+        ["--partitions=0", /^node-1 \|.*--partitions/m],
+      ] as const) {
+        const { code, stderr } = await run(["dev", flag]);
+        assert.match(stderr, text);
+        assert.equal(code, 2);
+      }
+    },
+  );
 });

@@ -1,4 +1,4 @@
-/** The lock on the data directory, held by a real process that dies by kill -9. */
+/** Tests the data directory lock of a real process that is killed with SIGKILL. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
@@ -16,9 +16,9 @@ const program = `
   setInterval(() => {}, 1000);
 `;
 
-suite("the lock on a directory", () => {
+suite("the data directory lock", () => {
   for (const platform of ["linux", "darwin"] as const) {
-    const title = `of a process that was killed is free at once (as on ${platform})`;
+    const title = `a killed process's lock is released immediately (${platform} implementation)`;
     test(title, { skip: process.platform === "win32" }, async () => {
       using place = new TemporaryDirectory();
       const directory = place.path;

@@ -25,7 +25,7 @@ suite("truba doc", { skip: notBuilt }, () => {
     return stdout;
   };
 
-  test("patch and get: the patch of an argument, a file, or standard input; canonical JSON comes back", async () => {
+  test("doc patch reads an argument, a file or stdin, and doc get prints canonical JSON", async () => {
     const made = await good("patch", "course", '[{"op":"add","path":"/0","value":["Hello"]}]');
     assert.match(made, /^n1:1 is ok, final; hash [0-9a-f]{64}\n$/);
     const file = join(server.data, "..", "patch.json");
@@ -42,17 +42,21 @@ suite("truba doc", { skip: notBuilt }, () => {
     assert.deepEqual((await good("list")).split("\n").slice(0, -1), ["course", "default"]);
   });
 
-  test("put, conditions and dry runs", { skip: longRoundOnly }, async () => {
-    await good("put", "cond", '{"n":1}', "--if-hash", "none");
-    const again = await doc("put", "cond", "2", "--if-hash", "none");
-    assert.deepEqual([again.code, again.stdout], [1, ""]);
-    assert.match(again.stderr, /^truba: HASHCONFLICT document cond /);
-    const dry = await good("patch", "cond", '[{"op":"remove","path":"/n"}]', "--dry-run");
-    assert.equal(dry, "{}\n");
-    assert.equal(await good("get", "cond"), '{"n":1}\n');
-    assert.match(await good("put", "cond", '{"n":1}'), /^nothing to do; hash /);
-    assert.match(await good("put", "cond", "3", "--final"), /^n1:2 is ok, final/);
-  });
+  test(
+    "doc put honours --if-hash and --final, and a dry run changes nothing",
+    { skip: longRoundOnly },
+    async () => {
+      await good("put", "cond", '{"n":1}', "--if-hash", "none");
+      const again = await doc("put", "cond", "2", "--if-hash", "none");
+      assert.deepEqual([again.code, again.stdout], [1, ""]);
+      assert.match(again.stderr, /^truba: HASHCONFLICT document cond /);
+      const dry = await good("patch", "cond", '[{"op":"remove","path":"/n"}]', "--dry-run");
+      assert.equal(dry, "{}\n");
+      assert.equal(await good("get", "cond"), '{"n":1}\n');
+      assert.match(await good("put", "cond", '{"n":1}'), /^nothing to do; hash /);
+      assert.match(await good("put", "cond", "3", "--final"), /^n1:2 is ok, final/);
+    },
+  );
 
   const putBytes = async (bytes: Uint8Array, way: "file" | "pipe") => {
     const file = join(server.data, "..", "given.json");
@@ -62,7 +66,7 @@ suite("truba doc", { skip: notBuilt }, () => {
   };
 
   test(
-    "files and standard input are UTF-8, with or without a mark; all else is refused by its cause",
+    "doc put accepts UTF-8 with or without a BOM, and says why it rejects other input",
     { skip: longRoundOnly },
     async () => {
       const text = '{"city":"Zürich"}';
@@ -84,20 +88,16 @@ suite("truba doc", { skip: notBuilt }, () => {
     },
   );
 
-  test(
-    "a hash is taken as it was copied: with quotes, or in capitals",
-    { skip: longRoundOnly },
-    async () => {
-      const hash = JSON.parse(await good("put", "copied", "1", "--json")).hash as string;
-      await good("put", "copied", "2", "--if-hash", `"${hash}"`);
-      await good("put", "copied", "1", "--dry-run");
-      const next = JSON.parse(await good("get", "copied", "--json")).hash as string;
-      await good("put", "copied", "3", "--if-hash", next.toUpperCase());
-    },
-  );
+  test("--if-hash accepts a hash in quotes or in upper case", { skip: longRoundOnly }, async () => {
+    const hash = JSON.parse(await good("put", "copied", "1", "--json")).hash as string;
+    await good("put", "copied", "2", "--if-hash", `"${hash}"`);
+    await good("put", "copied", "1", "--dry-run");
+    const next = JSON.parse(await good("get", "copied", "--json")).hash as string;
+    await good("put", "copied", "3", "--if-hash", next.toUpperCase());
+  });
 
   test(
-    "history, conflicts and status, for people and for programs",
+    "doc history, conflicts and status print text, or JSON with --json",
     { skip: longRoundOnly },
     async () => {
       await good("put", "told", '{"n":1}');
@@ -118,32 +118,36 @@ suite("truba doc", { skip: notBuilt }, () => {
     },
   );
 
-  test("exit codes: 1 refused, 2 wrong usage, 3 no node", { skip: longRoundOnly }, async () => {
-    for (const [args, code, text] of [
-      [["get", "absent"], 1, /^truba: NODOCUMENT there is no document absent$/m],
-      [["patch", "told", '[{"op":"remove","path":"/x"}]'], 1, /^truba: PATCHFAILED /],
-      [["patch", "told", "nonsense"], 1, /^truba: BADJSON /],
-      [["evict", "told", "stranger"], 1, /^truba: NOMEMBER stranger /],
-      [["put", "told", "12345678901234567890"], 2, /send it as a string/],
-      [["put", "told", "nonsense"], 2, /not JSON/],
-      [["put", "told", "1", "--file", "x"], 2, /given twice/],
-      [["put", "told", "--file", "/nowhere/x"], 2, /--file "\/nowhere\/x" cannot be read/],
-      [["history", "told", "--from", "x"], 2, /must be a whole number/],
-      [["get"], 2, /missing required argument 'NAME'/],
-    ] as const) {
-      const { code: ended, stderr } = await doc(...args);
-      assert.match(stderr, text, args.join(" "));
-      assert.equal(ended, code, args.join(" "));
-    }
-    const address = `127.0.0.1:${await closedPort()}`;
-    const nobody = await run(["doc", "get", "default", "-a", address]);
-    assert.equal(nobody.code, 3);
-    assert.ok(nobody.stderr.startsWith(`truba: no node answers at ${address}: `), nobody.stderr);
-    const wrong = await run(["doc", "get", "default", "-a", "nowhere"]);
-    assert.equal(wrong.code, 2);
-  });
+  test(
+    "doc exits with 1 for a rejection, 2 for wrong usage and 3 for an unreachable node",
+    { skip: longRoundOnly },
+    async () => {
+      for (const [args, code, text] of [
+        [["get", "absent"], 1, /^truba: NODOCUMENT there is no document absent$/m],
+        [["patch", "told", '[{"op":"remove","path":"/x"}]'], 1, /^truba: PATCHFAILED /],
+        [["patch", "told", "nonsense"], 1, /^truba: BADJSON /],
+        [["evict", "told", "stranger"], 1, /^truba: NOMEMBER stranger /],
+        [["put", "told", "12345678901234567890"], 2, /send it as a string/],
+        [["put", "told", "nonsense"], 2, /not JSON/],
+        [["put", "told", "1", "--file", "x"], 2, /given twice/],
+        [["put", "told", "--file", "/nowhere/x"], 2, /--file "\/nowhere\/x" cannot be read/],
+        [["history", "told", "--from", "x"], 2, /must be a whole number/],
+        [["get"], 2, /missing required argument 'NAME'/],
+      ] as const) {
+        const { code: ended, stderr } = await doc(...args);
+        assert.match(stderr, text, args.join(" "));
+        assert.equal(ended, code, args.join(" "));
+      }
+      const address = `127.0.0.1:${await closedPort()}`;
+      const nobody = await run(["doc", "get", "default", "-a", address]);
+      assert.equal(nobody.code, 3);
+      assert.ok(nobody.stderr.startsWith(`truba: no node answers at ${address}: `), nobody.stderr);
+      const wrong = await run(["doc", "get", "default", "-a", "nowhere"]);
+      assert.equal(wrong.code, 2);
+    },
+  );
 
-  test("watch prints a line for each change, goes on when the node is killed and is back, and ends well on Ctrl-C", async () => {
+  test("doc watch prints each change, resumes after a node restart, and exits with 0 on Ctrl-C", async () => {
     await using watch = begin(["doc", "watch", "seen", "--json", "-a", server.address]);
     await using people = begin(["doc", "watch", "seen", "-a", server.address]);
     const told = (): readonly { kind: string; value?: unknown; operations: unknown }[] =>
@@ -162,7 +166,7 @@ suite("truba doc", { skip: notBuilt }, () => {
     await good("patch", "seen", '[{"op":"add","path":"/after","value":true}]');
     await eventually(() => {
       const last = told().at(-1);
-      // In the snapshot, or in the change if the watch was back before the patch.
+      // The patch arrives in the snapshot, or as a change if the watch reconnected first.
       return JSON.stringify(last).includes("after");
     }, shown);
     const again = told().slice(2);

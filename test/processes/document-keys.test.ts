@@ -1,4 +1,4 @@
-/** An `Idempotency-Key` reaches other nodes with its change. */
+/** An `Idempotency-Key` is replicated to other nodes together with its change. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ProcessCluster } from "./fixtures/cluster.ts";
@@ -20,19 +20,27 @@ async function becomes(url: string, wanted: string): Promise<void> {
   );
 }
 
-test("P3: the key of a change that arrives late is known", { skip: notBuilt }, async () => {
-  await using cluster = await ProcessCluster.start({ nodes: 2 });
-  const [first, second] = [cluster.node(0), cluster.node(1)];
-  const [here, there] = [`${first.url}/v1/documents/list`, `${second.url}/v1/documents/list`];
-  await fetch(here, { method: "PUT", headers: { "content-type": "application/json" }, body: "[]" });
-  await becomes(there, "[]");
-  await first.kill();
-  await append(there, "early");
-  await second.kill();
-  await first.start();
-  for (const value of ["a", "b", "c"]) await append(here, value);
-  await second.start();
-  await becomes(here, '["early","a","b","c"]');
-  await append(here, "early");
-  assert.deepEqual(await (await fetch(here)).json(), ["early", "a", "b", "c"]);
-});
+test(
+  "P3: a node recognizes the idempotency key of a change that arrived late",
+  { skip: notBuilt },
+  async () => {
+    await using cluster = await ProcessCluster.start({ nodes: 2 });
+    const [first, second] = [cluster.node(0), cluster.node(1)];
+    const [here, there] = [`${first.url}/v1/documents/list`, `${second.url}/v1/documents/list`];
+    await fetch(here, {
+      method: "PUT",
+      headers: { "content-type": "application/json" },
+      body: "[]",
+    });
+    await becomes(there, "[]");
+    await first.kill();
+    await append(there, "early");
+    await second.kill();
+    await first.start();
+    for (const value of ["a", "b", "c"]) await append(here, value);
+    await second.start();
+    await becomes(here, '["early","a","b","c"]');
+    await append(here, "early");
+    assert.deepEqual(await (await fetch(here)).json(), ["early", "a", "b", "c"]);
+  },
+);

@@ -1,4 +1,4 @@
-/** Documents of a cluster of real processes whose machines are replaced and restored. */
+/** Documents in a cluster of real processes whose machines are replaced and restored. */
 import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
@@ -31,7 +31,7 @@ const wiped = byRound({
   long: { count: 3, words: "each machine is stopped, wiped and started in turn" },
 });
 
-suite("the documents of a cluster", { skip: notBuilt }, () => {
+suite("documents in a cluster", { skip: notBuilt }, () => {
   test(`lose nothing when ${wiped.words} (D15, D16)`, async () => {
     await using cluster = await ProcessCluster.start();
     const join = ["--join", cluster.nodes.map(({ address }) => address).join()];
@@ -53,7 +53,7 @@ suite("the documents of a cluster", { skip: notBuilt }, () => {
   });
 
   test(
-    "keep both what a restored member forgot and what it writes while alone (D18)",
+    "D18: a member restored from an old copy loses neither earlier nor new changes",
     { skip: longRoundOnly },
     async () => {
       await using cluster = await ProcessCluster.start();

@@ -1,4 +1,4 @@
-/** The console's page of a document over several real nodes. Screenshots go to test-artifacts/. */
+/** The console's document page with several real nodes. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -20,7 +20,7 @@ import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 
-suite("the page of a document over several nodes", { skip: notBuilt || noChromium }, () => {
+suite("the document page with several nodes", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
   before(async () => {
     browser = await launch();
@@ -28,7 +28,7 @@ suite("the page of a document over several nodes", { skip: notBuilt || noChromiu
   after(() => browser.close());
 
   test(
-    "shows links, clocks and finality of five nodes, repeats a lost change, and evicts a member",
+    "shows the links and clocks of five nodes, reapplies a lost change and evicts a member",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -49,12 +49,13 @@ suite("the page of a document over several nodes", { skip: notBuilt || noChromiu
       assert.equal(
         await page.getByLabel("Vector clocks").locator("tbody th").count(),
         6,
-        "five members, and what all hold",
+        "expected a row for each of five members, and one for the common clock",
       );
       assert.equal(await page.locator(".link-map circle").count(), 5);
       await shows(page, "History", "all final");
 
-      // Without e nothing new becomes final. Then a and b write one path while they are apart.
+      // While e is down, no new change becomes final. Then a and b write the same path while they
+      // are disconnected.
       await e.kill();
       await shows(page, "Nodes", "3 of 3 links up");
       for (const node of [b, c, d]) await node.end("SIGTERM");
@@ -104,7 +105,7 @@ suite("the page of a document over several nodes", { skip: notBuilt || noChromiu
   );
 
   test(
-    "names a member that is down or unheard, and keeps finality and the past over a restart",
+    "reports a member that is down or silent, and keeps history and finality over a restart",
     { skip: longRoundOnly },
     async () => {
       await using b = await documentNode("b");
@@ -140,13 +141,13 @@ suite("the page of a document over several nodes", { skip: notBuilt || noChromiu
     },
   );
 
-  test("shows DIVERGED as an alarm with both hashes, and a peer that is down with its trouble", async () => {
+  test("shows an alert with the differing hash for DIVERGED, and the error of a failed link", async () => {
     await using a = await documentNode("a");
     await using b = await documentNode("b", { peers: [a.host] });
     await a.patch(list);
     await b.holds(`{"0":[]}`);
     const page = await openPage(browser, `${a.url}/`);
-    // Replicas cannot be made to differ, so the node's status is altered instead.
+    // Replicas cannot be made to diverge, so the test alters the status response instead.
     await page.route("**/status", async (route) => {
       const answer = await route.fetch();
       const status = (await answer.json()) as DocumentStatus;

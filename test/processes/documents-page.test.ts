@@ -1,4 +1,6 @@
-/** The console's page of a document in Chromium over one real node. Screenshots go to test-artifacts/. */
+/**
+ * The console's document page in Chromium, with one real node. Screenshots go to test-artifacts/.
+ */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -30,7 +32,7 @@ import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
-suite("the page of a document", { skip: notBuilt || noChromium }, () => {
+suite("the document page", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
   before(async () => {
     browser = await launch();
@@ -38,7 +40,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   after(() => browser.close());
 
   test(
-    "applies patches, follows changes without polling, shows the past and restores it",
+    "applies patches, follows changes without polling, and restores an earlier state",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -87,7 +89,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "lists documents and opens them by name; each document and position has an address",
+    "lists documents, opens them by name, and has a URL for each document and position",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -128,7 +130,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "pages and filters the history, and goes from a transaction to its state",
+    "pages and filters the history, and shows the state after a transaction",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -153,7 +155,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "the form names the operation that is wrong, before and after it asks the node",
+    "the patch form identifies an invalid operation, before and after submitting it",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -191,7 +193,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
       await outcome(page, /Refused.*PATCHFAILED/);
       assert.equal(await a.text(), `{"0":["meanwhile"]}`);
 
-      // The page cannot learn of the next change's hash, as if it had happened just before the click.
+      // Hide the next change's hash from the page, as if the change came just before the click.
       await page.route("**/default/status", (route) => route.abort());
       await shows(page, "Agreement", "unknown");
       await a.patch(append("unseen"));
@@ -203,7 +205,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("names and values that are markup are text everywhere", async () => {
+  test("renders markup in names and values as plain text", async () => {
     const evil = `<img src=x onerror="globalThis.ran = true">`;
     await using a = await documentNode("a");
     await a.patch([{ op: "add", path: "/__proto__", value: { polluted: true } }]);
@@ -239,7 +241,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   });
 
   test(
-    "a document of 5 MB opens, scrolls and changes without stopping the page",
+    "opens, scrolls and updates a 5 MB document without freezing the page",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -249,7 +251,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
           { name: "x".repeat(160), i },
         ]),
       );
-      // A patch is smaller than the document, so it comes in pieces.
+      // The document exceeds the size limit of a patch, so it is written in pieces.
       for (let i = 0; i < 5; i++) await a.patch([{ op: "add", path: `/part${i}`, value }], "big");
       assert.ok((await a.ask("/v1/documents/big")).text.length > 4_500_000);
       const page = await follow(browser, a, undefined, "big");
@@ -275,7 +277,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "by the keyboard alone: the tree, a patch, its dry run, the history",
+    "the tree, the history and the patch form can be operated by keyboard alone",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -322,30 +324,34 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("asks for a token, and shows no actions to a reader", { skip: longRoundOnly }, async () => {
-    await using a = await documentNode("a", {
-      settings: tokensYaml(tokenOf("read", "a-secret"), tokenOf("write", "b-secret")),
-    });
-    const headers = { authorization: "Bearer b-secret" };
-    await a.ask("/replace", { method: "POST", headers, body: JSON.stringify(list) });
-    const page = await openPage(browser, `${a.url}/documents`);
-    await page.getByLabel("Token").fill("wrong");
-    await page.keyboard.press("Enter");
-    await page.getByText("does not know this token").waitFor();
-    await page.getByLabel("Token").fill("a-secret");
-    await page.keyboard.press("Enter");
-    await shows(page, "Updates", "live");
-    await transactions(page).locator("summary").click();
-    await button(page, "One transaction earlier").click();
-    await shows(page, "State", "after 0 transactions");
-    await button(page, "Show the document after it").waitFor();
-    const actions = page.getByRole("button", { name: /Apply|Dry run|Change|Restore/ });
-    assert.deepEqual(await actions.allInnerTexts(), []);
-    await closePage(page);
-  });
+  test(
+    "asks for a token, and hides all actions from the read role",
+    { skip: longRoundOnly },
+    async () => {
+      await using a = await documentNode("a", {
+        settings: tokensYaml(tokenOf("read", "a-secret"), tokenOf("write", "b-secret")),
+      });
+      const headers = { authorization: "Bearer b-secret" };
+      await a.ask("/replace", { method: "POST", headers, body: JSON.stringify(list) });
+      const page = await openPage(browser, `${a.url}/documents`);
+      await page.getByLabel("Token").fill("wrong");
+      await page.keyboard.press("Enter");
+      await page.getByText("does not know this token").waitFor();
+      await page.getByLabel("Token").fill("a-secret");
+      await page.keyboard.press("Enter");
+      await shows(page, "Updates", "live");
+      await transactions(page).locator("summary").click();
+      await button(page, "One transaction earlier").click();
+      await shows(page, "State", "after 0 transactions");
+      await button(page, "Show the document after it").waitFor();
+      const actions = page.getByRole("button", { name: /Apply|Dry run|Change|Restore/ });
+      assert.deepEqual(await actions.allInnerTexts(), []);
+      await closePage(page);
+    },
+  );
 
   test(
-    "reports a lost connection, and follows the document again when the node is back",
+    "reports a lost connection, and follows the document again after the node restarts",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -373,7 +379,7 @@ suite("the page of a document", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "closes its connection in a hidden tab and on leaving, and catches up on return",
+    "disconnects when the tab is hidden or the page is left, and catches up on return",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");

@@ -1,4 +1,4 @@
-/** P6: two machines write documents while their cable is pulled, and agree afterwards. */
+/** P6: two machines write documents during a network partition, and converge afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,8 +11,8 @@ const isUp = ({ state }: { state: string }): boolean => state === "up";
 
 const skip = notBuilt || noNamespaces || missing("curl");
 
-suite("a partition by network namespaces (P6)", { skip }, () => {
-  test("writes on both sides while the cable is out: found out by both, healed, equal hash, equal verdicts", async () => {
+suite("a network partition between two namespaces (P6)", { skip }, () => {
+  test("D8: nodes that both write during a partition converge on equal hashes and verdicts", async () => {
     using machines = new TwoMachines();
     await using a = await machines.node(0);
     await using b = await machines.node(1);
@@ -23,11 +23,11 @@ suite("a partition by network namespaces (P6)", { skip }, () => {
       await a.replace(add("/list/-", `a${at}`));
       await b.replace(add("/list/-", `b${at}`));
     }
-    // Only one of these can hold at its place: the other is rejected, on both nodes alike.
+    // Only the first of these in the final order can succeed. Both nodes must reject the other.
     await a.replace(...take("a"));
     await b.replace(...take("b"));
     assert.notEqual(await a.hash(), await b.hash());
-    // Longer than the silence after which a link counts as lost.
+    // Wait until both nodes consider the silent link lost.
     await eventually(async () => !(await a.links()).some(isUp) && !(await b.links()).some(isUp));
     await a.replace(add("/list/-", "a5"));
     await sleep(500);

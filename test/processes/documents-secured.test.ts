@@ -1,4 +1,4 @@
-/** Documents between nodes that want tokens and speak TLS (docs/operations/security.md). */
+/** Document exchange between nodes that require tokens and TLS (docs/operations/security.md). */
 import assert from "node:assert/strict";
 import { request } from "node:https";
 import { basename } from "node:path";
@@ -36,7 +36,7 @@ function ask(
 }
 
 suite("documents between secured nodes", { skip: notBuilt || noOpenssl }, () => {
-  test("over wss with the token of the role peer: linked; with another one: refused in words", async () => {
+  test("nodes link over wss with a peer token, and report the rejection of another role", async () => {
     using certificates = new Certificates();
     const [app, node] = [await makeToken("app", "write"), await makeToken("node", "peer")];
     const start = (name: string, { secret }: Token, peer?: ServerProcess) => {
@@ -62,14 +62,14 @@ suite("documents between secured nodes", { skip: notBuilt || noOpenssl }, () => 
     assert.equal(made.status, 200, made.text);
     await eventually(
       async () => (await ask({ port: portOf(b), path: "/get", secret }, ca)).text === '{"x":1}',
-      () => `it did not come: ${b.stderr}`,
+      () => `the change did not arrive: ${b.stderr}`,
     );
     await eventually(
       async () => {
         const { text } = await ask({ port: portOf(c), path: "/v1/document-links", secret }, ca);
         return /403 NOPERM: .*links between nodes take peer/.test(text);
       },
-      () => "the refusal is not told",
+      () => "the rejection is not reported",
     );
     const nothing = await ask({ port: portOf(c), path: "/get", secret }, ca);
     assert.equal(nothing.text, "{}");

@@ -13,7 +13,7 @@ import {
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, freePort } from "./fixtures/program.ts";
 
-/** Two nodes that name each other as peers. */
+/** Starts two nodes that list each other as peers. */
 async function pair() {
   const http = `127.0.0.1:${await freePort()}`;
   const a = await documentNode("a", { peers: [http] });
@@ -27,7 +27,7 @@ async function pair() {
   };
 }
 
-suite("documents of several processes (P6)", { skip: notBuilt }, () => {
+suite("documents in several processes (P6)", { skip: notBuilt }, () => {
   test("kill -9 of a node at any point: what was acknowledged is there, on both, in one order (P1)", async () => {
     await using both = await pair();
     const { a, b } = both;
@@ -60,11 +60,11 @@ suite("documents of several processes (P6)", { skip: notBuilt }, () => {
     const words = new Set([...held.a, ...held.b]);
     const lost = acknowledged.filter((word) => !words.has(word));
     assert.deepEqual(lost, []);
-    assert.equal(words.size, held.a.length + held.b.length, "a word is there twice");
+    assert.equal(words.size, held.a.length + held.b.length, "a change was applied twice");
   });
 
   test(
-    "the end of a chain says converged only while the other end holds the same, also after a restart",
+    "D8: a chain of nodes reports converged only while both ends agree, also after restarts",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -88,7 +88,7 @@ suite("documents of several processes (P6)", { skip: notBuilt }, () => {
       await c.start();
       for (const node of [a, b, c]) await node.agrees("converged");
 
-      // A verdict becomes final through the chain within seconds.
+      // A verdict becomes final across the chain within seconds.
       await c.replace(add("/y", 1));
       await converged([a, b, c]);
       const started = performance.now();
@@ -99,7 +99,7 @@ suite("documents of several processes (P6)", { skip: notBuilt }, () => {
   );
 
   test(
-    "a node that stands still for longer than a heartbeat goes on where it was",
+    "a node that is paused for longer than a heartbeat interval catches up afterwards",
     { skip: longRoundOnly },
     async () => {
       await using both = await pair();
@@ -118,7 +118,7 @@ suite("documents of several processes (P6)", { skip: notBuilt }, () => {
 
 suite("plain peers of the exercise", { skip: notBuilt }, () => {
   for (const firstId of byRound<readonly (0 | 1)[]>({ short: [1], long: [1, 0] })) {
-    test(`one that we dial, and that counts from ${firstId}: all it has and all it gets comes to us`, async () => {
+    test(`D12: receives old and new transactions from a dialed plain peer that counts from ${firstId}`, async () => {
       await using plain = await PlainPeer.start("plain", [], { firstId });
       await plain.replace(add("/list", []));
       await plain.replace(add("/list/-", 1));
@@ -134,7 +134,7 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
   }
 
   test(
-    "one that dials us: it gets the whole log, then what comes, and applies what it reads",
+    "D12: a plain peer that dials in receives the whole log and later transactions",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -151,7 +151,7 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
   );
 
   test(
-    "one that never answers pings or closes is kept for longer than any silence of a Truba node, and does not hold up a stop",
+    "a plain peer that ignores pings and close frames stays linked and delays no shutdown",
     { skip: longRoundOnly },
     async () => {
       await using plain = await PlainPeer.start("plain");
@@ -167,12 +167,12 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
   );
 
   test(
-    "one between two of our nodes passes everything on, order and verdicts included",
+    "D12: a plain peer relays transactions between two nodes, keeping order and verdicts",
     { skip: longRoundOnly },
     async () => {
       const port = await freePort();
       const relay = `127.0.0.1:${port}`;
-      // Neither names the other.
+      // Neither node lists the other as a peer.
       await using a = await documentNode("a", { peers: [relay] });
       await using b = await documentNode("b", { peers: [relay] });
       await using plain = await PlainPeer.start("plain", [a.host, b.host], { port });
@@ -189,7 +189,7 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
   );
 
   test(
-    "one that has restarted without its log, and counts anew, is told of, and changes nothing that is known",
+    "reports a plain peer that reuses ids after a restart, and keeps the known transactions",
     { skip: longRoundOnly },
     async () => {
       const port = await freePort();

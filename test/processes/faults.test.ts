@@ -1,4 +1,4 @@
-/** Errors of the real file system under a running node, made by a preloaded shim (P1, P7, P8). */
+/** Injects file system errors into a running node with a preloaded shim (P1, P7, P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ import { notBuilt, run, TemporaryDirectory, ServerProcess } from "./fixtures/pro
 
 const skip = notBuilt === false ? noShim : notBuilt;
 
-/** A node under the shim, with a client. `restart` leaves the shim out. */
+/** Starts a node with the shim, and a client. `restart` starts it again without the shim. */
 async function faultyNode() {
   const directory = new TemporaryDirectory();
   const shim = new FaultShim(directory.path);
@@ -36,7 +36,7 @@ async function faultyNode() {
   };
 }
 
-/** Sets new keys until a write is refused. Gives the acknowledged keys and the refusal. */
+/** Sets new keys until a write is rejected. Returns the acknowledged keys and the error. */
 async function writeUntilRefused(client: Client, from: number, valueBytes: number) {
   const acknowledged: string[] = [];
   for (let number = from; number < from + 100_000; number++) {
@@ -61,7 +61,7 @@ function value(key: string, bytes: number): string {
   return `value of ${key} `.padEnd(bytes, ".");
 }
 
-/** Every key has its value. */
+/** Asserts that every key has its expected value. */
 async function mustHold(client: Client, keys: readonly string[], bytes: number): Promise<void> {
   const values = await Promise.all(client.pipeline(keys.map((key) => ["GET", key])));
   for (const [at, key] of keys.entries())
@@ -116,20 +116,20 @@ const fatal: readonly FatalCase[] = [
     bytes: 1_000,
   },
   {
-    title: "EIO on fsync of the log's directory, when a segment gets its name",
+    title: "EIO on the directory fsync for a new segment",
     fault: { call: "fsync", times: 1, fault: "EIO", part: "/wal" },
     bytes: 1_000_000,
   },
   {
-    title: "EIO when a segment is renamed",
+    title: "EIO on a segment's rename",
     fault: { call: "rename", times: 1, fault: "EIO", part: ".wal" },
     bytes: 1_000_000,
   },
 ];
 
-suite("a disk that fails (P7)", { skip }, () => {
+suite("a failing disk (P7)", { skip }, () => {
   for (const { title, fault, bytes } of byRound({ short: fatal.slice(1, 2), long: fatal })) {
-    test(`${title}: nothing is acknowledged any more, exit code 70, and a restart finds what was`, async () => {
+    test(`after ${title}, the node exits with 70 and loses no acknowledged write`, async () => {
       await using node = await faultyNode();
       const { shim, server, client } = node;
       const before = await writeUntil(client, 10, bytes);
@@ -153,7 +153,7 @@ suite("a disk that fails (P7)", { skip }, () => {
   }
 
   test(
-    "with many clients in flight: no connection gets an OK behind its first error",
+    "after a failed sync, no pipelining connection gets an OK following its first error",
     { skip: longRoundOnly },
     async () => {
       await using node = await faultyNode();
@@ -171,7 +171,7 @@ suite("a disk that fails (P7)", { skip }, () => {
             const answers = await Promise.allSettled(client.pipeline(commands));
             for (const [at, answer] of answers.entries()) {
               const ok = answer.status === "fulfilled" && textOf(answer.value) === "OK";
-              assert.ok(!ok || !failed, "an OK behind an error");
+              assert.ok(!ok || !failed, "an OK followed an error");
               if (ok) acknowledged.push(keys[at] ?? "");
               else failed = true;
             }
@@ -185,7 +185,7 @@ suite("a disk that fails (P7)", { skip }, () => {
   );
 
   test(
-    "EIO while it starts: no node, no exit code 0, and the next start is as if nothing had been",
+    "EIO during startup exits with 1, and the next start finds all data",
     { skip: longRoundOnly },
     async () => {
       await using node = await faultyNode();
@@ -200,7 +200,7 @@ suite("a disk that fails (P7)", { skip }, () => {
   );
 
   test(
-    "EIO on what a checkpoint writes: the node goes on, the log keeps what the checkpoint lacks",
+    "EIO during a checkpoint keeps the node running, and the log keeps the data",
     { skip: longRoundOnly },
     async () => {
       await using node = await faultyNode();
@@ -226,21 +226,21 @@ async function writeUntil(client: Client, count: number, bytes: number): Promise
   return keys;
 }
 
-suite("a disk that is full (P8)", { skip }, () => {
+suite("a full disk (P8)", { skip }, () => {
   const cases: readonly { title: string; faults: readonly Fault[] }[] = [
     {
-      title: "ENOSPC on everything that is new",
+      title: "ENOSPC on every new file",
       faults: ["/wal/spare-", ".run", "manifest.new"].map((part) => ({
         call: "pwrite",
         fault: "ENOSPC",
         part,
       })),
     },
-    { title: "no space left by statfs", faults: [{ call: "statfs", fault: "full", part: "wal" }] },
+    { title: "no free space in statfs", faults: [{ call: "statfs", fault: "full", part: "wal" }] },
   ];
   for (const { title, faults } of cases) {
     test(
-      `${title}: writes get DISKFULL and when to come back, reads go on, writes resume`,
+      `with ${title}, writes get DISKFULL until space is freed, and reads continue`,
       { skip: longRoundOnly },
       async () => {
         await using node = await faultyNode();
@@ -269,7 +269,7 @@ suite("a disk that is full (P8)", { skip }, () => {
   }
 
   test(
-    "within the log, as where old bytes are written to new blocks: the write waits, others get DISKFULL, and it is done when there is room",
+    "a write that hits ENOSPC inside the log waits for space, while others get DISKFULL",
     { skip: longRoundOnly },
     async () => {
       await using node = await faultyNode();
@@ -295,7 +295,7 @@ suite("a disk that is full (P8)", { skip }, () => {
     },
   );
 
-  test("a backlog on a full disk is worked off, and new data is taken once there is room", async () => {
+  test("a full disk still allows pops and deletes, and accepts writes once space is freed", async () => {
     await using node = await faultyNode();
     const { shim, client } = node;
     const [key = ""] = await writeUntil(client, 1, 100);
@@ -313,7 +313,7 @@ suite("a disk that is full (P8)", { skip }, () => {
   });
 
   test(
-    "at the first start: refused with DISKFULL and exit code 1",
+    "a first start on a full disk fails with DISKFULL and exit code 1",
     { skip: longRoundOnly },
     async () => {
       using directory = new TemporaryDirectory();
@@ -331,8 +331,8 @@ suite("a disk that is full (P8)", { skip }, () => {
   );
 });
 
-suite("a system that writes less than it was asked to", { skip: longRoundOnly || skip }, () => {
-  test("half of every write: all bytes get there all the same, in log, runs and manifests", async () => {
+suite("short writes", { skip: longRoundOnly || skip }, () => {
+  test("the log, runs and manifests stay complete when every pwrite writes only half its bytes", async () => {
     await using node = await faultyNode();
     const { shim, server, client } = node;
     shim.set([{ call: "pwrite", fault: "short", part: "/data/" }]);

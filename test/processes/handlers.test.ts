@@ -1,4 +1,4 @@
-/** Handlers over HTTP with real processes. `npm run test:long` plays 10,000 sessions. */
+/** HTTP handlers with real processes. `npm run test:long` runs 10,000 sessions. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -23,7 +23,7 @@ import {
 const root = join(import.meta.dirname, "..", "..");
 
 suite("handlers over HTTP", { skip: notBuilt }, () => {
-  test("the example of docs/guides/handlers.md finishes a session; a kind without waiters is shown", async () => {
+  test("the handler guide's example finishes a session, and status shows a kind without a taker", async () => {
     const page = readFileSync(join(root, "docs", "guides", "handlers.md"), "utf8");
     const example = join(root, "examples", "handler.mjs");
     assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");
@@ -65,7 +65,7 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
   });
 
   test(
-    "one node under kill -9: each session is finished once in effect, none early",
+    "each session takes effect once, and never early, when the only node is killed",
     { skip: longRoundOnly },
     async (t) => {
       t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
@@ -73,7 +73,7 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
   );
 
   test(
-    "three nodes, kill leader mid-session: the others finish each session once",
+    "the other nodes finish each session once when the leader is killed mid-session",
     { skip: longRoundOnly },
     async (t) => {
       t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));

@@ -1,4 +1,7 @@
-/** One process owns a data folder, and the next one gets it: workers of a cluster, a reload as by PM2, containers on one volume, kill -9. */
+/**
+ * A data directory has one owner at a time, and passes to the next process. Covers `node:cluster`
+ * workers, PM2-style reloads, containers that share a volume, and kill -9.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -26,12 +29,12 @@ import {
 
 const library = JSON.stringify(pathToFileURL(join(main, "../../index.js")).href);
 
-/** A command that runs a program in a container which has the volume at `data`. */
+/** Returns a command prefix that runs a program with the volume `name` mounted at `data`. */
 function withVolume(name: string): string[] {
   return ["unshare", "-m", "sh", "-c", `mount --bind ${name} data && cd . && exec "$0" "$@"`];
 }
 
-/** Opens `data`, pushes without end and prints what was acknowledged; SIGINT closes it. */
+/** Opens `data`, pushes until SIGINT, and prints each acknowledged task. */
 const pusher = `
   import { open } from ${library};
   const [name] = process.argv.slice(2);
@@ -68,27 +71,31 @@ function mustHold(tasks: readonly string[], acknowledged: readonly string[]): vo
   );
 }
 
-suite("a data folder has one owner", { skip: notBuilt }, () => {
-  test("of two workers of a cluster the second is refused", { skip: longRoundOnly }, async () => {
-    using directory = new TemporaryDirectory();
-    const worker = pusherIn(directory);
-    const app = join(directory.path, "app.mjs");
-    writeFileSync(
-      app,
-      `import cluster from "node:cluster";
+suite("ownership of a data directory", { skip: notBuilt }, () => {
+  test(
+    "the second of two node:cluster workers is rejected with DATALOCKED",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const worker = pusherIn(directory);
+      const app = join(directory.path, "app.mjs");
+      writeFileSync(
+        app,
+        `import cluster from "node:cluster";
       cluster.setupPrimary({ exec: ${JSON.stringify(worker)}, args: ["w"] });
       const first = cluster.fork();
       setTimeout(() => cluster.fork().on("exit", () => first.kill("SIGINT")), 1500);`,
-    );
-    await using cluster = new Program([app], directory.path);
-    await cluster.ended;
-    assert.equal(cluster.said(/^(opened)$/gm).length, 1, cluster.text);
-    assert.match(cluster.text, /refused DATALOCKED .* in use by process \d+ on /);
-    mustHold(await tasksIn(directory.path), cluster.said(/^done (.*)$/gm));
-  });
+      );
+      await using cluster = new Program([app], directory.path);
+      await cluster.ended;
+      assert.equal(cluster.said(/^(opened)$/gm).length, 1, cluster.text);
+      assert.match(cluster.text, /refused DATALOCKED .* in use by process \d+ on /);
+      mustHold(await tasksIn(directory.path), cluster.said(/^done (.*)$/gm));
+    },
+  );
 
   test(
-    "two workers of a cluster are replaced one by one under load: one has it, the others wait",
+    "node:cluster workers hand over the directory when they are replaced under load",
     { skip: longRoundOnly },
     async () => {
       using directory = new TemporaryDirectory();
@@ -100,7 +107,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
   );
 
   test(
-    "containers on one volume hand it over under load, also by kill -9",
+    "containers hand over a shared volume under load, also after kill -9",
     { skip: longRoundOnly || noContainers },
     async () => {
       using directory = new TemporaryDirectory();
@@ -111,7 +118,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
   );
 
   test(
-    "of two containers on one volume the second is refused",
+    "the second of two containers on one volume is rejected with DATALOCKED",
     { skip: noContainers },
     async () => {
       using directory = new TemporaryDirectory();
@@ -119,7 +126,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
       mkdirSync(join(directory.path, "elsewhere/data"), { recursive: true });
       await using first = new Container([file, "a"], directory.path);
       await first.program.says(/done .* 5$/m);
-      // The same volume at another path, another network, another TMPDIR.
+      // The same volume, but with a different path, network and TMPDIR.
       const mount = `mount --bind data elsewhere/data && cd elsewhere && exec "$0" "$@"`;
       const elsewhere = ["-m", "env", "TMPDIR=/var/tmp", "sh", "-c", mount];
       await using second = new Container([file, "b"], directory.path, elsewhere);
@@ -131,7 +138,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
   );
 
   test(
-    "two volumes at one path are two folders",
+    "two volumes that are mounted at the same path are locked separately",
     { skip: longRoundOnly || noContainers },
     async () => {
       using directory = new TemporaryDirectory();
@@ -144,7 +151,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
     },
   );
 
-  test("after kill -9 the next process has it at once, also when a child lives on", async () => {
+  test("kill -9 frees the directory immediately, even if a child process survives", async () => {
     using directory = new TemporaryDirectory();
     const file = join(directory.path, "parent.mjs");
     writeFileSync(
@@ -169,7 +176,7 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
   });
 
   test(
-    "it can be copied while it is open, and each copy opens",
+    "an open data directory can be copied, and each copy opens",
     { skip: longRoundOnly },
     async () => {
       using directory = new TemporaryDirectory();
@@ -198,26 +205,30 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
   );
 });
 
-suite("truba serve and a folder that is in use", { skip: notBuilt }, () => {
-  test("waits as long as it is told, and is refused then", { skip: longRoundOnly }, async () => {
-    using directory = new TemporaryDirectory();
-    const data = join(directory.path, "data");
-    await using first = await ServerProcess.start({ data });
-    const flags = ["--wait-for-data", "1"];
-    const refused = await runServe({ data, flags });
-    assert.equal(refused.code, 1);
-    assert.match(refused.stderr, /waiting until it has gone/);
-    assert.match(refused.stderr, /truba: DATALOCKED: .* in use by process \d+ on /);
-    const verified = await run(["log", "verify", "--data", data]);
-    assert.match(verified.stderr, /warning: .* in use by process \d+ on /);
+suite("truba serve on a directory that is in use", { skip: notBuilt }, () => {
+  test(
+    "serve waits for --wait-for-data, and then fails with DATALOCKED",
+    { skip: longRoundOnly },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const data = join(directory.path, "data");
+      await using first = await ServerProcess.start({ data });
+      const flags = ["--wait-for-data", "1"];
+      const refused = await runServe({ data, flags });
+      assert.equal(refused.code, 1);
+      assert.match(refused.stderr, /waiting until it has gone/);
+      assert.match(refused.stderr, /truba: DATALOCKED: .* in use by process \d+ on /);
+      const verified = await run(["log", "verify", "--data", data]);
+      assert.match(verified.stderr, /warning: .* in use by process \d+ on /);
 
-    const waiting = ServerProcess.start({ data, environment: { TRUBA_WAIT_FOR_DATA: "60" } });
-    assert.equal((await first.end("SIGTERM")).code, 0);
-    await using second = await waiting;
-    assert.equal((await second.end("SIGTERM")).code, 0);
-  });
+      const waiting = ServerProcess.start({ data, environment: { TRUBA_WAIT_FOR_DATA: "60" } });
+      assert.equal((await first.end("SIGTERM")).code, 0);
+      await using second = await waiting;
+      assert.equal((await second.end("SIGTERM")).code, 0);
+    },
+  );
 
-  test("a folder with the files of others is used, and the log says so", async () => {
+  test("serve uses a directory that contains foreign files, and logs their names", async () => {
     using directory = new TemporaryDirectory();
     writeFileSync(join(directory.path, "letter.txt"), "Dear Ada");
     await using server = await ServerProcess.start({ data: directory.path });

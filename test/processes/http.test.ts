@@ -16,7 +16,7 @@ import {
 const noCurl = missing("curl");
 const noPromtool = missing("promtool");
 
-/** Runs curl to its end; the body, and the status on a line of its own. */
+/** Runs curl, and returns the response's body and status. */
 function curl(...args: readonly string[]): { body: string; status: number } {
   const { stdout, stderr, status } = spawnSync(
     "curl",
@@ -39,45 +39,49 @@ const post = (body: object): RequestInit => ({
   body: JSON.stringify(body),
 });
 
-suite("HTTP of a process", { skip: notBuilt }, () => {
+suite("the HTTP port of a process", { skip: notBuilt }, () => {
   const shared = new ServerProcess({ http: anyPort });
   before(() => shared.start());
   after(() => shared[Symbol.asyncDispose]());
 
-  test("curl pushes, pops and acknowledges, as the page tells", { skip: noCurl }, async () => {
-    const { url } = shared;
-    const pushed = curl(
-      "-H",
-      "Content-Type: text/plain",
-      "-d",
-      "hello",
-      `${url}/v1/queues/default/tasks`,
-    );
-    assert.equal(pushed.status, 201, pushed.body);
-    const popped = curl("-X", "POST", `${url}/v1/queues/default/pop`);
-    assert.equal(popped.status, 200, popped.body);
-    const { tasks } = JSON.parse(popped.body) as {
-      tasks: { task: number; lease: number; payload: string }[];
-    };
-    assert.equal(tasks[0]?.payload, Buffer.from("hello").toString("base64"));
-    const leases = JSON.stringify({ leases: tasks.map(({ task, lease }) => ({ task, lease })) });
-    const acked = curl(
-      "-H",
-      "Content-Type: application/json",
-      "-d",
-      leases,
-      `${url}/v1/queues/default/ack`,
-    );
-    assert.deepEqual(JSON.parse(acked.body), { settled: 1, lost: [] });
-    const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
-    assert.equal(
-      curl("-T", join(import.meta.dirname, "http.test.ts"), `${url}/v1/records/${key}`).status,
-      201,
-    );
-    assert.match(curl(`${url}/v1/records/${key}`).body, /The HTTP port of a real process/);
-  });
+  test(
+    "curl pushes, pops and acknowledges a task, and stores a record",
+    { skip: noCurl },
+    async () => {
+      const { url } = shared;
+      const pushed = curl(
+        "-H",
+        "Content-Type: text/plain",
+        "-d",
+        "hello",
+        `${url}/v1/queues/default/tasks`,
+      );
+      assert.equal(pushed.status, 201, pushed.body);
+      const popped = curl("-X", "POST", `${url}/v1/queues/default/pop`);
+      assert.equal(popped.status, 200, popped.body);
+      const { tasks } = JSON.parse(popped.body) as {
+        tasks: { task: number; lease: number; payload: string }[];
+      };
+      assert.equal(tasks[0]?.payload, Buffer.from("hello").toString("base64"));
+      const leases = JSON.stringify({ leases: tasks.map(({ task, lease }) => ({ task, lease })) });
+      const acked = curl(
+        "-H",
+        "Content-Type: application/json",
+        "-d",
+        leases,
+        `${url}/v1/queues/default/ack`,
+      );
+      assert.deepEqual(JSON.parse(acked.body), { settled: 1, lost: [] });
+      const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
+      assert.equal(
+        curl("-T", join(import.meta.dirname, "http.test.ts"), `${url}/v1/records/${key}`).status,
+        201,
+      );
+      assert.match(curl(`${url}/v1/records/${key}`).body, /The HTTP port of a real process/);
+    },
+  );
 
-  test("a stop answers who waits, ends streams, and exits with 0", async () => {
+  test("shutdown responds to waiting pops, ends event streams and exits with 0", async () => {
     await using server = await ServerProcess.start({ http: anyPort, flags: patientStop });
     const { url } = server;
     await fetch(`${url}/v1/queues/jobs`, { method: "PUT" });
@@ -98,7 +102,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
   });
 
   test(
-    "what a client that is killed held through its stream goes back",
+    "tasks that were leased through an event stream return when the client is killed",
     { skip: noCurl },
     async () => {
       const { url } = shared;
@@ -115,7 +119,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
       const counts = () => json(`${url}/v1/queue.count`, post({ queue: "default" }));
       await eventually(
         async () => (await counts())["leased"] === 3 && reader.stdout.includes("event: tasks"),
-        () => `nothing was lent out: ${reader.stdout}`,
+        () => `no task was leased: ${reader.stdout}`,
       );
       await reader.end("SIGKILL");
       await eventually(async () => (await counts())["waiting"] === 3);
@@ -123,7 +127,7 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     },
   );
 
-  test("promtool finds nothing to say of /metrics", { skip: noPromtool }, async () => {
+  test("promtool accepts /metrics without a warning", { skip: noPromtool }, async () => {
     const { url } = shared;
     await fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: "x" });
     await fetch(`${url}/v1/queues/none`);

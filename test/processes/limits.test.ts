@@ -32,16 +32,16 @@ suite("bad input", { skip: notBuilt }, () => {
     await server[Symbol.asyncDispose]();
   });
 
-  /** The node answers, and nothing it holds has changed. */
+  /** Asserts that the node responds and that its state is unchanged. */
   async function mustBeUntouched(): Promise<void> {
     using client = await server.connect();
     assert.equal(textOf(await client.call("PING")), "PONG");
-    assert.deepEqual(await digestsOf(client), digests, "an effect of bad input");
+    assert.deepEqual(await digestsOf(client), digests, "bad input changed the state");
   }
 
   const set = `*3\r\n$3\r\nSET\r\n$36\r\n${keyOf(1)}\r\n$4\r\nevil\r\n`;
 
-  test("half requests and hang-ups have no effect, and nobody waits for them", async () => {
+  test("a request that is cut off by a disconnect has no effect", async () => {
     const whole = Buffer.from(set);
     const cuts = Array.from({ length: whole.length - 1 }, (_, i) => i + 1);
     await Promise.all(
@@ -57,13 +57,13 @@ suite("bad input", { skip: notBuilt }, () => {
     await mustBeUntouched();
   });
 
-  test("a group without its EXEC has no effect", async () => {
+  test("MULTI without EXEC has no effect", async () => {
     const answer = await exchange(server.port, `*1\r\n$5\r\nMULTI\r\n${set}`);
     assert.match(answer, /\+OK\r\n\+QUEUED\r\n/);
     await mustBeUntouched();
   });
 
-  test("oversized: a value, a bulk, a line, a list of arguments: refused by name, or closed", async () => {
+  test("oversized values, bulks, lines and argument lists get an error or a closed connection", async () => {
     const value = Buffer.alloc(mebibyte + 1, "x");
     const key = keyOf(1);
     using client = await server.connect();
@@ -109,14 +109,14 @@ suite("bad input", { skip: notBuilt }, () => {
   });
 });
 
-/** Seeded noise, or reads with some bytes changed. It is never a valid write. */
+/** Returns seeded noise, or read commands with some bytes changed. It is never a valid write. */
 function garbage(random: SeededRandom): Buffer {
   const bytes = Buffer.alloc(1 + randomBelow(random, 4_096));
   for (let i = 0; i < bytes.length; i++) bytes[i] = randomBelow(random, 256);
   if (randomBelow(random, 3) === 0) return bytes;
   const requests = Array.from({ length: 1 + randomBelow(random, 20) }, () => {
     const key = keyOf(randomBelow(random, 20));
-    // One letter changed, and a GET is a SET: but one without a value.
+    // Changing one letter turns GET into SET, but that SET lacks a value.
     const read = must(["GET", "EXISTS", "RECORD.GET", "TTL"][randomBelow(random, 4)]);
     const other = must(["SCAN", "CLIENT", "HELLO", "MULTI", "INFO"][randomBelow(random, 5)]);
     const words = randomBelow(random, 2) === 0 ? [read, key] : [other, key, bytes.subarray(0, 20)];
@@ -129,7 +129,7 @@ function garbage(random: SeededRandom): Buffer {
 }
 
 suite("slow clients", { skip: longRoundOnly || notBuilt }, () => {
-  test("one that does not read its answers holds up nobody and little memory; it gets them when it reads", async () => {
+  test("a client that stops reading blocks no other, uses little memory and loses no reply", async () => {
     await using server = await ServerProcess.start();
     using client = await server.connect();
     const value = Buffer.alloc(mebibyte, "v");
@@ -157,7 +157,7 @@ suite("slow clients", { skip: longRoundOnly || notBuilt }, () => {
       () => received === wanted || received < 0,
       () => `${received} of ${wanted} bytes`,
     );
-    assert.equal(received, wanted, "closed although it reads");
+    assert.equal(received, wanted, "the connection was closed although the client reads");
     lazy.destroy();
   });
 });
@@ -165,8 +165,8 @@ suite("slow clients", { skip: longRoundOnly || notBuilt }, () => {
 const connectionsCount = 10_000;
 
 /**
- * Why so many connections cannot be opened here, or false. Node raises its soft limit to the hard
- * one.
+ * Returns why this machine cannot open enough connections, or false. Node raises its soft limit to
+ * the hard limit.
  */
 function tooFewFiles(): string | false {
   if (process.platform !== "linux") return "the limit of open files is read from /proc";
@@ -177,8 +177,8 @@ function tooFewFiles(): string | false {
   return `at most ${limit} open files; 10,000 connections need more (ulimit -n)`;
 }
 
-suite("10,000 connections", { skip: longRoundOnly || notBuilt || tooFewFiles() }, () => {
-  test("are served at one time, each in turn, in bounded memory", async (t) => {
+suite("many connections", { skip: longRoundOnly || notBuilt || tooFewFiles() }, () => {
+  test("the node serves thousands of simultaneous connections in bounded memory", async (t) => {
     await using server = await ServerProcess.start();
     const restingBytes = server.residentBytes();
     const sockets: Socket[] = [];
@@ -230,7 +230,7 @@ async function closed(socket: Socket): Promise<void> {
   if (!socket.closed) await once(socket, "close", { signal: AbortSignal.timeout(20_000) });
 }
 
-/** Sends, shuts the sending side, and gives all that comes back until the server closes. */
+/** Sends the bytes, half-closes the socket, and returns everything received until it closes. */
 async function exchange(port: number, bytes: string | Buffer): Promise<string> {
   const socket = await open(port);
   let answer = "";

@@ -1,4 +1,6 @@
-/** `truba member` and its HTTP routes on a cluster of real processes, which shrinks test by test. */
+/**
+ * Tests `truba member` and its HTTP routes on one real cluster, which shrinks from test to test.
+ */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { byRound, longRoundOnly } from "../round.ts";
@@ -10,41 +12,45 @@ import { begin, notBuilt, run } from "./fixtures/program.ts";
 suite("truba member", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;
   before(async () => {
-    // A stopped member's removal waits for it, which gives these tests a state that lasts.
+    // The removal of a stopped member waits for it, which gives these tests a stable state.
     const nodes = byRound({ short: 4, long: 5 });
     cluster = await ProcessCluster.start({ nodes, flags: ["--dead-after", "1h"] });
   });
   after(() => cluster[Symbol.asyncDispose]());
   const at = (node: number): string[] => ["--address", cluster.node(node).address];
 
-  test("remove waits for the contacted node's own removal, and that node exits with 0", async () => {
+  test("member remove can remove the contacted node itself, which then exits with 0", async () => {
     const { stdout, stderr, code } = await run(["member", "remove", "n1", ...at(0)]);
     assert.deepEqual([code, stderr], [0, ""]);
     assert.match(stdout, /^(n1: .*\n)*n1 is removed\n$/);
     assert.equal((await cluster.node(0).ended).code, 0);
   });
 
-  test("Ctrl-C and --timeout end only the waiting", { skip: longRoundOnly }, async () => {
-    await cluster.node(4).kill();
-    const remove = ["member", "remove", "n5", ...at(1)];
-    await using first = begin(remove);
-    await eventually(() => first.stdout.includes("n5: waiting for it to return"));
-    const interrupted = await first.end("SIGINT");
-    assert.equal(interrupted.code, 130);
-    assert.match(interrupted.stderr, /only the waiting has ended, and the removal of n5 goes on/);
-    const [late, list, status] = await Promise.all([
-      run([...remove, "--timeout", "1s"]),
-      run(["member", "list", ...at(1)]),
-      run(["status", ...at(1)]),
-    ]);
-    assert.deepEqual([late.code, /--timeout is over/.test(late.stderr)], [1, true]);
-    assert.match(
-      list.stdout,
-      /^name +id +address +role +votes +lag +version +state\nn2 +\d+ .* up\n/,
-    );
-    assert.match(list.stdout, /\nn5 .* no .* down, leaving: waiting for it to return/);
-    assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
-  });
+  test(
+    "Ctrl-C and --timeout stop the wait, but not the removal",
+    { skip: longRoundOnly },
+    async () => {
+      await cluster.node(4).kill();
+      const remove = ["member", "remove", "n5", ...at(1)];
+      await using first = begin(remove);
+      await eventually(() => first.stdout.includes("n5: waiting for it to return"));
+      const interrupted = await first.end("SIGINT");
+      assert.equal(interrupted.code, 130);
+      assert.match(interrupted.stderr, /only the waiting has ended, and the removal of n5 goes on/);
+      const [late, list, status] = await Promise.all([
+        run([...remove, "--timeout", "1s"]),
+        run(["member", "list", ...at(1)]),
+        run(["status", ...at(1)]),
+      ]);
+      assert.deepEqual([late.code, /--timeout is over/.test(late.stderr)], [1, true]);
+      assert.match(
+        list.stdout,
+        /^name +id +address +role +votes +lag +version +state\nn2 +\d+ .* up\n/,
+      );
+      assert.match(list.stdout, /\nn5 .* no .* down, leaving: waiting for it to return/);
+      assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
+    },
+  );
 
   test("the console shows the leaving member", { skip: longRoundOnly || noChromium }, async () => {
     await using browser = await launch();
@@ -57,34 +63,42 @@ suite("truba member", { skip: notBuilt }, () => {
     await closePage(page);
   });
 
-  test("another run resumes the waiting", { skip: longRoundOnly }, async () => {
-    await using last = begin(["member", "remove", "n5", "--json", ...at(1)]);
-    await eventually(() => last.stderr.includes("n5: "));
-    // It may learn of its removal before it is ready.
-    await cluster
-      .node(4)
-      .start()
-      .catch(() => {});
-    assert.equal((await cluster.node(4).ended).code, 0);
-    assert.match(
-      (await last.killAfter(30_000)).stdout,
-      /^\{"name":"n5","id":\d+,"removed":true\}\n$/,
-    );
-  });
-
-  test("HTTP begins a removal, and waits for its completion", { skip: longRoundOnly }, async () => {
-    const { url } = cluster.node(1);
-    const remove = (query: string) => fetch(`${url}/v1/members/n4${query}`, { method: "DELETE" });
-    assert.equal((await remove("")).status, 409);
-    const begun = await remove("?force=true");
-    const { id, complete } = (await begun.json()) as { id: number; complete: boolean };
-    assert.deepEqual([begun.status, complete], [202, false]);
-    const waited = await fetch(`${url}${begun.headers.get("location")}?waitMs=30s`);
-    assert.deepEqual(await waited.json(), { id, complete: true });
-  });
+  test(
+    "a repeated member remove resumes waiting for the removal",
+    { skip: longRoundOnly },
+    async () => {
+      await using last = begin(["member", "remove", "n5", "--json", ...at(1)]);
+      await eventually(() => last.stderr.includes("n5: "));
+      // The node may learn of its removal, and exit, before it is ready.
+      await cluster
+        .node(4)
+        .start()
+        .catch(() => {});
+      assert.equal((await cluster.node(4).ended).code, 0);
+      assert.match(
+        (await last.killAfter(30_000)).stdout,
+        /^\{"name":"n5","id":\d+,"removed":true\}\n$/,
+      );
+    },
+  );
 
   test(
-    "set warns of a factor of 1, and list works without a majority",
+    "an HTTP client starts a removal and waits for its completion",
+    { skip: longRoundOnly },
+    async () => {
+      const { url } = cluster.node(1);
+      const remove = (query: string) => fetch(`${url}/v1/members/n4${query}`, { method: "DELETE" });
+      assert.equal((await remove("")).status, 409);
+      const begun = await remove("?force=true");
+      const { id, complete } = (await begun.json()) as { id: number; complete: boolean };
+      assert.deepEqual([begun.status, complete], [202, false]);
+      const waited = await fetch(`${url}${begun.headers.get("location")}?waitMs=30s`);
+      assert.deepEqual(await waited.json(), { id, complete: true });
+    },
+  );
+
+  test(
+    "set warns of a replication factor of 1, and member list works without a majority",
     { skip: longRoundOnly },
     async () => {
       const { stdout, stderr } = await run(["set", "replication-factor", "1", ...at(1)]);

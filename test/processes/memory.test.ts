@@ -9,7 +9,7 @@ import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
 const mib = 1_048_576;
 const payload = Buffer.alloc(50_000, "task");
 
-/** Pushes from 16 lanes until each is refused; resolves with the number of tasks. */
+/** Pushes from 16 concurrent loops until each is rejected. Resolves with the number of tasks. */
 async function fill(db: Truba): Promise<number> {
   let count = 0;
   const lane = async (): Promise<never> => {
@@ -31,7 +31,7 @@ async function workOff(db: Truba, count: number): Promise<void> {
 
 suite("the memory limit", { skip: notBuilt }, () => {
   test(
-    "P8: a server stays below it, reports it, restarts when full, and recovers",
+    "P8: a server stays below --max-memory, reports when it is full, and recovers",
     { skip: longRoundOnly },
     async () => {
       const flags = ["--max-memory", "320MiB"];
@@ -49,7 +49,7 @@ suite("the memory limit", { skip: notBuilt }, () => {
     },
   );
 
-  test("an embedded database refuses at maxMemory; too small a limit is named", async () => {
+  test("an embedded database rejects pushes at maxMemory, and too small a limit is an error", async () => {
     await using db = await open({ memory: true, maxMemory: 32 * mib });
     const count = await fill(db);
     assert.ok(count * payload.length < 32 * mib);

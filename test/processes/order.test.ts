@@ -1,4 +1,4 @@
-/** The saga of examples/, run as its first line says. */
+/** Runs the saga in examples/order.ts as its first line instructs. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -20,11 +20,11 @@ async function printed(cwd: string, ...words: string[]): Promise<string[]> {
 }
 
 suite("examples/order.ts", () => {
-  test("has at most 25 lines", () => {
+  test("the order example has at most 25 lines", () => {
     assert.ok(readFileSync(example, "utf8").trimEnd().split("\n").length <= 25);
   });
 
-  test("ships an approved order", async () => {
+  test("the order example ships an approved order", async () => {
     using folder = new TemporaryDirectory();
     assert.deepEqual(await printed(folder.path, "order-1", "ann"), [
       "charged 120 cents",
@@ -35,7 +35,7 @@ suite("examples/order.ts", () => {
   });
 
   test(
-    "goes on after kill -9 without a second charge, and undoes an unapproved order",
+    "the order example resumes after kill -9, charges once and undoes an unapproved order",
     { skip: longRoundOnly },
     async () => {
       using folder = new TemporaryDirectory();
@@ -44,7 +44,7 @@ suite("examples/order.ts", () => {
       for await (const line of createInterface(child.stdout))
         if (line === "reserved a pear") child.kill("SIGKILL");
       await ended;
-      // The kill may come before the reservation is recorded, which then runs again.
+      // The kill may come before the reservation is recorded. In that case the step runs again.
       assert.deepEqual(
         (await printed(folder.path)).filter((line) => line !== "reserved a pear"),
         [

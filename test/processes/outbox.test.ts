@@ -1,4 +1,4 @@
-/** The outbox of examples/, killed at random points: never half. */
+/** Kills the outbox example at random points, and checks that no order is half processed. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,13 +19,13 @@ const killsMaxCount = 8;
 const killsMinCount = byRound({ short: 1, long: killsMaxCount });
 const example = join(import.meta.dirname, "..", "..", "examples", "outbox.ts");
 
-/** When it is killed: so long after its start, or after it has queued all orders. */
+/** When to kill the example: `ms` after it starts, or after it has queued all orders. */
 interface Kill {
   readonly after: "start" | "queued";
   readonly ms: number;
 }
 
-/** Runs the example, and kills it unless it ends before. Returns whether it came to its end. */
+/** Runs the example, and kills it unless it exits first. Returns whether it finished. */
 async function run(directory: string, kill: Kill | undefined): Promise<boolean> {
   const child = spawn(
     process.execPath,
@@ -47,7 +47,7 @@ async function run(directory: string, kill: Kill | undefined): Promise<boolean> 
   return true;
 }
 
-/** A quarter of the kills fall while orders come in, the others while they are worked on. */
+/** A quarter of the kills happen while orders are queued, the rest while they are processed. */
 function drawKill(random: SeededRandom): Kill {
   if (randomBelow(random, 4) === 0) return { after: "start", ms: 300 + randomBelow(random, 500) };
   return { after: "queued", ms: randomBelow(random, 250) };
@@ -57,7 +57,7 @@ function keyOf(order: number): string {
   return `{shop}00000000-0000-4000-8000-${String(order).padStart(12, "0")}`;
 }
 
-/** Nothing, if the process died before it made the queue, or told the node of the kind. */
+/** Returns an empty list if the process died before it created the queue or the session kind. */
 function ifMade<T>(found: Promise<readonly T[]>): Promise<readonly T[]> {
   return found.catch((error: unknown) => {
     if (error instanceof TrubaError && /^(NOQUEUE|NOKIND)$/.test(error.code)) return [];
@@ -65,14 +65,14 @@ function ifMade<T>(found: Promise<readonly T[]>): Promise<readonly T[]> {
   });
 }
 
-/** What the tasks of a queue say. */
+/** Returns the payloads of a queue's tasks. */
 async function textsOf(db: Truba, queue: string): Promise<string[]> {
   const tasks = await ifMade(db.queue(queue).peek({ count: 1_000 }));
   assert.ok(tasks.length <= ordersCount, `${tasks.length} tasks in ${queue}`);
   return tasks.map(({ value }) => Buffer.from(value).toString());
 }
 
-/** Orders of whose sessions one has the step that is noted with the order. */
+/** Returns the keys of the orders that have a session with the step "ordered". */
 async function orderedOf(db: Truba): Promise<Set<string>> {
   const sessions = db.sessions("shipment");
   const found = new Set<string>();
@@ -85,7 +85,7 @@ async function orderedOf(db: Truba): Promise<Set<string>> {
   return found;
 }
 
-/** What stands of each order must be all or nothing. Returns how many are done. */
+/** Asserts that each order is processed completely or not at all. Returns how many are done. */
 async function check(directory: string): Promise<number> {
   await using db = await open(directory);
   const waiting = new Set<string>();
@@ -112,12 +112,12 @@ async function check(directory: string): Promise<number> {
   return done;
 }
 
-suite("the outbox: kill -9 at random points", () => {
-  test("an order is acknowledged, written and mailed, or none of it; in the end all are, once", async (t) => {
+suite("the outbox example under kill -9", () => {
+  test("Q12: an order is acknowledged, written and mailed atomically, and exactly once", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(`seed ${seed}`);
     const random = new SeededRandom(seed);
-    // All may be done before it is killed in the middle: then once more.
+    // Repeat the test if no kill landed between the first order and the last.
     let halfway = false;
     for (let attempt = 0; attempt < 20 && !halfway; attempt++) {
       using place = new TemporaryDirectory();

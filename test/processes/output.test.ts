@@ -17,13 +17,13 @@ function shell(command: string) {
   return spawn("sh", ["-c", command], { stdio: "ignore", detached: true });
 }
 
-suite("output that goes nowhere", { skip }, () => {
+suite("unwritable output", { skip }, () => {
   const places = byRound({
     short: [">/dev/full 2>&1", "2>&1 | true"],
     long: ["2>/dev/full", ">/dev/full 2>&1", ">&- 2>&-", "| head -n 1", "2>&1 | true"],
   });
   for (const where of places)
-    test(`serve ${where}`, async () => {
+    test(`the node serves requests with its output redirected by ${where}`, async () => {
       using directory = new TemporaryDirectory();
       const port = await freePort();
       const serve = `${process.execPath} ${main} serve --log-level debug --http off`;
@@ -45,13 +45,13 @@ suite("output that goes nowhere", { skip }, () => {
         using client = await Client.connect(port);
         assert.equal(textOf(await client.call("PING")), "PONG");
       } finally {
-        // The shell and its children.
+        // Kill the shell and its children.
         if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
         await ended;
       }
     });
 
-  test("a command whose output cannot be written says so in one line, and ends with 1", async () => {
+  test("a command that cannot write its output reports that in one line and exits with 1", async () => {
     const { code, stderr } = await runTool("sh", [
       "-c",
       `${process.execPath} ${main} token >/dev/full`,

@@ -1,4 +1,4 @@
-/** A spread cluster of real processes, as an operator sees it. */
+/** Tests a spread cluster of real processes through an operator's commands. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
@@ -8,7 +8,7 @@ import { notBuilt, run } from "./fixtures/program.ts";
 import { imbalanceOf, placementAt } from "./fixtures/scale-rounds.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
-  test("gives a fourth node its share, which status, where and log verify show", async () => {
+  test("moves replicas to a fourth node, as status, where and log verify show", async () => {
     const flags = ["--placement", "spread", "--replication-factor", "2", "--rebalance-after", "1"];
     await using cluster = await ProcessCluster.start({ flags });
     {

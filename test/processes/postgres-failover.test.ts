@@ -1,4 +1,6 @@
-/** Standbys that are away, lag, or take over; and real nodes that are killed under load. */
+/**
+ * Tests standbys that are absent, lag or get promoted, and real nodes that are killed under load.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -14,7 +16,7 @@ import { notBuilt } from "./fixtures/program.ts";
 
 const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
-suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => {
+suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
   test("an entry that the synchronous standby lacks is neither acknowledged nor read", async (t) => {
     await using server = await PostgresServer.create();
     // A role's own settings must hide neither the wait nor its warning.
@@ -37,7 +39,7 @@ suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => 
   });
 
   test(
-    "writes that an asynchronous standby lacks are counted aloud, and the nodes agree again",
+    "reports the writes that are lost with an asynchronous standby, and the nodes converge",
     { skip: longRoundOnly },
     async () => {
       await using primary = await PostgresServer.create();
@@ -76,7 +78,7 @@ suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => 
   );
 
   test(
-    "P1, P3: kills of a node and the database, and a promotion, lose and double nothing",
+    "P1 P3: killing a node or the database, or a promotion, loses and duplicates no task",
     { skip: longRoundOnly || notBuilt },
     async (t) => {
       const { tasks } = await playRounds({

@@ -39,7 +39,7 @@ function rowsIn(backup: Buffer): number {
   return reader.end().inboxRows;
 }
 
-/** The tasks of these queues after a restore into the own log. */
+/** Restores the backup into the built-in log, and returns the payloads in these queues. */
 async function restoredTexts(backup: Buffer, ...queues: string[]): Promise<string[]> {
   await using world = await restored(backup);
   const texts: string[] = [];
@@ -77,7 +77,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
   before(async () => (server = await PostgresServer.create()));
   after(() => server[Symbol.asyncDispose]());
 
-  /** Five rows are refused, because the queue `later` does not exist. */
+  /** Starts an instance with five refused inbox rows, whose queue `later` does not exist. */
   async function withRefused(): Promise<Instance & { log: Log }> {
     const log = freshLog(server);
     const made = await instance(log);
@@ -86,7 +86,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     return { ...made, log };
   }
 
-  test("rows that are accepted between the read and the cut are left out", async () => {
+  test("a backup omits inbox rows that are accepted between its read and its cut", async () => {
     await using it = await withRefused();
     afterFirstPage(it, async () => {
       await it.db.queue("later").create();
@@ -95,7 +95,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(await restoredTexts(await backupOf(it), "later"), numbers(5));
   });
 
-  test("rows that are accepted while the cut is written are kept", async () => {
+  test("a backup keeps inbox rows that are accepted while its cut is written", async () => {
     await using it = await withRefused();
     const { checkpointer } = must(it.node.partitions[0]);
     const exportAt = checkpointer.exportAt.bind(checkpointer);
@@ -108,7 +108,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal(rowsIn(await backupOf(it)), 5);
   });
 
-  test("of claimed rows that are not settled, only the refused ones are kept", async () => {
+  test("a backup keeps a claimed but unsettled row only if its push was refused", async () => {
     const log = freshLog(server);
     await using it = await instance(log);
     await it.db.queue("jobs").create();
@@ -127,7 +127,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
   });
 
   test(
-    "under load, while another instance drains, each push is restored once",
+    "each push is restored once when another instance drains the inbox during the backup",
     { skip: longRoundOnly },
     async () => {
       const log = freshLog(server);
@@ -161,7 +161,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
   );
 
   test(
-    "a failover during the read fails the backup, and the next one works",
+    "a failover while the inbox is read fails the backup, and the next backup succeeds",
     { skip: longRoundOnly },
     async () => {
       await using primary = await PostgresServer.create();
@@ -208,7 +208,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     },
   );
 
-  test("a refused start is restored as a row, and starts its run once the id is free", async () => {
+  test("a refused workflow start is restored as a row, and starts its run once the id is free", async () => {
     const [log, target] = [freshLog(server), freshLog(server)];
     await using it = await instance(log);
     const orders = it.db.workflows("order");
@@ -249,7 +249,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal(await server.sql(`SELECT count(*) FROM ${schema}.cluster`), "0");
   });
 
-  test("a row that no entry can hold fails the backup with its number", async () => {
+  test("a row that is too large for a log entry fails the backup, which reports its number", async () => {
     const log = freshLog(server);
     await using it = await instance(log, { maxLevel: 1 });
     await server.sql(`INSERT INTO ${log.schema}.inbox (id, verb, target, options, payload) VALUES
@@ -258,7 +258,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
   });
 
   test(
-    "the commands count the rows, and warn of refused ones",
+    "backup and restore count the inbox rows, and restore warns of refused ones",
     { skip: longRoundOnly || notBuilt },
     async () => {
       using directory = new TemporaryDirectory();

@@ -20,7 +20,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
   before(async () => (server = await PostgresServer.create()));
   after(() => server[Symbol.asyncDispose]());
 
-  test("shows refused rows on every surface, bounded, and as text", async (context) => {
+  test("status, metrics and the console show refused rows, limited in number and escaped", async (context) => {
     const { url, schema } = freshLog(server);
     const flags = ["--log", url, "--log-schema", schema];
     await using node = await ServerProcess.start({ flags, http: anyPort });
@@ -53,18 +53,22 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
       /^Warning +the inbox keeps and retries 30 refused pushes, such as to "<img/m,
     );
 
-    await context.test("the console", { skip: longRoundOnly || noChromium }, async () => {
-      await using browser = await launch();
-      const page = await openPage(browser, node.url);
-      await page.getByRole("link", { name: "30 refused pushes" }).click();
-      await page.getByText("<img/src=x>: 3 refused with NOQUEUE").waitFor();
-      assert.equal(await page.locator("main img").count(), 0);
-      await checkPage(page, "cluster-postgres");
-      await closePage(page);
-    });
+    await context.test(
+      "the console shows refused rows and escapes their targets",
+      { skip: longRoundOnly || noChromium },
+      async () => {
+        await using browser = await launch();
+        const page = await openPage(browser, node.url);
+        await page.getByRole("link", { name: "30 refused pushes" }).click();
+        await page.getByText("<img/src=x>: 3 refused with NOQUEUE").waitFor();
+        assert.equal(await page.locator("main img").count(), 0);
+        await checkPage(page, "cluster-postgres");
+        await closePage(page);
+      },
+    );
   });
 
-  test("says that rows wait for the end of an upgrade", async () => {
+  test("the status warns of rows that wait for an upgrade to finish", async () => {
     const log = freshLog(server);
     await (await instance(log, { maxLevel: 1 })).db.close();
     await using it = await instance(log);
@@ -91,7 +95,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
     await untilWarning(it, /the oldest for \d\d s, because memory is full/);
   });
 
-  test("asks for the migration, and reports no numbers without it", async () => {
+  test("without the inbox migration, INFO asks for it and the inbox metrics are empty", async () => {
     const { schema, url } = freshLog(server);
     await (await instance({ schema, url })).db.close();
     await server.sql(`CREATE ROLE limited LOGIN; GRANT USAGE ON SCHEMA ${schema} TO limited;

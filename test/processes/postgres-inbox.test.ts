@@ -35,7 +35,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     return { ...made, log };
   }
 
-  test("commits and rolls back with the transaction and its savepoints", async () => {
+  test("a push with tx commits or rolls back with the transaction and its savepoints", async () => {
     await using it = await started();
     const jobs = it.db.queue("jobs");
     await using tx = await begun(server);
@@ -55,7 +55,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.push("plain", { tx: undefined })).duplicate, false);
   });
 
-  test("keeps the options of a task, as the SQL function does", async () => {
+  test("a push with tx and the SQL function both keep the task's options", async () => {
     await using it = await started();
     const jobs = it.db.queue(queue("ranked", { priorities: "any" }));
     await jobs.create();
@@ -85,7 +85,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(await texts(it.db, "ranked", "delayed"), delayed);
   });
 
-  test("starts a session for its handler", async () => {
+  test("a session that is started with tx reaches its handler", async () => {
     await using it = await started();
     const orders = it.db.sessions(session("orders"));
     await orders.create();
@@ -108,7 +108,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
   });
 
-  test("starts one run for each commit, and keeps a row whose id has another input", async () => {
+  test("each committed start creates one run, and a reused id with another input stays refused", async () => {
     await using it = await started();
     const orders = it.db.workflows("order");
     await using tx = await begun(server);
@@ -126,14 +126,14 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await orders.list()).length, 2);
   });
 
-  test("is refused at feature level 1, before it uses the transaction", async () => {
+  test("feature level 1 rejects tx without using the transaction", async () => {
     await using it = await instance(freshLog(server), { maxLevel: 1 });
     const tx = { query: () => assert.fail("the transaction was used") };
     const refusal = { code: "NOTSUPPORTED", message: /^tx needs feature level 2/ };
     await assert.rejects(it.db.workflows("order").start(1, { tx }), refusal);
   });
 
-  test("refuses bad input before it uses the transaction", async () => {
+  test("a push rejects invalid input without using the transaction", async () => {
     await using it = await started();
     const jobs = it.db.queue("jobs");
     await using tx = await begun(server);
@@ -149,7 +149,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(await texts(it.db, "jobs"), ["good"]);
   });
 
-  test("the SQL function names the argument, its value and its limit", async () => {
+  test("the SQL function's errors name the argument, its value and its limit", async () => {
     await using it = await started();
     for (const [given, message] of [
       ["'a b', 'x'", /queue is 'a b'; it must be 1 to 255 printable/],
@@ -168,7 +168,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     }
   });
 
-  test("refuses a transaction in another database, or on another log", async () => {
+  test("a push rejects a transaction in another database or on another log", async () => {
     await using it = await started();
     const jobs = it.db.queue("jobs");
     await server.sql(`CREATE DATABASE ${it.log.schema}`);
@@ -182,7 +182,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await assert.rejects(jobs.push("x", { tx }), { code: "25P02" });
   });
 
-  test("an open transaction delays nobody, and its row is found after thousands of others", async () => {
+  test("an open transaction delays no other push, and its row is found after a late commit", async () => {
     await using it = await started();
     const jobs = it.db.queue("jobs");
     await using slow = await begun(server);
@@ -211,7 +211,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     }
   });
 
-  test("refused rows keep their error, delay no other, and enter in order once the queue exists", async () => {
+  test("refused rows keep their error, delay no others, and enter in order once the queue exists", async () => {
     await using it = await started();
     const { schema } = it.log;
     await committed(server, async (tx) => {
@@ -233,7 +233,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(it.node.partitions[0]?.stack.inbox.positions(), []);
   });
 
-  test("rows enter a full queue as it drains, past one that never fits", async () => {
+  test("rows enter a full queue as it drains, skipping a row that can never fit", async () => {
     await using it = await started();
     const small = it.db.queue(queue("small", { maxSize: 5 }));
     await small.create();
@@ -253,7 +253,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
   });
 
   test(
-    "works after connect, also while the server is down",
+    "a connected client pushes with tx even while the server is down",
     { skip: longRoundOnly || notBuilt },
     async () => {
       const log = freshLog(server);
@@ -277,12 +277,16 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     },
   );
 
-  test("works through a pooler, where no notification arrives", { skip: noPooler }, async () => {
-    await using pooler = await server.pooler();
-    await using it = await instance(freshLog(pooler));
-    await committed(pooler, (tx) => it.db.queue("default").push("pooled", { tx }));
-    assert.equal((await it.db.queue("default").pop({ wait: "30s" }))?.text(), "pooled");
-  });
+  test(
+    "a push with tx arrives through a pooler, which delivers no notifications",
+    { skip: noPooler },
+    async () => {
+      await using pooler = await server.pooler();
+      await using it = await instance(freshLog(pooler));
+      await committed(pooler, (tx) => it.db.queue("default").push("pooled", { tx }));
+      assert.equal((await it.db.queue("default").pop({ wait: "30s" }))?.text(), "pooled");
+    },
+  );
 
   test("rows wait in the database while memory is full", async () => {
     const log = freshLog(server);
@@ -304,7 +308,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
   });
 
   test(
-    "the examples of docs/guides/transactions.md compile, run and print what they say",
+    "the examples in docs/guides/transactions.md compile, run and print the stated output",
     { skip: longRoundOnly },
     async () => {
       const page = readFileSync(
@@ -327,7 +331,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
   );
 
   test(
-    "a lone worker gets tasks in the commit that claims them, and a second one gets tasks too",
+    "a lone worker gets tasks in the commit that claims them, without starving a second one",
     { skip: longRoundOnly },
     async () => {
       await using a = await started();
@@ -358,7 +362,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     },
   );
 
-  test("a waiting row that an operator is deleting delays no other", async () => {
+  test("a waiting row that an operator is deleting delays no other row", async () => {
     const first = await started();
     const { log } = first;
     await first.db.close();
@@ -372,7 +376,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(await texts(it.db, "jobs"), ["0", "2", "1"]);
   });
 
-  test("a missing kind does not block the retries of a queue with its name", async () => {
+  test("a missing session kind does not block retries for a queue of the same name", async () => {
     await using it = await started();
     await committed(server, async (tx) => {
       await it.db.sessions("later").start("x", { tx });
@@ -384,7 +388,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await untilRows(it.log, 1, "error LIKE 'NOKIND %'");
   });
 
-  test("a refused row that an operator has locked delays no other", async () => {
+  test("a refused row that an operator has locked delays no other row", async () => {
     await using it = await started();
     await server.sql(`SELECT ${it.log.schema}.push('later', n::text) FROM generate_series(0, 2) n`);
     await untilRows(it.log, 3, "error IS NOT NULL");

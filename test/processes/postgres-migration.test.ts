@@ -18,18 +18,18 @@ async function texts({ db }: Instance, name = "default"): Promise<string[]> {
   return (await db.queue(name).popMany(10)).map((task) => task.text());
 }
 
-suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () => {
+suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
   let server: PostgresServer;
   before(async () => (server = await PostgresServer.create()));
   after(() => server[Symbol.asyncDispose]());
 
-  /** A role that owns nothing and may create nothing. */
+  /** Creates a role that owns nothing and may create nothing. */
   async function roleFor({ schema }: Log): Promise<Log> {
     await server.sql(`CREATE ROLE ${schema} LOGIN`);
     return { schema, url: urlOf([server.port], schema) };
   }
 
-  /** Every routine and column that the schema has. */
+  /** Lists every routine and column of the schema. */
   const objectsOf = async (schema: string): Promise<string[]> =>
     JSON.parse(
       await server.sql(`SELECT json_agg(name)::text FROM (
@@ -38,7 +38,7 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
         FROM information_schema.columns WHERE table_schema = '${schema}') x(name)`),
     );
 
-  test("only adds to format 1, whose rows wait until the upgrade is finished", async () => {
+  test("the migration only adds to format 1, and inbox rows wait until the upgrade finishes", async () => {
     const log = { url: server.url, schema: "format_1" };
     await server.sql(stored("format-1"));
     const released = await objectsOf(log.schema);
@@ -60,7 +60,7 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     assert.deepEqual(await texts(a), ["from SQL"]);
   });
 
-  test("P10: a stored inbox opens whole: waiting, claimed and refused rows", async () => {
+  test("P10: a stored inbox opens with its waiting, claimed and refused rows", async () => {
     const log = { url: server.url, schema: "inbox_1" };
     await server.sql(stored("inbox-1"));
     await using a = await instance(log);
@@ -71,7 +71,7 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     assert.deepEqual(await texts(a, "later"), ["refused", "refused in the state"]);
   });
 
-  test("a role that may not migrate works as before, and uses the inbox once an owner has", async () => {
+  test("a role that may not migrate keeps working, and uses the inbox after an owner migrates", async () => {
     const owner = freshLog(server);
     const { schema } = owner;
     const log = await roleFor(owner);
@@ -95,7 +95,7 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     assert.deepEqual(await texts(b), ["with tx", "from SQL"]);
   });
 
-  test("the rights that the manual lists suffice for a push, and for nothing else", async () => {
+  test("the grants in the manual allow a push, but not reading the log", async () => {
     const owner = freshLog(server);
     const { schema } = owner;
     await using a = await instance(owner);
@@ -115,7 +115,7 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     await assert.rejects(sql(log.url, `TABLE ${schema}.entries`), { code: "42501" });
   });
 
-  test("a refused start leaves the database as it was", async () => {
+  test("a refused start leaves the database unchanged", async () => {
     const files = new MemoryFileSystem();
     await (await instance(freshLog(server), { files })).db.close();
     const log = freshLog(server);

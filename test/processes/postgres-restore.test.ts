@@ -1,4 +1,4 @@
-/** Restores of a dump, with PostgreSQL's own programs, under instances that are running. */
+/** Restores dumps with PostgreSQL's own tools while instances are running. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
 import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
-/** With a value in seconds, the instances get so long at every pause point of every way. */
+/** If set, every restore pauses this many seconds after each statement. */
 const pauseSeconds = process.env["TRUBA_TEST_RESTORE_PAUSE"];
 
 let server: PostgresServer;
@@ -30,7 +30,7 @@ async function dump({ db, node }: Instance, { schema }: Log): Promise<void> {
 async function statementsOf({ schema }: Log, flags: string): Promise<string[]> {
   await server.tool("pg_restore", `${flags} -f ${schema}.sql ${schema}.dump`);
   const script = readFileSync(join(server.folder, `${schema}.sql`), "utf8");
-  // Without psql's guard against backslash commands, which spans the whole script.
+  // Remove psql's guard against backslash commands, because it spans the whole script.
   return script.replace(/^\\(un)?restrict .*/gm, "").split(/^(?=(?:ALTER|COPY|CREATE|DROP) )/m);
 }
 
@@ -39,12 +39,12 @@ async function psql({ schema }: Log, script: string, flags = "-X"): Promise<void
   await server.tool("psql", `${flags} -v ON_ERROR_STOP=1 -f ${schema}.psql ${server.url}`);
 }
 
-/** Seconds after a statement. An instance tries again every half second. */
+/** Returns the seconds to pause after a statement. An instance retries every half second. */
 function pause(statement: string): string {
   return pauseSeconds ?? (/^COPY \S+(entries|nodes)/.test(statement) ? "1" : "0.02");
 }
 
-/** Writes and stores checkpoints until it is disposed of. */
+/** Pushes tasks and stores checkpoints until the result is disposed of. */
 function load({ db, node }: Instance): AsyncDisposable {
   const stop = new AbortController();
   const done = (async () => {
@@ -64,7 +64,7 @@ async function hasTheDump({ db }: Instance): Promise<void> {
   );
 }
 
-suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => {
+suite("restoring a schema dump", { skip: noPostgres, concurrency: true }, () => {
   before(async () => {
     server = await PostgresServer.create();
   });
@@ -78,28 +78,32 @@ suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => 
     ["after DROP SCHEMA", "--no-comments", "-X"],
   ] as const) {
     const skip = way !== "with --clean" && longRoundOnly;
-    test(`${way} succeeds under load, and the instances take its state`, { skip }, async () => {
-      const log = freshLog(server);
-      await using a = await instance(log);
-      await using b = await instance(log);
-      await a.db.queue("load").create();
-      await dump(a, log);
-      await a.db.queue("default").push("after the dump");
-      const statements = await statementsOf(log, restoreFlags);
-      if (restoreFlags !== "--clean") statements.unshift(`DROP SCHEMA ${log.schema} CASCADE;\n`);
-      {
-        await using _a = load(a);
-        await using _b = load(b);
-        const paused = statements.map((text) => `${text}SELECT pg_sleep(${pause(text)});\n`);
-        await psql(log, paused.join(""), psqlFlags);
-      }
-      await using fresh = await instance(log);
-      for (const each of [a, b, fresh]) await hasTheDump(each);
-    });
+    test(
+      `a restore ${way} succeeds under load, and the instances adopt its state`,
+      { skip },
+      async () => {
+        const log = freshLog(server);
+        await using a = await instance(log);
+        await using b = await instance(log);
+        await a.db.queue("load").create();
+        await dump(a, log);
+        await a.db.queue("default").push("after the dump");
+        const statements = await statementsOf(log, restoreFlags);
+        if (restoreFlags !== "--clean") statements.unshift(`DROP SCHEMA ${log.schema} CASCADE;\n`);
+        {
+          await using _a = load(a);
+          await using _b = load(b);
+          const paused = statements.map((text) => `${text}SELECT pg_sleep(${pause(text)});\n`);
+          await psql(log, paused.join(""), psqlFlags);
+        }
+        await using fresh = await instance(log);
+        for (const each of [a, b, fresh]) await hasTheDump(each);
+      },
+    );
   }
 
   test(
-    "is not disturbed by any call or start between two of its statements",
+    "calls and starts between two statements of a restore fail without disturbing it",
     { skip: longRoundOnly },
     async (t) => {
       const log = freshLog(server);
@@ -132,7 +136,7 @@ suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => 
     },
   );
 
-  test("that holds its locks refuses a start, and no connection stays waiting", async () => {
+  test("a start fails while a restore locks the tables, and leaves no connection waiting", async () => {
     const log = freshLog(server);
     await (await instance(log)).db.close();
     const restore = new Client(server.url);
@@ -146,7 +150,7 @@ suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => 
     }
   });
 
-  test("that is complete and lacks a piece is reported as damage", async () => {
+  test("a finished restore that lacks checkpoint data is reported as DATADAMAGED", async () => {
     const log = freshLog(server);
     await using a = await instance(log);
     await dump(a, log);

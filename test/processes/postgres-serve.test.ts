@@ -1,4 +1,6 @@
-/** `--log postgres://` as an operator meets it: refusals, `truba log init`, status, documents. */
+/**
+ * Tests `--log postgres://` as an operator uses it: errors, `truba log init`, status, documents.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
@@ -45,7 +47,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     directory[Symbol.dispose]();
   });
 
-  test("a password in the address is refused and not repeated; so are options of the own log", async () => {
+  test("serve rejects built-in log options, and a password in the URL without printing it", async () => {
     const flags = [
       "--log",
       urlOf([server.port], "app:hunter2"),
@@ -77,7 +79,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
   });
 
   test(
-    "a server warns of options for PostgreSQL when no database is named",
+    "a server warns of PostgreSQL options when no database is configured",
     { skip: longRoundOnly },
     async () => {
       await using node = await ServerProcess.start({
@@ -90,7 +92,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
   );
 
   test(
-    "a role without rights works after an owner has run the printed SQL, with its password in a file",
+    "an unprivileged role connects with a password file after an owner runs the printed SQL",
     { skip: longRoundOnly },
     async () => {
       const password = " p@ss/%41 ö";
@@ -119,7 +121,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     },
   );
 
-  test("open refuses bad options, and a folder or a schema of another log", async () => {
+  test("open rejects invalid options, and a directory or schema that belongs to another log", async () => {
     const [cache, own, first] = [place(), place(), options()];
     await (await open(cache, first)).close();
     await (await open(own)).close();
@@ -148,7 +150,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
   });
 
   test(
-    "of two processes on copies of one folder the older one stops",
+    "the older of two processes stops when they run on copies of one data directory",
     { skip: longRoundOnly },
     async () => {
       const [original, copy, given] = [place(), place(), options()];
@@ -167,7 +169,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     },
   );
 
-  test("documents are refused until the configuration keeps them on disk", async () => {
+  test("documents are rejected unless the configuration keeps them on disk", async () => {
     await using db = await open({ memory: true, ...options() });
     await assert.rejects(db.document("notes").patch(patch), {
       code: "DOCUMENTSOFF",
@@ -176,7 +178,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
   });
 
   test(
-    "two servers share writes and documents, and show the database; unsafe settings are refused",
+    "two servers share data and report the database's state; unsafe settings are rejected",
     { skip: longRoundOnly },
     async () => {
       await using own = await PostgresServer.create();

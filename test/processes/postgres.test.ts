@@ -25,7 +25,7 @@ const tasksOf = ({ db }: Instance) => db.queue("default");
 const waiting = async (at: Instance): Promise<number> => (await tasksOf(at).count()).waiting;
 const firstEntry = ({ schema }: Log) => server.sql(`SELECT min(position) FROM ${schema}.entries`);
 
-/** Pushes a task, and has a checkpoint of it stored. Resolves with its position. */
+/** Pushes a task, and waits until the database holds a checkpoint of it. Returns its position. */
 async function checkpoint(oldest: Instance, { schema }: Log): Promise<string> {
   await tasksOf(oldest).push("a task");
   await oldest.node.checkpoint();
@@ -49,7 +49,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
 
   inboxContract("PostgreSQL", () => inboxUnderTest(freshLog(server)));
 
-  test("checkpoints follow the log's growth, and digests of several writers raise no alarm", () =>
+  test("checkpoints trim a growing log, and digests match with several writers", () =>
     withLimits({ storeCheckpointBytes: 4_096, digestEveryOperations: 8 }, async () => {
       const log = freshLog(server);
       await using a = await instance(log);
@@ -62,7 +62,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     }));
 
   suite("nodes on one database", { concurrency: true }, () => {
-    test("only a checkpoint in the database deletes entries; an empty or damaged disk starts from it", async () => {
+    test("only a database checkpoint trims entries, and an empty or damaged disk starts from it", async () => {
       const log = freshLog(server);
       const files = new MemoryFileSystem();
       await using a = await instance(log);
@@ -107,7 +107,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       );
     });
 
-    test("a node that stood still loses its lease, and catches up from the checkpoint", async () => {
+    test("a paused node loses its lease, and catches up from the checkpoint", async () => {
       const log = freshLog(server);
       const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 0 });
       await using a = await instance(log);
@@ -128,7 +128,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     });
 
     test(
-      "an orderly stop returns the node's leases at once, and takes it off the list",
+      "a graceful stop releases the node's leases immediately and unregisters the node",
       { skip: longRoundOnly },
       async () => {
         const log = freshLog(server);
@@ -152,7 +152,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       }
     });
 
-    test("P10: a schema of format 1 opens whole", async () => {
+    test("P10: a schema of format 1 opens with all its data", async () => {
       await server.sql(readFileSync(new URL("../postgres/format-1.sql", import.meta.url), "utf8"));
       await using a = await instance({ url: server.url, schema: "format_1" });
       await tasksOf(a).push("new");
@@ -160,7 +160,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       assert.deepEqual(texts, ["in a base run", "in a delta", "in an entry", "new"]);
     });
 
-    test("a clock that is an hour ahead is named, and neither ends leases nor stops time", async () => {
+    test("a clock that is an hour ahead is reported, and neither expires leases nor stops time", async () => {
       const log = freshLog(server);
       const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 3_600_000 });
       await using a = await instance(log);
@@ -177,7 +177,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       assert.ok(must(a.node.partitions[0]).timestamp <= Date.now());
     });
 
-    test("a commit whose answer is lost is applied once, and its client hears the result", async () => {
+    test("a commit whose response is lost is applied once, and the client gets its result", async () => {
       await using proxy = await LossyProxy.before(`127.0.0.1:${server.port}`);
       await using a = await instance(
         freshLog({ url: `postgres://postgres@${proxy.address}/postgres` }),
@@ -209,7 +209,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     });
 
     test(
-      "behind a pooler in transaction mode nodes poll, and all works",
+      "nodes poll for entries when they connect through a pooler in transaction mode",
       { skip: noPooler },
       async () => {
         await using pooler = await server.pooler();
@@ -224,7 +224,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       },
     );
 
-    test("a batch of several megabytes reaches another node whole", async () => {
+    test("a batch of several megabytes reaches another node intact", async () => {
       const log = freshLog(server);
       await using a = await instance(log);
       await using b = await instance(log);
@@ -248,7 +248,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       });
     });
 
-    test("while the database has no room, requests are refused with its words, and the node lives", async () => {
+    test("a full database rejects requests with its own error text, and the node recovers", async () => {
       const log = freshLog(server);
       await using a = await instance(log);
       await server.sql(`CREATE FUNCTION ${log.schema}.refuse() RETURNS trigger LANGUAGE plpgsql

@@ -1,4 +1,4 @@
-/** A node behind nginx, set up as docs/operations/behind-a-proxy.md says and nginx is installed. */
+/** Runs a node behind nginx, configured as in docs/operations/behind-a-proxy.md. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -62,7 +62,7 @@ suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
     directory[Symbol.dispose]();
   });
 
-  test("events come at once", async () => {
+  test("nginx forwards server-sent events without buffering them", async () => {
     const stop = new AbortController();
     const url = `http://127.0.0.1:${port}/v1/documents/default/events`;
     const { status, body } = await fetch(url, { signal: stop.signal });
@@ -76,7 +76,7 @@ suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
     clearTimeout(timer);
   });
 
-  test("WebSockets pass", async () => {
+  test("nginx forwards WebSocket connections", async () => {
     const socket = new WebSocket(`ws://127.0.0.1:${port}/v1/documents/default/events`);
     const [message] = (await once(socket, "message")) as [Buffer];
     assert.match(message.toString(), /"kind":"snapshot"/);
@@ -84,7 +84,7 @@ suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
     await once(socket, "close");
   });
 
-  test("the node's own page, at the address of the proxy, may push", () => {
+  test("a page at the proxy's origin may push a task", () => {
     const url = `http://127.0.0.1:${port}/v1/queues/default/tasks`;
     const headers = [
       "Host: truba.example",

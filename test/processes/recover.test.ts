@@ -1,4 +1,4 @@
-/** `truba recover` as an operator meets it. long/recover.test.ts has more refusals. */
+/** Runs `truba recover` as an operator would. long/recover.test.ts covers more errors. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { fingerprint } from "./fixtures/log-damage.ts";
 import { type ServerProcess, notBuilt } from "./fixtures/program.ts";
 
 suite("truba recover", { skip: notBuilt }, () => {
-  test("makes a cluster of the survivors, which starts with the old --join list", async () => {
+  test("recover builds a cluster from the survivors' data that starts with the old --join list", async () => {
     await using old = await ProcessCluster.start();
     const [first, left, other] = [old.node(0), old.node(1), old.node(2)];
     const place = (name: string): string => join(old.directory.path, name);

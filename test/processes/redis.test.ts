@@ -26,7 +26,7 @@ function shown(reply: RespReply): string {
   return JSON.stringify(Buffer.isBuffer(reply) ? reply.toString("latin1") : reply);
 }
 
-/** The answers of each script. Commands that follow each other on one connection are pipelined. */
+/** Returns the replies to each script. Consecutive commands on one connection are pipelined. */
 async function play(
   scripts: readonly string[],
   at: { port: number; otherPort?: number; version: string; withTexts?: boolean },
@@ -60,7 +60,7 @@ async function count(port: number): Promise<void> {
   }
 }
 
-suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () => {
+suite("comparison with redis-server", { skip: notBuilt || missing("redis-server") }, () => {
   let cluster: ProcessCluster;
   let redis: RunningProcess;
   let port: number;
@@ -103,13 +103,13 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
     );
   }
 
-  test("a node alone answers the same, in RESP2", () =>
+  test("a single node gives the same replies as Redis over RESP2", () =>
     compare(sameScripts, { port: cluster.node(0).port, version: "2" }));
 
-  test("counters and bad expiries get the same answers and error texts", () =>
+  test("counters and invalid expiries get the same replies and error texts as in Redis", () =>
     compare(sameTextScripts, { port: cluster.node(0).port, version: "2", withTexts: true }));
 
-  test("the allowed differences are as the table says", async () => {
+  test("the known differences from Redis match their table", async () => {
     const scripts = allowedDifferences.map(([script]) => script);
     const theirs = await play(scripts, { port, version: "2" });
     const ours = await play(scripts, { port: cluster.node(0).port, version: "2" });
@@ -118,7 +118,7 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
   });
 
   test(
-    "P2: a follower answers the same, in RESP3, and WATCH loses no update of three nodes",
+    "P2: followers reply like Redis over RESP3, and WATCH loses no update across three nodes",
     { skip: longRoundOnly },
     async () => {
       const followers = [
@@ -136,7 +136,7 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
   );
 });
 
-test("a wildcard is never told as an address", { skip: notBuilt }, async () => {
+test("a node never advertises the wildcard address to clients", { skip: notBuilt }, async () => {
   const port = await freePort();
   await using node = await ServerProcess.start({
     listen: `127.0.0.1:${port}`,

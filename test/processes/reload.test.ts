@@ -28,7 +28,7 @@ function install(certificates: Certificates, own: Issued, ...authorities: Issued
   certificates.file("node.ca", authorities.map(({ certificate }) => certificate).join(""));
 }
 
-/** Asks over a plain connection from loopback. */
+/** Sends a command as the admin over a plain loopback connection. */
 async function call(node: ServerProcess, ...words: string[]) {
   using client = await node.connect();
   await client.call("AUTH", admin.secret);
@@ -36,7 +36,7 @@ async function call(node: ServerProcess, ...words: string[]) {
 }
 
 suite("truba reload", { skip: notBuilt || noOpenssl }, () => {
-  test("renews an expired certificate, a token and a handler's secrets", async () => {
+  test("reload renews an expired certificate and a handler's secrets, and revokes a token", async () => {
     using certificates = new Certificates();
     const { authority, server, client, directory } = certificates;
     const posts: { headers: IncomingHttpHeaders; body: string }[] = [];
@@ -108,7 +108,7 @@ suite("truba reload", { skip: notBuilt || noOpenssl }, () => {
   });
 
   test(
-    "rotates a cluster's secret and authority node by node, while it takes writes",
+    "reload rotates a cluster's secret and CA node by node while writes continue",
     { skip: longRoundOnly },
     async () => {
       using certificates = new Certificates();

@@ -17,7 +17,7 @@ interface Piped {
   readonly stderr: string;
 }
 
-/** Runs the REPL with this on its standard input. */
+/** Runs the REPL with `input` as its standard input. */
 async function piped(args: readonly string[], input: string | Uint8Array): Promise<Piped> {
   const child = spawn(process.execPath, [main, "repl", ...args], {
     env: { ...process.env, XDG_STATE_HOME: "/nonexistent" },
@@ -39,7 +39,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
 
   const port = (): string[] => ["-P", String(server.port)];
 
-  test("record get, set and delete take any key, and so do counters", async () => {
+  test("record get, set and delete, and the counter commands, accept any key", async () => {
     const steps = [
       ["record set {trip-7}result 'hotel booked' NX PX 60000", "Created (1 replicas)"],
       ["record get {trip-7}result", "hotel booked"],
@@ -66,7 +66,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     );
   });
 
-  test("answers only, one for each command, exit code 0 when all succeeded", async () => {
+  test("prints only one reply per command, and exits with 0 when all succeed", async () => {
     const lines = [`SET ${key} ${value}`, "", `GET ${key}`, `DELETE ${key}`, `GET ${key}`];
     const { code, stdout, stderr } = await piped(port(), `${lines.join("\n")}\n`);
     const answers = ["Created (1 replicas)", value, "Deleted (1 replicas)", "Not found", ""];
@@ -75,7 +75,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 0);
   });
 
-  test("exit code 1 when a command failed; the others are done", async () => {
+  test("continues after a failed command, and exits with 1", async () => {
     const { code, stdout } = await piped(port(), `SET 12345 v\nFOO\nGET ${key}\n`);
     const [first, second = "", third] = stdout.toString().split("\n");
     assert.equal(first, "Error: Key is not a proper UUID4");
@@ -84,7 +84,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 1);
   });
 
-  test("CRLF, a last line without its end, and bytes that are no text", async () => {
+  test("accepts CRLF, a last line without a line break, and binary values", async () => {
     const bytes = Buffer.from([0xff, 0x00, 0x27, 0x0d, 0x80, 0x20]);
     const input = Buffer.concat([
       Buffer.from(`SET ${key} a \r\nGET ${key}\r\nSET ${key} `),
@@ -98,7 +98,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
   });
 
   test(
-    "a byte-order mark and comments are passed over; UTF-16 is refused by name, and nothing done",
+    "skips a byte-order mark and comments, and rejects UTF-16 without running anything",
     { skip: longRoundOnly },
     async () => {
       const lines = `\ufeff# as an editor saves it\r\nSET ${key} first\r\nGET ${key}\r\n`;
@@ -114,7 +114,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     },
   );
 
-  test("the longest value passes; a line that is longer than any is refused, and the next one done", async () => {
+  test("accepts the largest value, rejects an overlong line, and runs the next command", async () => {
     const longest = "x".repeat(1_048_576);
     const input = `SET ${key} ${longest}\nGET ${key}\nSET ${key} ${longest}${longest}\nDELETE ${key}\n`;
     const { code, stdout } = await piped(port(), input);
@@ -127,7 +127,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
   });
 
   test(
-    "-c does one command, line breaks in its value included",
+    "-c runs one command, whose value may contain line breaks",
     { skip: longRoundOnly },
     async () => {
       const set = await piped([...port(), "-c", `SET ${key} a\nb`], "");
@@ -140,42 +140,54 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     },
   );
 
-  test("exit stops, and what follows is not done", async () => {
+  test("exit ends the REPL without running the remaining lines", async () => {
     const { code, stdout } = await piped(port(), `GET ${key}\nexit\nFOO\n`);
     assert.deepEqual([stdout.toString(), code], ["Not found\n", 0]);
   });
 
-  test("exit code 2 for wrong usage, 3 when no node answers", { skip: longRoundOnly }, async () => {
-    for (const args of [["--none"], ["-P", "0"], ["-P", "x"], ["-H", "a b"], ["--cert", "a"]]) {
-      const { code, stdout, stderr } = await piped(args, "");
-      assert.equal(code, 2, stderr);
+  test(
+    "exits with 2 for wrong usage, and with 3 when no node is reachable",
+    { skip: longRoundOnly },
+    async () => {
+      for (const args of [["--none"], ["-P", "0"], ["-P", "x"], ["-H", "a b"], ["--cert", "a"]]) {
+        const { code, stdout, stderr } = await piped(args, "");
+        assert.equal(code, 2, stderr);
+        assert.equal(stdout.length, 0);
+      }
+      const closed = await closedPort();
+      const { code, stdout, stderr } = await piped(["-P", String(closed)], `GET ${key}\n`);
+      assert.equal(code, 3);
       assert.equal(stdout.length, 0);
-    }
-    const closed = await closedPort();
-    const { code, stdout, stderr } = await piped(["-P", String(closed)], `GET ${key}\n`);
-    assert.equal(code, 3);
-    assert.equal(stdout.length, 0);
-    assert.match(
-      stderr,
-      new RegExp(`^truba: no node answers at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
-    );
-  });
+      assert.match(
+        stderr,
+        new RegExp(`^truba: no node answers at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
+      );
+    },
+  );
 
-  test("exit code 3 when the node is gone before a command", { skip: longRoundOnly }, async () => {
-    await using other = await ServerProcess.start();
-    await using repl = begin(["repl", "-P", String(other.port)]);
-    repl.child.stdin.write(`GET ${key}\n`);
-    await eventually(() => repl.stdout === "Not found\n");
-    await other.kill();
-    repl.child.stdin.end(`GET ${key}\n`);
-    const { code, stdout } = await repl.ended;
-    assert.deepEqual([stdout, code], ["Not found\nFailed to read an entry\n", 3]);
-  });
+  test(
+    "exits with 3 when the node dies between two commands",
+    { skip: longRoundOnly },
+    async () => {
+      await using other = await ServerProcess.start();
+      await using repl = begin(["repl", "-P", String(other.port)]);
+      repl.child.stdin.write(`GET ${key}\n`);
+      await eventually(() => repl.stdout === "Not found\n");
+      await other.kill();
+      repl.child.stdin.end(`GET ${key}\n`);
+      const { code, stdout } = await repl.ended;
+      assert.deepEqual([stdout, code], ["Not found\nFailed to read an entry\n", 3]);
+    },
+  );
 
-  test("whoever reads may stop early", { skip: process.platform === "win32" }, async () => {
-    const command = `yes 'GET ${key}' | "${process.execPath}" "${main}" repl ${port().join(" ")} | head -n 2`;
-    const { stdout, stderr } = await runTool("sh", ["-c", command]);
-    assert.equal(stdout, "Not found\nNot found\n");
-    assert.equal(stderr, "");
-  });
+  test(
+    "exits quietly when the reader of its output closes the pipe",
+    { skip: process.platform === "win32" },
+    async () => {
+      const command = `yes 'GET ${key}' | "${process.execPath}" "${main}" repl ${port().join(" ")} | head -n 2`;
+      const { stdout, stderr } = await runTool("sh", ["-c", command]);
+      assert.equal(stdout, "Not found\nNot found\n");
+      assert.equal(stderr, "");
+    },
+  );
 });

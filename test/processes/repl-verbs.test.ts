@@ -11,14 +11,14 @@ import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 
 suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () => {
-  test("a task is pushed, taken and acknowledged; names come by Tab; a lost lease says so", async () => {
+  test("pushes, pops and acknowledges a task, completes names on Tab, and reports a lost lease", async () => {
     await using place = new Place();
     const server = await place.serve();
     const terminal = await place.terminalAtPrompt(server.port);
     await terminal.ask("queue create emails TYPE priority", "created  yes");
     terminal.type("queue push em");
     await terminal.showsBehind("queue push em");
-    // Tab completes the name, and leaves a blank.
+    // Tab completes the name and appends a space.
     terminal.type("\t");
     await terminal.showsBehind("queue push emails ");
     terminal.type("'hello world' PRIORITY 3\r");
@@ -34,7 +34,7 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
   });
 
   test(
-    "Ctrl-C gives up a pop that waits, and what was taken goes back",
+    "Ctrl-C interrupts a waiting pop, and releases the tasks that were leased",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -51,39 +51,47 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     },
   );
 
-  test("a pop that waits gets what another pushes", { skip: longRoundOnly }, async () => {
-    await using place = new Place();
-    const server = await place.serve();
-    const terminal = await place.terminalAtPrompt(server.port);
-    const other = await place.terminalAtPrompt(server.port);
-    await other.ask("queue create default", /created/);
-    terminal.type("queue pop default WAIT 60\r");
-    await terminal.showsBehind("queue pop default WAIT 60\n");
-    await other.ask("queue push default news", /task/);
-    await terminal.answers(/news$/);
-  });
+  test(
+    "a waiting pop receives a task that another client pushes",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve();
+      const terminal = await place.terminalAtPrompt(server.port);
+      const other = await place.terminalAtPrompt(server.port);
+      await other.ask("queue create default", /created/);
+      terminal.type("queue pop default WAIT 60\r");
+      await terminal.showsBehind("queue pop default WAIT 60\n");
+      await other.ask("queue push default news", /task/);
+      await terminal.answers(/news$/);
+    },
+  );
 
-  test("a session lives through its verbs", { skip: longRoundOnly }, async () => {
-    await using place = new Place();
-    const server = await place.serve({ settings: "sessions:\n  order:\n    number: 1\n" });
-    const terminal = await place.terminalAtPrompt(server.port);
-    await terminal.ask("session kinds", /^kind .*\norder /);
-    const opened = await terminal.ask('session new order DATA "first step"', /^session {2}\{/);
-    const [session = "", epoch = ""] = groupsOf(/^session +(\S+)\nepoch +(\d+)$/.exec(opened));
-    const handle = `${session} ${epoch}`;
-    await terminal.ask(`session append ${handle} second`, /^records count {2}2\nbytes +16$/);
-    await terminal.ask(`session get ${session}`, /record 1 +first step\nrecord 2 +second$/);
-    await terminal.ask(`session store ${handle} AFTER 0`, /^status {2}stored\ndue at {2}2/);
-    await terminal.ask(`session delete ${handle}`, /^Error: /);
-    const taken = await terminal.ask("session take order WAIT 5", /record 2 +second$/);
-    const [newEpoch = ""] = groupsOf(/epoch +(\d+)/.exec(taken));
-    await terminal.ask(`session delete ${session} ${newEpoch}`, "deleted  yes");
-    await terminal.ask("session list", "No sessions");
-  });
+  test(
+    "creates, appends to, stores, takes and deletes a session",
+    { skip: longRoundOnly },
+    async () => {
+      await using place = new Place();
+      const server = await place.serve({ settings: "sessions:\n  order:\n    number: 1\n" });
+      const terminal = await place.terminalAtPrompt(server.port);
+      await terminal.ask("session kinds", /^kind .*\norder /);
+      const opened = await terminal.ask('session new order DATA "first step"', /^session {2}\{/);
+      const [session = "", epoch = ""] = groupsOf(/^session +(\S+)\nepoch +(\d+)$/.exec(opened));
+      const handle = `${session} ${epoch}`;
+      await terminal.ask(`session append ${handle} second`, /^records count {2}2\nbytes +16$/);
+      await terminal.ask(`session get ${session}`, /record 1 +first step\nrecord 2 +second$/);
+      await terminal.ask(`session store ${handle} AFTER 0`, /^status {2}stored\ndue at {2}2/);
+      await terminal.ask(`session delete ${handle}`, /^Error: /);
+      const taken = await terminal.ask("session take order WAIT 5", /record 2 +second$/);
+      const [newEpoch = ""] = groupsOf(/epoch +(\d+)/.exec(taken));
+      await terminal.ask(`session delete ${session} ${newEpoch}`, "deleted  yes");
+      await terminal.ask("session list", "No sessions");
+    },
+  );
 });
 
-suite("truba repl: who may connect", { skip: notBuilt }, () => {
-  test("a token by flag, by environment or by auth; without one there is no connection", async () => {
+suite("truba repl: authentication and TLS", { skip: notBuilt }, () => {
+  test("the REPL takes its token from --token or TRUBA_TOKEN, and fails without a valid one", async () => {
     await using place = new Place();
     const secret = "truba_0123456789abcdef";
     const server = await place.serve({ settings: tokensYaml(tokenOf("write", secret)) });
@@ -105,7 +113,7 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
   });
 
   test(
-    "over TLS, with the authority to trust; without it there is no connection",
+    "the REPL connects over TLS only if it trusts the node's CA",
     { skip: longRoundOnly || noOpenssl },
     async () => {
       await using place = new Place();
@@ -127,7 +135,7 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
   );
 
   test(
-    "with a certificate of one's own, where nodes want one",
+    "the REPL presents a client certificate to a node that requires one",
     { skip: longRoundOnly || noOpenssl },
     async () => {
       await using place = new Place();
@@ -147,13 +155,13 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
   );
 });
 
-/** The groups of a match that must be. */
+/** Asserts that the pattern matched, and returns its capture groups. */
 function groupsOf(match: RegExpExecArray | null): string[] {
   assert.ok(match !== null);
   return match.slice(1);
 }
 
-/** The text of truba.yaml for paths by their keys. */
+/** Returns a truba.yaml that sets each key to its path. */
 function settingsOf(paths: Readonly<Record<string, string>>): string {
   return Object.entries(paths)
     .map(([name, path]) => `${name}: ${JSON.stringify(path)}\n`)

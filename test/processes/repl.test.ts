@@ -1,4 +1,4 @@
-/** `truba repl` at a real terminal: Warehouse's transcript, and nodes that die. */
+/** Runs `truba repl` in a real terminal: the Warehouse transcript, and node failures. */
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import { Place } from "./fixtures/repl-place.ts";
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const value = `'{"name": "Chapayev's Mustache comb"}'`;
 suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
-  test("Warehouse's transcript, to the byte, with one node", async () => {
+  test("reproduces the Warehouse transcript exactly with one node", async () => {
     await using place = new Place();
     const server = await place.serve();
     const terminal = place.terminal(server.port);
@@ -40,7 +40,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   });
 
   test(
-    "options of Redis behind a value are part of it, and the prompt says so",
+    "treats Redis options after a value as part of the value, and prints a note",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -54,7 +54,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "Warehouse's transcript to the byte on three nodes, of which two die; then one returns",
+    "reproduces the Warehouse transcript on three nodes, while two die and one returns",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -69,7 +69,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
         `DELETE ${key}`,
         `GET ${key}`,
       ];
-      // The blanks behind prompts, which the page leaves out, are there.
+      // Restore the space after each empty prompt, which the manual omits.
       const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
       const at = (text: string): string =>
         text
@@ -103,7 +103,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "the warning stands below the nodes when the replication factor exceeds them",
+    "prints a warning below the node list when the replication factor exceeds the node count",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -118,7 +118,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "a node that is killed at the prompt and comes back: the line being typed is drawn again",
+    "redraws the line being typed after reconnecting to a restarted node",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -144,7 +144,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "a write that is on its way when the node is killed is done once, and answered once (P3)",
+    "P3: a write that is in flight when the node is killed is applied and reported once",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -152,13 +152,13 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
       const terminal = place.terminal(server.port);
       const address = `127.0.0.1:${server.port}`;
       await terminal.prompted();
-      // The first command opens the connection for commands, which needs a node that answers.
+      // The first command opens the command connection, which needs a responsive node.
       await terminal.ask(`GET ${key}`, "Not found");
       const shown = terminal.screen.text;
       server.signal("SIGSTOP");
       terminal.type(`SET ${key} v\r`);
       await terminal.shows(`${shown}SET ${key} v\n`);
-      // The echo comes before the write is sent. The write is longer than all heartbeats meanwhile.
+      // The echo appears before the write is sent. Heartbeats alone stay below this many bytes.
       await eventually(() => unreadBytes(server.port) > 100);
       await server.end("SIGKILL");
       await server.start();
@@ -170,7 +170,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "without any node a command fails, in Warehouse's words",
+    "a command fails with Warehouse's message when no node is reachable",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -190,7 +190,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
   );
 
   test(
-    "history lives on in a file of the user's own, without tokens",
+    "saves the history in a private file, omits tokens, and can search it",
     { skip: longRoundOnly },
     async () => {
       await using place = new Place();
@@ -207,7 +207,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
       const shown = terminal.screen.text;
       terminal.type("\u001b[A\u001b[A");
       await terminal.shows(`${shown}GET ${key}`);
-      // Ctrl-U, a letter of both lines, then Ctrl-R twice.
+      // Press Ctrl-U, type a letter that both lines contain, then press Ctrl-R twice.
       terminal.type("\u0015t\u0012");
       await terminal.shows(`${shown}exit`);
       terminal.type("\u0012");
@@ -220,23 +220,19 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     },
   );
 
-  test(
-    "colours are for terminals, and not for those who do not want them",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      for (const noColor of ["", "1"]) {
-        const environment = { NO_COLOR: noColor, XDG_STATE_HOME: place.directory.path };
-        const words = ["repl", "-P", String(server.port)];
-        await using terminal = new PseudoTerminal(words, { environment });
-        await terminal.prompted();
-        terminal.type("help\rexit\r");
-        await terminal.ended();
-        assert.equal(terminal.output.includes("\u001b[1mRecords\u001b[0m"), noColor === "");
-      }
-    },
-  );
+  test("uses colours in a terminal unless NO_COLOR is set", { skip: longRoundOnly }, async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    for (const noColor of ["", "1"]) {
+      const environment = { NO_COLOR: noColor, XDG_STATE_HOME: place.directory.path };
+      const words = ["repl", "-P", String(server.port)];
+      await using terminal = new PseudoTerminal(words, { environment });
+      await terminal.prompted();
+      terminal.type("help\rexit\r");
+      await terminal.ended();
+      assert.equal(terminal.output.includes("\u001b[1mRecords\u001b[0m"), noColor === "");
+    }
+  });
 });
 
 /**
@@ -257,14 +253,16 @@ async function isAlone(node: ServerProcess): Promise<void> {
   assert.equal((await fetch(`${node.url}/health/ready`)).status, 503);
 }
 
-/** The most bytes that wait unread in one connection of the server at this port (Linux). */
+/** Returns the largest count of unread bytes among the server's connections (Linux only). */
 function unreadBytes(port: number): number {
   const sockets = readFileSync("/proc/net/tcp", "latin1").matchAll(/: \w+:(\w+) \S+ 01 \w+:(\w+)/g);
   const own = [...sockets].filter(([, local]) => Number(`0x${local}`) === port);
   return Math.max(0, ...own.map(([, , unread]) => Number(`0x${unread}`)));
 }
 
-/** The transcript of docs/reference/repl.md, whose dialogue must be this. */
+/**
+ * Returns the transcript in docs/reference/repl.md, and asserts that its commands are `dialogue`.
+ */
 function transcript(dialogue: readonly string[]): string {
   const page = readFileSync(join(import.meta.dirname, "../../docs/reference/repl.md"), "utf8");
   const found = /```\n\$ npx truba repl -H 127\.0\.0\.1 -P 8765\n([\s\S]*?)\n```/.exec(page);
@@ -274,7 +272,7 @@ function transcript(dialogue: readonly string[]): string {
   return text;
 }
 
-/** Behind the rest of the line that the comment is on. */
+/** Drops the first line, which holds the rest of a comment in the transcript. */
 function behindComment(text: string): string {
   return text.slice(text.indexOf("\n") + 1);
 }
@@ -283,7 +281,7 @@ function withoutPrompt(text: string): string {
   return text.replace(/> $/, "");
 }
 
-/** As a terminal of so many columns shows it. */
+/** Wraps the text as a terminal of this width would. */
 function wrapped(text: string, columns: number): string {
   return text
     .split("\n")

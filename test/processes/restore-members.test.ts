@@ -1,4 +1,4 @@
-/** `truba restore --members` as an operator meets it. long/spread-backup.test.ts goes further. */
+/** Runs `truba restore --members` as an operator would. See also long/spread-backup.test.ts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
@@ -8,7 +8,7 @@ import { notBuilt } from "./fixtures/program.ts";
 import { assertAll, restoreOnto, setAll } from "./fixtures/restored-cluster.ts";
 
 suite("truba restore --members", { skip: notBuilt }, () => {
-  test("makes a cluster that serves everything at each node, and gains its replicas", async () => {
+  test("restore --members creates a fully replicated cluster that serves all data at each node", async () => {
     await using cluster = new ProcessCluster();
     await restoreOnto(cluster, ["a", "b", "c"]);
     const response = await fetch(`${cluster.node(0).url}/v1/status`);

@@ -1,5 +1,5 @@
 /**
- * Tokens on every surface, with stock clients and our own commands (docs/operations/security.md).
+ * Tokens on every surface, with stock clients and Truba's commands (docs/operations/security.md).
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -27,7 +27,7 @@ import {
 import { makeToken, tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 import type { Token } from "./fixtures/tokens.ts";
 
-/** Of both generations of ioredis. */
+/** The methods that ioredis 5 and 6 share. */
 interface IoRedis {
   set(key: string, value: string): Promise<unknown>;
   call(command: string, word: string): Promise<unknown>;
@@ -43,7 +43,7 @@ interface PasswordOptions {
   readonly maxRetriesPerRequest?: number;
 }
 
-/** Of both generations of node-redis. */
+/** The methods that node-redis 5 and 6 share. */
 interface NodeRedis {
   on(event: "error", listener: () => void): unknown;
   connect(): Promise<unknown>;
@@ -61,7 +61,7 @@ interface NodeRedisOptions {
 
 suite("listening beyond loopback", { skip: notBuilt }, () => {
   for (const flag of ["--listen", "--http"]) {
-    test(`by ${flag} without tokens is refused with exit code 2, and nothing is made`, async () => {
+    test(`a public ${flag} address without tokens exits with 2 and creates no directory`, async () => {
       using directory = new TemporaryDirectory();
       const data = join(directory.path, "data");
       const ended = await runServe({ data, flags: [flag, "0.0.0.0:0"] });
@@ -78,15 +78,19 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
 
   const skip = noNamespaces;
 
-  test("with a token is allowed; that there is no TLS is told in the log", { skip }, async () => {
-    const settings = tokensYaml(tokenOf("write", randomUUID()));
-    await using server = await ServerProcess.start({ settings, ...onWildcard });
-    assert.match(server.stderr, /in the clear/);
-    assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
-  });
+  test(
+    "a public address is allowed with tokens, and the log warns that TLS is off",
+    { skip },
+    async () => {
+      const settings = tokensYaml(tokenOf("write", randomUUID()));
+      await using server = await ServerProcess.start({ settings, ...onWildcard });
+      assert.match(server.stderr, /in the clear/);
+      assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
+    },
+  );
 
   test(
-    "with --insecure is allowed, and told in the log",
+    "a public address is allowed with --insecure, and the log warns of it",
     { skip: longRoundOnly || skip },
     async () => {
       await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
@@ -97,7 +101,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
 });
 
 suite("truba token and config check", { skip: notBuilt }, () => {
-  test("what the one prints, the other takes, and shows nothing secret of", async () => {
+  test("config check accepts the YAML that truba token prints, and shows no secret", async () => {
     using directory = new TemporaryDirectory();
     const made = await run(["token", "--name", "ci:2", "--role", "read"]);
     assert.equal(made.code, 0, made.stderr);
@@ -124,7 +128,7 @@ suite("truba token and config check", { skip: notBuilt }, () => {
     assert.equal(textOf(await client.call("AUTH", "ci:2", secret)), "OK");
   });
 
-  test("problems are told together, with exit code 2; --json for programs", async () => {
+  test("config check reports all problems together, also as JSON, and exits with 2", async () => {
     using directory = new TemporaryDirectory();
     const file = join(directory.path, "other.yaml");
     writeFileSync(file, "partitions: 0\ntokens: 5\nsessions: {a: {}}\n");
@@ -159,7 +163,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     runTool("redis-cli", ["-p", String(server.port), "--no-auth-warning", ...args]);
 
   test(
-    "redis-cli: no token, a wrong one, one that may, one that may not",
+    "redis-cli needs a valid token whose role allows the command",
     { skip: missing("redis-cli") },
     async () => {
       const key = keyOf(1);
@@ -180,17 +184,21 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     },
   );
 
-  test("nc on the line protocol", { skip: missing("nc") }, async () => {
-    const input = `SET ${keyOf(2)} x\nAUTH ${app.secret}\nSET ${keyOf(2)} x\n`;
-    const { stdout } = await runTool("nc", ["-N", "127.0.0.1", String(server.port)], input);
-    assert.equal(stdout, "Error: Authentication required.\nOK\nCreated (1 replicas)\n");
-  });
+  test(
+    "the line protocol rejects commands until AUTH succeeds",
+    { skip: missing("nc") },
+    async () => {
+      const input = `SET ${keyOf(2)} x\nAUTH ${app.secret}\nSET ${keyOf(2)} x\n`;
+      const { stdout } = await runTool("nc", ["-N", "127.0.0.1", String(server.port)], input);
+      assert.equal(stdout, "Error: Authentication required.\nOK\nCreated (1 replicas)\n");
+    },
+  );
 
   for (const [name, connect] of [
     ["ioredis 5", (options: PasswordOptions): IoRedis => new Redis5(options)],
     ["ioredis 6", (options: PasswordOptions): IoRedis => new Redis6(options)],
   ] as const) {
-    test(`${name} with a password, also with the token's name`, async () => {
+    test(`${name} authenticates with a token as its password, with or without a user name`, async () => {
       for (const username of [undefined, "app"]) {
         const client = connect({
           port: server.port,
@@ -220,7 +228,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     ["node-redis 5", (options: NodeRedisOptions): NodeRedis => nodeRedis5.createClient(options)],
     ["node-redis 6", (options: NodeRedisOptions): NodeRedis => nodeRedis6.createClient(options)],
   ] as const) {
-    test(`${name} with a password, over RESP2 and RESP3`, async () => {
+    test(`${name} authenticates with a token as its password over RESP2 and RESP3`, async () => {
       for (const RESP of [2, 3] as const) {
         const connection = { url: `redis://127.0.0.1:${server.port}`, RESP };
         const client = createClient({ ...connection, password: app.secret });
@@ -240,7 +248,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     });
   }
 
-  test("over HTTP the same tokens, as Bearer", async () => {
+  test("HTTP accepts the same tokens in a Bearer header", async () => {
     const { url } = server;
     const get = async (secret?: string): Promise<number> => {
       const headers = secret === undefined ? {} : { authorization: `Bearer ${secret}` };
@@ -252,7 +260,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
   });
 
   test(
-    "truba status and truba bench, with the token as a flag or in the environment",
+    "truba status and truba bench take the token from --token or TRUBA_TOKEN",
     { skip: longRoundOnly },
     async () => {
       const where = ["--address", server.address];
@@ -275,14 +283,14 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     },
   );
 
-  test("kinds of sessions come from the file", async () => {
+  test("session kinds are loaded from the configuration file", async () => {
     const client = new Redis6({ port: server.port, password: app.secret });
     const kinds = await client.call("SESSION.KINDS");
     client.disconnect();
     assert.match(JSON.stringify(kinds), /"order","number",7,"delayMs",5000,/);
   });
 
-  test("no secret stands in the log or in the data directory, only that somebody tried", async () => {
+  test("a failed authentication is logged, and no secret appears in the log or data directory", async () => {
     using client = await server.connect();
     const secret = "truba_a-secret-that-somebody-mistyped";
     assert.match(textOf(await client.call("AUTH", secret)), /^-WRONGPASS/);

@@ -16,8 +16,8 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
-suite("truba serve starts", { skip: notBuilt }, () => {
-  test("and prints one line with the word ready and its address, then hints", async () => {
+suite("starting truba serve", { skip: notBuilt }, () => {
+  test("serve prints exactly one ready line with its address", async () => {
     await using server = await ServerProcess.start();
     const lines = server.stdout.split("\n").filter((line) => line.includes("ready"));
     assert.equal(lines.length, 1);
@@ -26,7 +26,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
     assert.equal(textOf(await client.call("PING")), "PONG");
   });
 
-  test("not on a configuration with problems: all are told at once, exit code 2, and nothing is made", async () => {
+  test("serve reports all configuration problems together, exits with 2 and creates nothing", async () => {
     using directory = new TemporaryDirectory();
     writeFileSync(join(directory.path, "truba.yaml"), "partitions: 0\nlisten-to: x\n");
     const ended = await run(
@@ -55,14 +55,14 @@ suite("truba serve starts", { skip: notBuilt }, () => {
     ["log"],
     ["log", "verify", "too", "many"],
   ]) {
-    test(`not when called as "truba ${args.join(" ")}": exit code 2 and a hint`, async () => {
+    test(`"truba ${args.join(" ")}" prints a usage error and exits with 2`, async () => {
       const ended = await run(args);
       assert.equal(ended.code, 2, ended.stderr);
       assert.match(ended.stderr, /error: |Usage: /);
     });
   }
 
-  test("--help and --version are no errors", async () => {
+  test("--help and --version exit with 0", async () => {
     for (const args of [["--help"], ["serve", "--help"], ["--version"]]) {
       const ended = await run(args);
       assert.equal(ended.code, 0, ended.stderr);
@@ -71,7 +71,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   });
 
   test(
-    "not on a directory that another process uses: DATALOCKED, exit code 1; the other goes on",
+    "serve exits with 1 and DATALOCKED on a directory in use, whose owner keeps running",
     { skip: longRoundOnly },
     async () => {
       await using server = await ServerProcess.start();
@@ -84,7 +84,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   );
 
   test(
-    "not on a port that is taken: exit code 1 and the address; the directory is free again",
+    "serve exits with 1 on a port in use, reports the address and releases the directory",
     { skip: longRoundOnly },
     async () => {
       await using other = await ServerProcess.start();
@@ -103,7 +103,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   );
 
   test(
-    "not with other --partitions than at the first start: exit code 2 with both numbers",
+    "serve exits with 2 when --partitions has changed, and reports both numbers",
     { skip: longRoundOnly },
     async () => {
       await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
@@ -116,7 +116,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
     },
   );
 
-  test("not where a file is in the way, a mistake in the configuration: exit code 2 and the path", async () => {
+  test("serve exits with 2 and reports the path when a file blocks the data directory", async () => {
     using directory = new TemporaryDirectory();
     const file = join(directory.path, "file");
     writeFileSync(file, "");
@@ -128,7 +128,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   const root = process.getuid?.() === 0;
   const skip = root ? false : "only root can start a process as another user";
   test(
-    "not as a user who may not write there: exit code 1 and the path",
+    "serve exits with 1 and reports the path when the data directory is not writable",
     { skip: longRoundOnly || skip },
     async (t) => {
       const nobody = { uid: 65_534, directory: "/" };
@@ -148,12 +148,12 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   );
 });
 
-suite("truba serve stops", { skip: notBuilt }, () => {
+suite("stopping truba serve", { skip: notBuilt }, () => {
   for (const signal of byRound<NodeJS.Signals[]>({
     short: ["SIGTERM"],
     long: ["SIGTERM", "SIGINT"],
   })) {
-    test(`by ${signal} under load: what is in flight is answered or refused, exit code 0, and a restart finds what was acknowledged and nothing else`, async () => {
+    test(`${signal} under load exits with 0, and a restart finds exactly the acknowledged writes`, async () => {
       await using server = await ServerProcess.start();
       const writers = await Promise.all(
         Array.from({ length: 8 }, async (_, at) => new Writer(await server.connect(), at)),
@@ -187,7 +187,7 @@ suite("truba serve stops", { skip: notBuilt }, () => {
     });
   }
 
-  test("also while clients stay, idle or in the middle of a request", async () => {
+  test("idle clients and half-sent requests do not delay a shutdown", async () => {
     await using server = await ServerProcess.start({ flags: patientStop });
     using idle = await server.connect();
     using half = await server.connect();
@@ -198,7 +198,7 @@ suite("truba serve stops", { skip: notBuilt }, () => {
   });
 });
 
-/** Writes new keys, 16 at a time, until the node refuses or the connection ends. */
+/** Writes new keys, 16 at a time, until the connection closes. Records each key's outcome. */
 class Writer {
   readonly acknowledged: string[] = [];
   readonly refused: string[] = [];

@@ -26,14 +26,14 @@ interface Stored {
   readonly dueAtMs: number;
 }
 
-/** In the order in which they were stored, for each partition one after the other. */
+/** Creates and stores all sessions. Returns them in the order in which they were stored. */
 async function storeAll(directory: string, random: SeededRandom): Promise<Stored[]> {
   await using db = await open(directory, { sessions: [jobs], partitions });
   const sessions = db.sessions(jobs);
   const opened = await Promise.all(
     Array.from({ length: sessionsCount }, (_, i) => sessions.new(`session ${i}`)),
   );
-  // All stores are sent in this order, so each partition takes its own in this order.
+  // The stores are sent in this order, so each partition applies its share in this order.
   return Promise.all(
     opened.map(async (session) => {
       const { dueAtMs } = await session.store(1_000 * (1 + randomBelow(random, dueMaxSeconds)));
@@ -67,7 +67,7 @@ async function left(directory: string): Promise<number> {
   return (await db.sessions(jobs).list({ count: 1_000 })).length;
 }
 
-/** Calls of the handler for sessions that were stored by us and by nobody since. */
+/** Returns the handler's first call for each session, before a handler has stored it again. */
 function firstCalls(log: string): { id: string; atMs: number }[] {
   return readFileSync(log, "utf8")
     .split("\n")
@@ -77,7 +77,7 @@ function firstCalls(log: string): { id: string; atMs: number }[] {
 }
 
 suite(`P4: ${sessionsCount} sessions and a handler that fails in every way`, () => {
-  test("each is finished exactly once in effect, none early, in the order of their times and stores", async (t) => {
+  test("S21: each session takes effect once, never early, ordered by due time and then by store", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(`seed ${seed}`);
     const random = new SeededRandom(seed);
@@ -117,7 +117,7 @@ suite(`P4: ${sessionsCount} sessions and a handler that fails in every way`, () 
         const ordered =
           before.dueAtMs < one.dueAtMs ||
           (before.dueAtMs === one.dueAtMs && before.order < one.order);
-        assert.ok(ordered, `${id} came behind one that was to come later`);
+        assert.ok(ordered, `${id} was delivered after a session that was due later`);
       }
       last.set(partition, one);
     }

@@ -1,4 +1,4 @@
-/** `truba queue` and the other nouns of the built program, against a real node. */
+/** Runs `truba queue` and the other data commands of the built program against a real node. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
@@ -71,7 +71,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     assert.match(await succeeds(`session get ${session}`), /state +active\n[^]*record 1 +--json\n/);
   });
 
-  test("a record keeps its bytes, and --json is the answer of HTTP", async () => {
+  test("a record keeps its bytes, and --json prints the same as the HTTP API", async () => {
     const bytes = Buffer.from(Array.from({ length: 50_000 }, (_, at) => at % 256));
     await succeeds("record set logo - --expiry 1h", bytes);
     const get = [main, "record", "get", "logo", "--address", node.address];
@@ -85,7 +85,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   });
 
   test(
-    "a list names its next page, and --all follows the cursor",
+    "a list prints the cursor of its next page, and --all follows it",
     { skip: longRoundOnly },
     async () => {
       await post("queue.create", { queue: "many" });
@@ -104,7 +104,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "pages of waiting tasks follow their priorities, not their numbers",
+    "pages of waiting tasks are ordered by priority, not by task number",
     { skip: longRoundOnly },
     async () => {
       await post("queue.create", { queue: "urgent", implementation: "priority" });
@@ -118,7 +118,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   );
 
   test(
-    "the result of a run decides the exit code, and a misspelt workflow is named",
+    "a run's result sets the exit code, and a misspelt workflow gets a suggestion",
     { skip: longRoundOnly },
     async () => {
       await post("workflow.define", { workflow: "order" });
@@ -135,7 +135,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     },
   );
 
-  test("commands use the first address that answers", { skip: longRoundOnly }, async () => {
+  test("commands use the first reachable address", { skip: longRoundOnly }, async () => {
     const dead = `127.0.0.1:${await freePort()}`;
     for (const command of ["queue list", "status", "repl -c 'queue list'", "backup -"])
       await succeeds(`${command} --address ${dead},${node.address}`);

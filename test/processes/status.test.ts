@@ -23,7 +23,7 @@ import {
 
 const flags = ["--partitions", "2", "--name", "the-node"];
 
-/** `truba set`, and all that it says. */
+/** Runs `truba set`, and returns its exit code and combined output. */
 async function set(
   node: ServerProcess,
   ...words: string[]
@@ -42,7 +42,7 @@ suite("truba status", { skip: notBuilt }, () => {
   });
   after(() => server[Symbol.asyncDispose]());
 
-  test("prints a short table for people, with the warning of the heartbeat", async () => {
+  test("status prints a short table without warnings for a healthy node", async () => {
     const { code, stdout, stderr } = await run(["status", "--address", server.address]);
     assert.equal(code, 0, stderr);
     const lines = stdout.trimEnd().split("\n");
@@ -54,11 +54,15 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.match(shown.get("Connections") ?? "", /1 of at most/);
     assert.match(shown.get("Log") ?? "", /MiB on disk, segments: 1 in use/);
     assert.match(shown.get("Memory") ?? "", /MiB of the process/);
-    assert.equal(shown.get("Warning"), undefined, "nobody has asked for more nodes");
+    assert.equal(
+      shown.get("Warning"),
+      undefined,
+      "one node satisfies the default replication factor",
+    );
     assert.ok(lines.length <= 15);
   });
 
-  test("prints one line of JSON with --json", async () => {
+  test("status --json prints one line of JSON", async () => {
     const { code, stdout } = await run(["status", "--json", "--address", server.address]);
     assert.equal(code, 0);
     assert.equal(stdout.trimEnd().split("\n").length, 1);
@@ -74,7 +78,7 @@ suite("truba status", { skip: notBuilt }, () => {
   });
 
   test(
-    "truba set names a replication factor, which outlives a restart and the old option",
+    "a replication factor from truba set survives a restart and overrides the flag",
     { skip: longRoundOnly },
     async () => {
       await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
@@ -97,7 +101,7 @@ suite("truba status", { skip: notBuilt }, () => {
     },
   );
 
-  test("says that nothing answers, and where, with exit code 1", async () => {
+  test("status reports an unreachable address and exits with 1", async () => {
     const port = await freePort();
     const { code, stdout, stderr } = await run(["status", "--address", `127.0.0.1:${port}`]);
     assert.equal(code, 1);
@@ -120,7 +124,7 @@ suite("truba status", { skip: notBuilt }, () => {
       says: /closed the connection/,
     },
     {
-      title: "a server that knows none of this",
+      title: "a server that rejects every command",
       serve: (socket) =>
         socket.on("data", (requests) => {
           const count = requests.toString().split("*").length - 1;
@@ -135,7 +139,7 @@ suite("truba status", { skip: notBuilt }, () => {
     },
   ];
   for (const { title, serve, says } of byRound({ short: strangers.slice(0, 1), long: strangers })) {
-    test(`says what is wrong with ${title}, with exit code 1`, async () => {
+    test(`status explains why it cannot use ${title}, and exits with 1`, async () => {
       const stranger = createServer((socket) => serve(socket.on("error", () => {})));
       stranger.listen(0, "127.0.0.1");
       await once(stranger, "listening");
@@ -150,13 +154,13 @@ suite("truba status", { skip: notBuilt }, () => {
     });
   }
 
-  test("refuses what is no address, with exit code 2", async () => {
+  test("status rejects a malformed address with exit code 2", async () => {
     const { code, stderr } = await run(["status", "--address", "nowhere"]);
     assert.equal(code, 2);
     assert.match(stderr, /--address is "nowhere"; it must be HOST:PORT/);
   });
 
-  test("names a workflow whose due runs no worker takes", async () => {
+  test("status reports a workflow whose due runs have no worker", async () => {
     using client = await server.connect();
     await client.call("WORKFLOW.START", "order", "CREATE");
     const { stdout } = await run(["status", "--address", server.address]);
@@ -165,34 +169,38 @@ suite("truba status", { skip: notBuilt }, () => {
 });
 
 suite("truba bench", { skip: notBuilt }, () => {
-  test("measures SET, GET and both, in a table and as JSON", { skip: longRoundOnly }, async () => {
-    await using server = await ServerProcess.start({ flags });
-    const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
-    const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
-    assert.equal(table.code, 0, table.stderr);
-    const lines = table.stdout.trimEnd().split("\n");
-    assert.match(lines[0] ?? "", /p50 ms +p99 ms +p99\.9 ms +max ms/);
-    assert.deepEqual(
-      lines.slice(1).map((line) => line.split(" ", 1)[0]),
-      ["set", "get", "mixed"],
-    );
+  test(
+    "bench measures SET, GET and a mix, and prints a table or JSON",
+    { skip: longRoundOnly },
+    async () => {
+      await using server = await ServerProcess.start({ flags });
+      const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
+      const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
+      assert.equal(table.code, 0, table.stderr);
+      const lines = table.stdout.trimEnd().split("\n");
+      assert.match(lines[0] ?? "", /p50 ms +p99 ms +p99\.9 ms +max ms/);
+      assert.deepEqual(
+        lines.slice(1).map((line) => line.split(" ", 1)[0]),
+        ["set", "get", "mixed"],
+      );
 
-    const { code, stdout } = await run(["bench", ...small, "--json"]);
-    assert.equal(code, 0);
-    const { results } = JSON.parse(stdout);
-    assert.equal(results.length, 2);
-    for (const result of results) {
-      assert.equal(result.requests, 2_000);
-      assert.deepEqual(result.errors, {});
-      assert.ok(result.p50Ms > 0);
-      assert.ok(result.p50Ms <= result.p99Ms);
-      assert.ok(result.p999Ms <= result.maxMs);
-    }
-    using client = await server.connect();
-    assert.equal(await client.call("DBSIZE"), 100);
-  });
+      const { code, stdout } = await run(["bench", ...small, "--json"]);
+      assert.equal(code, 0);
+      const { results } = JSON.parse(stdout);
+      assert.equal(results.length, 2);
+      for (const result of results) {
+        assert.equal(result.requests, 2_000);
+        assert.deepEqual(result.errors, {});
+        assert.ok(result.p50Ms > 0);
+        assert.ok(result.p50Ms <= result.p99Ms);
+        assert.ok(result.p999Ms <= result.maxMs);
+      }
+      using client = await server.connect();
+      assert.equal(await client.call("DBSIZE"), 100);
+    },
+  );
 
-  test("refuses numbers out of range, all at once, with exit code 2", async () => {
+  test("bench reports all invalid options together, and exits with 2", async () => {
     const wrong = ["-c", "0", "-P", "many", "-n", "-5", "-s", "99999999", "-t", "set,fly"];
     const { code, stderr } = await run(["bench", ...wrong]);
     assert.equal(code, 2, stderr);
@@ -203,7 +211,7 @@ suite("truba bench", { skip: notBuilt }, () => {
   });
 
   test(
-    "says when no node is there, and when it goes away, with exit code 1",
+    "bench exits with 1 when the node is unreachable or dies",
     { skip: longRoundOnly },
     async () => {
       await using server = await ServerProcess.start({ flags });
@@ -243,15 +251,14 @@ suite("truba log", { skip: notBuilt }, () => {
   });
   after(() => directory[Symbol.dispose]());
 
-  test("dump prints segments, batches, records and the operations in them, and changes nothing", async () => {
+  test("log dump prints segments, batches, records and operations, and changes no file", async () => {
     const unchanged = fingerprint(data);
     const { code, stdout, stderr } = await run(["log", "dump", "--data", data]);
     assert.equal(code, 0, stderr);
     assert.equal(stderr, "");
     assert.match(stdout, /^0000000000000001\.wal {2}segment 1, 16777216 bytes/);
-    // The terms and votes of all groups, then the entries with which their terms begin. The
-    // partitions' first entries of their own may share a flush; an operation that is waited for has
-    // its own.
+    // Batch 2 holds the terms and votes of all groups, and batch 3 the first entry of each term.
+    // The partitions' first proposals may share a flush, but an awaited operation gets its own.
     assert.match(stdout, /\n {2}batch 2 at \d+: \d+ bytes, 2 records\n {4}hard state/);
     assert.match(stdout, /\n {2}batch 3 at \d+: \d+ bytes, 2 records\n {4}entry: .* 0 bytes at/);
     assert.match(
@@ -268,7 +275,7 @@ suite("truba log", { skip: notBuilt }, () => {
     assert.equal(fingerprint(data), unchanged);
   });
 
-  test("dump --json prints one object per line", async () => {
+  test("log dump --json prints one object per line", async () => {
     const { stdout } = await run(["log", "dump", "--json", "--data", data]);
     const lines: { type: string; operations?: { key?: string; requestId?: string }[] }[] = stdout
       .trimEnd()
@@ -283,7 +290,7 @@ suite("truba log", { skip: notBuilt }, () => {
   });
 
   test(
-    "dump stops quietly when its reader does",
+    "log dump exits quietly when the reader closes the pipe",
     { skip: process.platform === "win32" },
     async () => {
       const command = `"${process.execPath}" "${main}" log dump --data "${data}" | head -n 1`;
@@ -293,7 +300,7 @@ suite("truba log", { skip: notBuilt }, () => {
     },
   );
 
-  test("verify finds nothing in a whole directory, and says how much it has looked at", async () => {
+  test("log verify finds no damage in an intact directory, and reports how much it checked", async () => {
     const unchanged = fingerprint(data);
     const { code, stdout } = await run(["log", "verify", "--data", data]);
     assert.equal(code, 0, stdout);
@@ -303,7 +310,7 @@ suite("truba log", { skip: notBuilt }, () => {
   });
 
   test(
-    "verify tells all damage at once: in the log and in every partition, and what is lost",
+    "log verify reports all damage in the log and the partitions, and what is lost",
     { skip: longRoundOnly },
     async () => {
       using place = new TemporaryDirectory();
@@ -334,7 +341,7 @@ suite("truba log", { skip: notBuilt }, () => {
     },
   );
 
-  test("says when there is no node, with exit code 1", async () => {
+  test("log verify exits with 1 for a missing or empty data directory", async () => {
     using place = new TemporaryDirectory();
     for (const [path, says] of [
       [join(place.path, "none"), /there is no data directory/],

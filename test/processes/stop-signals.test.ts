@@ -1,4 +1,6 @@
-/** Signals to a real process: a Ctrl-C that arrives twice, and a second one that ends the wait. */
+/**
+ * Signals to a real process: a Ctrl-C that is delivered twice, and a later one that forces exit.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
@@ -8,7 +10,7 @@ import { main, notBuilt, ServerProcess } from "./fixtures/program.ts";
 
 const repository = join(import.meta.dirname, "../..");
 
-/** A stop that takes so long. */
+/** Starts a program whose shutdown takes `ms` milliseconds. */
 function stopping(ms: number): Program {
   const program = `
     import { StopSignals } from "./src/cli/stop-signals.ts";
@@ -24,8 +26,8 @@ function stopping(ms: number): Program {
   return new Program(["--import", "tsx", "--input-type=module", "-e", program], repository);
 }
 
-suite("a stop by signals", () => {
-  test("goes on when the signal comes once more at once, and ends with 0", async () => {
+suite("shutdown on signals", () => {
+  test("a signal that repeats immediately does not interrupt the shutdown", async () => {
     await using program = stopping(500);
     await program.says(/ready/);
     for (const signal of ["SIGINT", "SIGINT", "SIGTERM"] as const) {
@@ -36,7 +38,7 @@ suite("a stop by signals", () => {
     assert.equal(program.child.exitCode, 0, program.text);
   });
 
-  test("says what it waits for, and ends at once when somebody signals again", async () => {
+  test("a slow shutdown logs what it waits for, and a later signal forces an exit", async () => {
     await using program = stopping(25_000);
     await program.says(/ready/);
     program.child.kill("SIGINT");
@@ -47,7 +49,7 @@ suite("a stop by signals", () => {
     assert.match(program.text, /ended at once by another signal {"signal":"SIGINT","waitsFor":"a/);
   });
 
-  const title = "is orderly when the terminal is closed, and while the node waits for its folder";
+  const title = "a node stops gracefully on SIGHUP, and while it waits for its data directory";
   test(title, { skip: notBuilt }, async () => {
     await using first = await ServerProcess.start();
     const { data } = first;

@@ -1,4 +1,4 @@
-/** Tasks on three real nodes: the prompt, and groups, results and events over the death of a node. */
+/** Tasks on three real nodes: REPL commands, groups, results and events while a node is killed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";

@@ -1,4 +1,6 @@
-/** The page `/test` in Chromium, against our nodes and a bare server of the course exercise. */
+/**
+ * The page `/test` in Chromium, against Truba nodes and a minimal server of the course exercise.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -41,7 +43,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   after(() => browser.close());
 
   test(
-    "the exercise's transcript typed on two nodes is the same document on both, and on one that comes late",
+    "the exercise's transcript, typed on two nodes, converges on both and on a late joiner",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -68,7 +70,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
           (each) => JSON.parse(each) as { Source: string; Id: number; Payload: string },
         );
         for (const each of told) assert.deepEqual(Object.keys(each), ["Source", "Id", "Payload"]);
-        // Nodes that meet say so in a transaction that changes nothing.
+        // Nodes announce a new link with a transaction that changes nothing.
         const patches = told.filter(({ Payload }) => !Payload.includes("/_truba"));
         assert.deepEqual(
           patches.map(({ Source }) => Source),
@@ -95,7 +97,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   );
 
   test(
-    "below /d/NAME it speaks of that document, and connects again when the node is back",
+    "/d/NAME/test edits the named document, and reconnects after the node restarts",
     { skip: longRoundOnly },
     async () => {
       await using a = await documentNode("a");
@@ -121,7 +123,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
     },
   );
 
-  test("works unchanged where there is nothing but the exercise's four addresses", async () => {
+  test("the page works against a server that has only the exercise's four routes", async () => {
     const folder = new URL("../../dist/console/", import.meta.url);
     const files: Readonly<Record<string, readonly [string, string]>> = {
       "/test": ["test.html", "text/html"],
@@ -167,7 +169,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
       assert.deepEqual(
         [...asked]
           .filter((each) => files[each.split(" ")[1] ?? ""] === undefined)
-          // The browser's own wish.
+          // The browser requests this on its own.
           .filter((each) => each !== "GET /favicon.ico")
           .sort(),
         ["GET /get", "GET /vclock", "POST /replace"],
@@ -180,7 +182,7 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
     }
   });
 
-  test("where tokens are wanted it asks for one, and the stream takes it too", async () => {
+  test("the page asks for a token when the node requires one, and uses it for the stream too", async () => {
     await using a = await documentNode("a", {
       settings: tokensYaml(tokenOf("write", "a-secret/+")),
     });

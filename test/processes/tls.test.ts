@@ -1,4 +1,4 @@
-/** TLS with real programs: both ports, client certificates and wrong files. */
+/** TLS with real programs: both ports, client certificates and invalid files. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ import {
 } from "./fixtures/program.ts";
 import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
-/** The answer to a PING, or the code of the error. */
+/** Returns the reply to a PING, or the error code. */
 async function ping(port: number, options: ConnectionOptions): Promise<string> {
   const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ...options });
   socket.write("*1\r\n$4\r\nPING\r\n");
@@ -61,7 +61,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
       ...args,
     ]);
 
-  test("on the client port beside plain text: redis-cli --tls, node:tls, ioredis; HTTP on its own port", async () => {
+  test("the client port accepts TLS and local plain text, and the HTTP port serves HTTPS", async () => {
     await using server = await ServerProcess.start({ flags: tlsFlags(), http: anyPort });
     const { authority, stranger } = certificates;
     if (missing("redis-cli") === false) {
@@ -92,7 +92,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
   });
 
   test(
-    "with authorities for clients: only who shows one of their certificates is heard",
+    "--tls-client-ca admits only clients with a certificate from that CA",
     { skip: longRoundOnly },
     async () => {
       const { authority, client, strangeClient } = certificates;
@@ -113,7 +113,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     },
   );
 
-  test("from other machines plain text is refused in clear words, TLS is taken", async (t) => {
+  test("remote clients must use TLS, and plain text gets a clear error", async (t) => {
     if (noNamespaces !== false) return t.skip(noNamespaces);
     const settings = tokensYaml(await makeToken("app", "write"));
     await using server = await ServerProcess.start({ flags: tlsFlags(), settings, ...onWildcard });
@@ -125,7 +125,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
   });
 
   test(
-    "files that are wrong are problems of the configuration that name them: exit code 2",
+    "invalid TLS files are reported by name as configuration problems, with exit code 2",
     { skip: longRoundOnly },
     async () => {
       const { server, client } = certificates;

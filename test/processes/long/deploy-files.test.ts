@@ -1,4 +1,4 @@
-/** The files of deploy/, each with its validator and as plain processes. Part of test:long. */
+/** Validates the files in deploy/, and runs their nodes as plain processes. Part of test:long. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
@@ -35,7 +35,7 @@ async function accepts(tool: string, ...words: string[]): Promise<string> {
   return stdout;
 }
 
-/** A copy of deploy/ with its secrets. */
+/** Copies deploy/ and creates its secrets. Returns a function that resolves paths in the copy. */
 function prepared({ path }: TemporaryDirectory): (name: string) => string {
   fs.cpSync(deployPath(""), path, {
     recursive: true,
@@ -45,18 +45,22 @@ function prepared({ path }: TemporaryDirectory): (name: string) => string {
   return (name) => join(path, name);
 }
 
-suite("the validators accept", { skip: missing("openssl") }, () => {
-  test("the alerts, which fire when they should", { skip: missing("promtool") }, async () => {
-    using directory = new TemporaryDirectory();
-    const file = prepared(directory);
-    assert.match(await accepts("promtool", "check", "config", file("prometheus.yaml")), /rules/);
-    await accepts("promtool", "test", "rules", file("alerts.test.yaml"));
-  });
+suite("validators of the deployment files", { skip: missing("openssl") }, () => {
+  test(
+    "promtool accepts the alerts, and they fire when they should",
+    { skip: missing("promtool") },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const file = prepared(directory);
+      assert.match(await accepts("promtool", "check", "config", file("prometheus.yaml")), /rules/);
+      await accepts("promtool", "test", "rules", file("alerts.test.yaml"));
+    },
+  );
 
-  test("the unit", { skip: missing("systemd-analyze") }, async () => {
+  test("systemd-analyze accepts the unit", { skip: missing("systemd-analyze") }, async () => {
     using directory = new TemporaryDirectory();
     const unit = join(directory.path, "truba.service");
-    // It checks that the program is installed.
+    // systemd-analyze checks that the program exists.
     fs.writeFileSync(
       unit,
       deployText("truba.service").replace("=/usr/local/bin/truba", "=/bin/sh"),
@@ -64,72 +68,76 @@ suite("the validators accept", { skip: missing("openssl") }, () => {
     await accepts("systemd-analyze", "verify", unit);
   });
 
-  test("the Compose file", { skip: missing("docker-compose") }, async () => {
+  test("docker-compose accepts the Compose file", { skip: missing("docker-compose") }, async () => {
     using directory = new TemporaryDirectory();
     const file = prepared(directory)("compose.yaml");
     assert.match(await accepts("docker-compose", "-f", file, "config"), /truba-3:8765/);
   });
 
   const skip = missing("kube-apiserver", "etcd", "kubectl");
-  test("the objects for Kubernetes, as restricted pods", { skip }, async () => {
-    using directory = new TemporaryDirectory();
-    const file = prepared(directory);
-    const [client, peer, port] = [await freePort(), await freePort(), await freePort()];
-    const store = `http://127.0.0.1:${client}`;
-    await using _ = new RunningProcess([
-      "etcd",
-      `--data-dir=${file("etcd")}`,
-      `--listen-client-urls=${store}`,
-      `--advertise-client-urls=${store}`,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-    ]);
-    const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
-    fs.writeFileSync(file("key"), privateKey.export({ type: "pkcs1", format: "pem" }));
-    fs.writeFileSync(file("users"), "test,test,1,system:masters\n");
-    await using server = new RunningProcess([
-      "kube-apiserver",
-      `--etcd-servers=${store}`,
-      "--bind-address=127.0.0.1",
-      "--advertise-address=127.0.0.1",
-      "--endpoint-reconciler-type=none",
-      `--secure-port=${port}`,
-      `--cert-dir=${file("tls")}`,
-      `--token-auth-file=${file("users")}`,
-      "--service-account-issuer=https://127.0.0.1",
-      `--service-account-key-file=${file("key")}`,
-      `--service-account-signing-key-file=${file("key")}`,
-      "--service-cluster-ip-range=10.0.0.0/24",
-    ]);
-    fs.writeFileSync(file("kubeconfig"), "");
-    const reach = [
-      `--kubeconfig=${file("kubeconfig")}`,
-      `--cache-dir=${file("cache")}`,
-      `--server=https://127.0.0.1:${port}`,
-      `--certificate-authority=${file("tls/apiserver.crt")}`,
-      "--token=test",
-      "--namespace=shop",
-    ];
-    const isUp = async () =>
-      (await runTool("kubectl", [...reach, "get", "--raw=/readyz"])).code === 0 ||
-      sleep(1_000, false);
-    await eventually(isUp, () => server.stderr, 180_000);
-    const kubectl = (...words: string[]) => accepts("kubectl", ...reach, ...words);
-    await kubectl("create", "namespace", "shop");
-    await kubectl("label", "namespace", "shop", "pod-security.kubernetes.io/warn=restricted");
-    await kubectl("create", "serviceaccount", "default");
-    const [, secret = ""] = must(/^kubectl (create secret .*)$/m.exec(deployText("README.md")));
-    await kubectl(...secret.replaceAll("deploy/", file("/")).split(" "));
-    for (const name of ["kubernetes.yaml", "kubernetes-repair.yaml"]) {
-      const created = await kubectl("apply", "--validate=strict", "-f", file(name));
-      assert.equal(
-        created.match(/ created$/gm)?.length,
-        parseAllDocuments(deployText(name)).length,
-      );
-    }
-  });
+  test(
+    "the Kubernetes API server accepts the manifests under the restricted pod policy",
+    { skip },
+    async () => {
+      using directory = new TemporaryDirectory();
+      const file = prepared(directory);
+      const [client, peer, port] = [await freePort(), await freePort(), await freePort()];
+      const store = `http://127.0.0.1:${client}`;
+      await using _ = new RunningProcess([
+        "etcd",
+        `--data-dir=${file("etcd")}`,
+        `--listen-client-urls=${store}`,
+        `--advertise-client-urls=${store}`,
+        `--listen-peer-urls=http://127.0.0.1:${peer}`,
+      ]);
+      const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
+      fs.writeFileSync(file("key"), privateKey.export({ type: "pkcs1", format: "pem" }));
+      fs.writeFileSync(file("users"), "test,test,1,system:masters\n");
+      await using server = new RunningProcess([
+        "kube-apiserver",
+        `--etcd-servers=${store}`,
+        "--bind-address=127.0.0.1",
+        "--advertise-address=127.0.0.1",
+        "--endpoint-reconciler-type=none",
+        `--secure-port=${port}`,
+        `--cert-dir=${file("tls")}`,
+        `--token-auth-file=${file("users")}`,
+        "--service-account-issuer=https://127.0.0.1",
+        `--service-account-key-file=${file("key")}`,
+        `--service-account-signing-key-file=${file("key")}`,
+        "--service-cluster-ip-range=10.0.0.0/24",
+      ]);
+      fs.writeFileSync(file("kubeconfig"), "");
+      const reach = [
+        `--kubeconfig=${file("kubeconfig")}`,
+        `--cache-dir=${file("cache")}`,
+        `--server=https://127.0.0.1:${port}`,
+        `--certificate-authority=${file("tls/apiserver.crt")}`,
+        "--token=test",
+        "--namespace=shop",
+      ];
+      const isUp = async () =>
+        (await runTool("kubectl", [...reach, "get", "--raw=/readyz"])).code === 0 ||
+        sleep(1_000, false);
+      await eventually(isUp, () => server.stderr, 180_000);
+      const kubectl = (...words: string[]) => accepts("kubectl", ...reach, ...words);
+      await kubectl("create", "namespace", "shop");
+      await kubectl("label", "namespace", "shop", "pod-security.kubernetes.io/warn=restricted");
+      await kubectl("create", "serviceaccount", "default");
+      const [, secret = ""] = must(/^kubectl (create secret .*)$/m.exec(deployText("README.md")));
+      await kubectl(...secret.replaceAll("deploy/", file("/")).split(" "));
+      for (const name of ["kubernetes.yaml", "kubernetes-repair.yaml"]) {
+        const created = await kubectl("apply", "--validate=strict", "-f", file(name));
+        assert.equal(
+          created.match(/ created$/gm)?.length,
+          parseAllDocuments(deployText(name)).length,
+        );
+      }
+    },
+  );
 });
 
-/** Carries out the Dockerfile's steps, with a folder for each stage. Returns the last one. */
+/** Runs the Dockerfile's steps, with a directory for each stage. Returns the last stage's path. */
 function buildImage(place: string): string {
   const ignored = fs.readFileSync(join(repository, ".dockerignore"), "utf8");
   const context = [...ignored.matchAll(/^!(.*)$/gm)].map(([, name = ""]) => name);
@@ -161,37 +169,41 @@ function buildImage(place: string): string {
   return root;
 }
 
-suite("as plain processes", { skip: notBuilt || missing("openssl", "curl", "flock") }, () => {
-  test("the Dockerfile's steps build a program that runs the Compose file's nodes", async () => {
-    using directory = new TemporaryDirectory();
-    const root = buildImage(directory.path);
-    fs.rmSync(join(directory.path, "build"), { recursive: true });
-    const program = join(root, "usr/local/bin/truba");
-    await using deployment = await Deployment.install(composeNodes(), program);
-    await assertLifecycle(deployment);
-    assert.equal((await fetch(`http://${deployment.node(0).http}/`)).status, 200);
-  });
+suite(
+  "deployments run as plain processes",
+  { skip: notBuilt || missing("openssl", "curl", "flock") },
+  () => {
+    test("the Dockerfile's steps build a program that runs the Compose file's nodes", async () => {
+      using directory = new TemporaryDirectory();
+      const root = buildImage(directory.path);
+      fs.rmSync(join(directory.path, "build"), { recursive: true });
+      const program = join(root, "usr/local/bin/truba");
+      await using deployment = await Deployment.install(composeNodes(), program);
+      await assertLifecycle(deployment);
+      assert.equal((await fetch(`http://${deployment.node(0).http}/`)).status, 200);
+    });
 
-  test("the pods of the StatefulSet form a cluster, to which a wiped one returns", async () => {
-    await using deployment = await Deployment.install(kubernetesNodes());
-    await assertLifecycle(deployment);
-    // The second pod is down, so a rollout must not stop the first before it has returned.
-    const first = deployment.node(0);
-    const hook = first.run(must(first.plan.beforeStop));
-    assert.equal(await Promise.race([hook, sleep(3_000, "waits")]), "waits");
-    await deployment.start([deployment.node(1)]);
-    assert.equal((await hook).code, 0);
-  });
+    test("the StatefulSet's pods form a cluster, and a wiped pod rejoins it", async () => {
+      await using deployment = await Deployment.install(kubernetesNodes());
+      await assertLifecycle(deployment);
+      // The second pod is down, so a rollout must not stop the first until the second is back.
+      const first = deployment.node(0);
+      const hook = first.run(must(first.plan.beforeStop));
+      assert.equal(await Promise.race([hook, sleep(3_000, "waits")]), "waits");
+      await deployment.start([deployment.node(1)]);
+      assert.equal((await hook).code, 0);
+    });
 
-  test("so do the nodes of the unit, which are not restarted when they are refused", async () => {
-    await using deployment = await Deployment.install(systemdNodes());
-    await assertLifecycle(deployment);
-    const killed = deployment.node(1);
-    killed.start({ TRUBA_NAME: "another" });
-    const { code } = await killed.ended;
-    assert.match(
-      deployText("truba.service"),
-      new RegExp(`^RestartPreventExitStatus=${code}$`, "m"),
-    );
-  });
-});
+    test("the systemd unit's nodes form a cluster, and a refused start prevents a restart", async () => {
+      await using deployment = await Deployment.install(systemdNodes());
+      await assertLifecycle(deployment);
+      const killed = deployment.node(1);
+      killed.start({ TRUBA_NAME: "another" });
+      const { code } = await killed.ended;
+      assert.match(
+        deployText("truba.service"),
+        new RegExp(`^RestartPreventExitStatus=${code}$`, "m"),
+      );
+    });
+  },
+);

@@ -1,4 +1,4 @@
-/** The refusals of `truba recover`, and its repetition. Part of test:long. */
+/** The errors of `truba recover`, and repeating an interrupted run. Part of test:long. */
 import * as fs from "node:fs";
 import { createConnection, createServer } from "node:net";
 import { join } from "node:path";
@@ -8,7 +8,10 @@ import { ends } from "../fixtures/command-end.ts";
 import { ServerProcess, freePort, notBuilt } from "../fixtures/program.ts";
 import { tokenOf, tokensYaml } from "../fixtures/tokens.ts";
 
-/** A node takes plain text from its own machine. On `port` it seems to be on another one. */
+/**
+ * A node accepts plain text from its own machine. This proxy on `port` requires TLS, as if the node
+ * were remote.
+ */
 function asFromAfar(port: number, node: ServerProcess): Disposable {
   const server = createServer((socket) => {
     socket.on("error", () => {});
@@ -27,7 +30,7 @@ function asFromAfar(port: number, node: ServerProcess): Disposable {
 }
 
 suite("truba recover", { skip: notBuilt }, () => {
-  test("refuses wrong folders, and repeats an interrupted run", async () => {
+  test("recover rejects unsuitable directories, and repeats an interrupted run", async () => {
     await using node = await ServerProcess.start();
     const to = `${node.data}-new`;
     const words = ["recover", "--data", node.data, "--to", to, "--accept-data-loss"];
@@ -38,14 +41,14 @@ suite("truba recover", { skip: notBuilt }, () => {
     await ends([...words, "--with", `${to}.backup`], 1, /^truba: ENOENT.*\.backup/);
     await ends(words, 0, /Recovered into/);
     await ends(words, 1, /is not empty/);
-    // What a kill before the last step leaves.
+    // Recreate the state that a kill before the last step leaves.
     fs.renameSync(join(to, "node.json"), join(to, "node.json.restoring"));
     await ends(words, 0, /Recovered into/);
     await node.start({ data: to });
   });
 
   test(
-    "does not take a member that it cannot ask for a dead one",
+    "recover does not assume that a member is dead when TLS or a token blocks the probe",
     { skip: noOpenssl },
     async () => {
       using certificates = new Certificates();

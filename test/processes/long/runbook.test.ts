@@ -14,7 +14,7 @@ import { missing, notBuilt } from "../fixtures/program.ts";
 const sections = fs
   .readFileSync(join(repository, "docs/operations/runbook.md"), "utf8")
   .split(/^## /m);
-/** The blocks that have not been run, by the title of their section. */
+/** The blocks that have not run yet, by section title. */
 const blocks = new Map(
   sections.map((section) => [
     must(section.split("\n")[0]),
@@ -22,7 +22,7 @@ const blocks = new Map(
   ]),
 );
 
-/** Runs the section's next block, and returns its output. The test does the work of systemd. */
+/** Runs the section's next block, and returns its output. The test emulates `systemctl`. */
 async function follow(deployment: Deployment, node: DeployedNode, title: string): Promise<string> {
   let output = "";
   for (const line of must(blocks.get(title)?.shift(), title).split("\n")) {
@@ -40,7 +40,7 @@ async function follow(deployment: Deployment, node: DeployedNode, title: string)
   return output;
 }
 
-/** The command with the node's port in place of the default one, and with the test's user. */
+/** Adapts a command to the node's port and the test's user. */
 function aimed(line: string, { address }: DeployedNode): string {
   if (/^truba (?!backup verify)(?!.* --data)/.test(line)) return `${line} --address ${address}`;
   return line.replace("chown -R truba:", `chown -R ${userInfo().uid}`);
@@ -60,7 +60,7 @@ async function withOrder(count = 3): Promise<Deployment> {
 }
 
 suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
-  test("repairs a node that is down, wiped or damaged, and removes a member", async () => {
+  test("the runbook repairs a node that is down, wiped or damaged, and removes a member", async () => {
     await using deployment = await withOrder(4);
     const [node, added] = [deployment.node(0), deployment.node(3)];
     const run = (title: string) => follow(deployment, node, title);
@@ -90,7 +90,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     assert.equal((await added.ended).code, 0);
   });
 
-  test("recovers from a lost majority, while the wiped node waits", async () => {
+  test("the runbook recovers from a lost majority while a wiped node waits", async () => {
     await using deployment = await withOrder();
     const [wiped, left, other] = [deployment.node(0), deployment.node(1), deployment.node(2)];
     await Promise.all(deployment.nodes.map((node) => node.stop("SIGKILL")));
@@ -109,7 +109,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     await assertOrderKept(wiped);
   });
 
-  test("inspects, restarts, reloads, backs up and revives", async () => {
+  test("the runbook inspects, restarts, reloads and backs up a node, and revives tasks", async () => {
     await using deployment = await withOrder();
     const node = deployment.node(0);
     const run = (title: string) => follow(deployment, node, title);
@@ -130,7 +130,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     assert.equal((await db.queue("emails").count()).waiting, 1);
   });
 
-  test("renews a certificate", { skip: noOpenssl }, async () => {
+  test("the runbook renews a certificate", { skip: noOpenssl }, async () => {
     using certificates = new Certificates();
     await using deployment = await Deployment.install(systemdNodes());
     const node = deployment.node(0);
@@ -147,7 +147,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     assert.match(output, /notAfter=[^]*new certificate/);
   });
 
-  test("has no other block", () => {
+  test("the tests above have run every command block of the runbook", () => {
     assert.deepEqual([...blocks.values()].flat(), []);
   });
 });

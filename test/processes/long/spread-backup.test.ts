@@ -10,7 +10,7 @@ import { notBuilt } from "../fixtures/program.ts";
 import { assertAll, restoreOnto, setAll } from "../fixtures/restored-cluster.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
-  test("is backed up at one node, and recovered from some of its folders", async () => {
+  test("a spread cluster is backed up through one node, and recovered from two directories", async () => {
     await using cluster = new ProcessCluster();
     const place = (name: string): string => join(cluster.directory.path, name);
     await restoreOnto(cluster, ["a", "b", "c", "d"]);
@@ -30,7 +30,7 @@ suite("a spread cluster", { skip: notBuilt }, () => {
     assert.equal(existsSync(place("copy")), false);
     await ends(restore, 0, /restored/);
 
-    // Each partition is on three of the four nodes, so any two folders hold them all.
+    // Each partition is on three of the four nodes, so any two directories hold all partitions.
     const recover = ["recover", "--data", place("b"), "--with", place("c"), "--to"];
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await ends(["backup", place("x"), "--data", place("b")], 2, /holds \d of the 8 partitions/);
