@@ -217,7 +217,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
         await fails(["restore", file, "--data", join(parent, "data")], message);
         assert.ok(!fs.existsSync(parent));
       }
-      await fails(["restore", good, "--data", dirname(good)], /is not empty: it holds "x"/);
+      await fails(["restore", good, "--data", dirname(good)], /is not empty: it contains "x"/);
       assert.deepEqual(fs.readdirSync(dirname(good)), ["x"]);
     },
   );
@@ -289,7 +289,7 @@ suite(
       const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
       const log = flagsOf(schema);
       await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
-      await fails(["restore", first, "--data", place(), ...log], /holds a cluster/, 2);
+      await fails(["restore", first, "--data", place(), ...log], /already contains a cluster/, 2);
       const files = [place(), place(), place()] as const;
       {
         await using node = await ServerProcess.start({ data, flags: log, http: anyPort });
@@ -298,7 +298,7 @@ suite(
         await db.queue("default").push(large);
         await succeeds(["backup", files[0], "--address", node.address]);
         const { stderr } = await succeeds(["backup", files[1], ...log]);
-        assert.match(stderr, /warning: documents are not in the database/);
+        assert.match(stderr, /warning: documents are not stored in the database/);
       }
       await succeeds(["backup", files[2], "--data", data, ...log]);
       for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
@@ -323,7 +323,7 @@ suite(
       const tables = `SELECT count(*) FROM pg_tables WHERE schemaname = '${schema}'`;
       fs.writeFileSync(file, bytes.subarray(0, -1));
       await fails(["restore", file, ...words], /is truncated/);
-      await fails(["backup", place(), ...flagsOf(schema)], /holds no log/);
+      await fails(["backup", place(), ...flagsOf(schema)], /contains no Truba log/);
       fs.writeFileSync(file, bytes);
       // Counts locks on schemas that other transactions cannot see yet.
       const uncommitted =

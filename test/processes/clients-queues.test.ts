@@ -102,7 +102,10 @@ suite("queues and sessions through Redis clients", { skip: notBuilt }, () => {
       redisCli(port, "QUEUE.PUSH", "cli", "x", "DELAY", "soon"),
       /^BADVALUE DELAY is "soon"; it must be/m,
     );
-    assert.match(redisCli(port, "COMMAND", "DOCS", "queue.push"), /summary Adds a task\./);
+    assert.match(
+      redisCli(port, "COMMAND", "DOCS", "queue.push"),
+      /summary Add a task to a queue\./,
+    );
     // Each call uses its own connection, so the task popped earlier has returned to the queue.
     assert.match(redisCli(port, "QUEUE.POP", "cli", "WAIT", "1"), /deliveries 2\n/);
     assert.match(redisCli(port, "QUEUE.POP", "none", "WAIT", "1"), /^NOQUEUE /);

@@ -172,7 +172,7 @@ suite(
         await checkPage(ui.page, "schedules");
         await ui.link("Overview").click();
         await ui.link("The schedule often cannot fire: QUEUEFULL").click();
-        await ui.sees("It keeps trying");
+        await ui.sees("It keeps retrying");
         await checkPage(ui.page, "schedule");
         await ui.button("Delete: often").click();
         await ui.submit("Delete 1 schedule");
@@ -213,7 +213,7 @@ suite(
           // The view must show the new version, while the dialog keeps the old one.
           await ui.sees(`theirs before ${button}`);
           await ui.submit(submit);
-          await ui.sees(`somebody has written version ${version}`);
+          await ui.sees(`another client has written version ${version}`);
           await ui.submit("Close");
         }
         await ui.button("Delete").click();

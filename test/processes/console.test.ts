@@ -236,7 +236,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
       await ui.sees("The node does not answer. Check that it is running.");
       await checkPage(ui.page, "disconnected");
       await ui.button("Download a backup").click();
-      await ui.reports("The node did not answer");
+      await ui.reports("The node did not respond");
       assert.equal(
         await ui.link("Open on n2").getAttribute("href"),
         `${cluster.node(1).url}/#/cluster`,

@@ -12,7 +12,7 @@ const size = byRound({
 });
 
 suite("kill -9 under mixed load", { skip: notBuilt }, () => {
-  test("every acknowledged write is there (P1), none was applied twice (P3), no group is half there, equal digests (P5)", async (t) => {
+  test("P1 P3 P5: kill -9 loses no acknowledged write, repeats none and splits no group", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(
       `seed ${seed}; again with: npm run crash -- --rounds ${size.rounds} --seed ${seed}`,

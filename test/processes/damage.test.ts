@@ -28,7 +28,7 @@ interface DamageCase {
   readonly damage: (node: StoppedNode) => void;
   /** The expected error. If absent, the node must start. */
   readonly refused?: RegExp;
-  /** The short round plays it too. It has only the base `clean`. */
+  /** Whether the short round runs this case too. That round has only the base `clean`. */
   readonly isShort?: true;
 }
 
@@ -115,13 +115,13 @@ const rows: readonly DamageCase[] = [
     title: "row 13: rejects checkpoints without any log segment",
     base: "clean",
     damage: (node) => fs.unlinkSync(node.segment(1)),
-    refused: /wal holds no segment, although /,
+    refused: /wal has no segments, although /,
   },
   {
     title: "row 13: rejects checkpoints without a log directory",
     base: "clean",
     damage: (node) => fs.rmSync(join(node.data, "wal"), { recursive: true }),
-    refused: /wal holds no segment, although /,
+    refused: /wal has no segments, although /,
   },
   {
     title: "row 14: rejects an entry after a gap in its group's indexes",
@@ -160,7 +160,7 @@ const others: readonly DamageCase[] = [
     title: "a missing run file",
     base: "clean",
     damage: (node) => fs.unlinkSync(must(node.checkpoints(/\.run$/)[0])),
-    refused: /DATADAMAGED: .*\.run: the run file is missing/,
+    refused: /DATADAMAGED: .*\.run: the run file is listed in the manifest but missing/,
   },
   {
     title: "a truncated run file",
@@ -178,7 +178,7 @@ const others: readonly DamageCase[] = [
     title: "a flipped bit in a manifest",
     base: "clean",
     damage: (node) => node.flip(must(node.checkpoints(/manifest$/)[0]), 50, 3),
-    refused: /DATADAMAGED: .*manifest: the checksum/,
+    refused: /DATADAMAGED: .*manifest: manifest checksum mismatch/,
   },
   {
     title: "a missing manifest",

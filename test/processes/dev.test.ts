@@ -117,7 +117,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     async () => {
       for (const [flag, text] of [
         ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
-        ["--name=a", /"--name=a" differs from node to node/],
+        ["--name=a", /"--name=a" is not allowed here; truba dev sets it separately for each node/],
         ["--partitions=0", /^node-1 \|.*--partitions/m],
       ] as const) {
         const { code, stderr } = await run(["dev", flag]);

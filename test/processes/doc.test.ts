@@ -74,7 +74,7 @@ suite("truba doc", { skip: notBuilt }, () => {
         assert.equal((await putBytes(Buffer.from(`\ufeff${text}`), way)).code, 0);
         assert.equal(await good("get", "files"), `${text}\n`);
         for (const [bytes, cause] of [
-          [Buffer.from(text, "latin1"), /is not UTF-8 from line 1/],
+          [Buffer.from(text, "latin1"), /is not valid UTF-8 at line 1/],
           [Buffer.from(text, "utf16le"), /is in UTF-16/],
           [Buffer.from('{"stock":5,"stock":7}'), /has the name "stock" twice/],
           [Buffer.from(`// 2015-07-08\n${text}`), /not JSON: .*begins with a comment/],
@@ -105,14 +105,14 @@ suite("truba doc", { skip: notBuilt }, () => {
       const history = (await good("history", "told")).split("\n");
       assert.match(history[0] ?? "", /^Place  Transaction  Time +State  Verdict  Operations$/);
       assert.match(history[2] ?? "", /^ +2  n1:2 .*final  ok .*"replace"/);
-      assert.equal(history[3], "2 in all, 2 final");
+      assert.equal(history[3], "2 in total, 2 final");
       const lines = (await good("history", "told", "--json", "--from", "-1")).trimEnd().split("\n");
       assert.equal(lines.length, 1);
       assert.equal(JSON.parse(lines[0] ?? "").position, 2);
       assert.equal(await good("conflicts", "told"), "No conflicts\n");
       assert.equal(await good("conflicts", "told", "--json"), "");
       const status = await good("status", "told");
-      assert.match(status, /^Document +told, written here as n1$/m);
+      assert.match(status, /^Document +told \(this node writes as n1\)$/m);
       assert.match(status, /^n1 +self +\{"n1":2\}/m);
       assert.equal(JSON.parse(await good("status", "told", "--json")).agreement, "converged");
     },
@@ -141,7 +141,10 @@ suite("truba doc", { skip: notBuilt }, () => {
       const address = `127.0.0.1:${await closedPort()}`;
       const nobody = await run(["doc", "get", "default", "-a", address]);
       assert.equal(nobody.code, 3);
-      assert.ok(nobody.stderr.startsWith(`truba: no node answers at ${address}: `), nobody.stderr);
+      assert.ok(
+        nobody.stderr.startsWith(`truba: cannot reach a node at ${address}: `),
+        nobody.stderr,
+      );
       const wrong = await run(["doc", "get", "default", "-a", "nowhere"]);
       assert.equal(wrong.code, 2);
     },

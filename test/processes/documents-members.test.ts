@@ -32,7 +32,7 @@ const wiped = byRound({
 });
 
 suite("documents in a cluster", { skip: notBuilt }, () => {
-  test(`lose nothing when ${wiped.words} (D15, D16)`, async () => {
+  test(`D15 D16: no change is lost when ${wiped.words}`, async () => {
     await using cluster = await ProcessCluster.start();
     const join = ["--join", cluster.nodes.map(({ address }) => address).join()];
     const keys: string[] = [];

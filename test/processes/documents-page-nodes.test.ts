@@ -97,7 +97,7 @@ suite("the document page with several nodes", { skip: notBuilt || noChromium }, 
       await dialog.getByRole("textbox").fill("e");
       await shoot(page, "documents-evict");
       await page.keyboard.press("Enter");
-      await shows(page, "Outcome", /Evicted e. All nodes refuse its transactions above \d+/);
+      await shows(page, "Outcome", /Evicted e. All nodes reject its transactions above \d+/);
       await shows(page, "Members", "evicted above");
       await shows(page, "History", "all final");
       await closePage(page);
@@ -116,7 +116,7 @@ suite("the document page with several nodes", { skip: notBuilt || noChromium }, 
       await shows(page, "Agreement", "converged");
       await shows(page, "History", "2, all final");
       await b.end("SIGTERM");
-      await page.getByText("Not linked now").waitFor();
+      await page.getByText("Not connected, and may have newer changes").waitFor();
       await a.patch(append("alone"));
       await page.getByText("b lacks 1 transaction").waitFor();
 
@@ -124,7 +124,7 @@ suite("the document page with several nodes", { skip: notBuilt || noChromium }, 
       await shows(page, "Agreement", "unknown");
       await a.start();
       await shows(page, "Agreement", "not heard");
-      await page.getByText("Not heard since this node started: b.").waitFor();
+      await page.getByText("No contact since this node started: b.").waitFor();
       await shows(page, "History", "3, 1 tentative");
       await page.getByRole("slider").focus();
       await page.keyboard.press("ArrowLeft");

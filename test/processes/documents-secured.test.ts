@@ -67,7 +67,7 @@ suite("documents between secured nodes", { skip: notBuilt || noOpenssl }, () => 
     await eventually(
       async () => {
         const { text } = await ask({ port: portOf(c), path: "/v1/document-links", secret }, ca);
-        return /403 NOPERM: .*links between nodes take peer/.test(text);
+        return /403 NOPERM: .*links between nodes require peer/.test(text);
       },
       () => "the rejection is not reported",
     );

@@ -28,7 +28,7 @@ async function pair() {
 }
 
 suite("documents in several processes (P6)", { skip: notBuilt }, () => {
-  test("kill -9 of a node at any point: what was acknowledged is there, on both, in one order (P1)", async () => {
+  test("P1 D8: after kill -9 of a node, both nodes have all acknowledged changes in one order", async () => {
     await using both = await pair();
     const { a, b } = both;
     await a.replace(add("/a", []), add("/b", []));
@@ -202,7 +202,7 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
       await using after = await PlainPeer.start("plain", [], { port });
       await after.replace(add("/x", "other"));
       await eventually(async () =>
-        /under the Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
+        /with the existing Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
       );
       assert.equal(await a.text(), '{"x":"first","y":"second"}');
       await after.replace(add("/y", "other"));

@@ -35,7 +35,7 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     writeFileSync(join(directory, "checkout.secret"), `${handlerSecret}\n`);
     const { stdout: checked } = await run(["config", "check"], { directory });
     assert.match(checked, /kind checkout +http:\S+\/checkout +signature +30 +16/);
-    assert.match(checked, /kind report +taken by programs/);
+    assert.match(checked, /kind report +client workers/);
 
     await using handler = new RunningProcess([process.execPath, example, "checkout.secret", port], {
       directory,

@@ -216,7 +216,7 @@ suite("truba serve on a directory that is in use", { skip: notBuilt }, () => {
       const flags = ["--wait-for-data", "1"];
       const refused = await runServe({ data, flags });
       assert.equal(refused.code, 1);
-      assert.match(refused.stderr, /waiting until it has gone/);
+      assert.match(refused.stderr, /waiting for the lock to be released/);
       assert.match(refused.stderr, /truba: DATALOCKED: .* in use by process \d+ on /);
       const verified = await run(["log", "verify", "--data", data]);
       assert.match(verified.stderr, /warning: .* in use by process \d+ on /);
@@ -232,6 +232,6 @@ suite("truba serve on a directory that is in use", { skip: notBuilt }, () => {
     using directory = new TemporaryDirectory();
     writeFileSync(join(directory.path, "letter.txt"), "Dear Ada");
     await using server = await ServerProcess.start({ data: directory.path });
-    assert.match(server.stderr, /"others":\["letter.txt"\].*files that are not Truba's/);
+    assert.match(server.stderr, /"others":\["letter.txt"\].*files that do not belong to Truba/);
   });
 });

@@ -88,7 +88,7 @@ suite("bad input", { skip: notBuilt }, () => {
     await mustBeUntouched();
   });
 
-  test("garbage on many connections, and commands with bytes changed: the node goes on, in bounded time and memory", async (t) => {
+  test("P8: the node survives garbage and corrupted commands in bounded time and memory", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(`seed ${seed}`);
     const random = new SeededRandom(seed);

@@ -22,7 +22,7 @@ suite("truba member", { skip: notBuilt }, () => {
   test("member remove can remove the contacted node itself, which then exits with 0", async () => {
     const { stdout, stderr, code } = await run(["member", "remove", "n1", ...at(0)]);
     assert.deepEqual([code, stderr], [0, ""]);
-    assert.match(stdout, /^(n1: .*\n)*n1 is removed\n$/);
+    assert.match(stdout, /^(n1: .*\n)*n1 was removed\n$/);
     assert.equal((await cluster.node(0).ended).code, 0);
   });
 
@@ -36,13 +36,13 @@ suite("truba member", { skip: notBuilt }, () => {
       await eventually(() => first.stdout.includes("n5: waiting for it to return"));
       const interrupted = await first.end("SIGINT");
       assert.equal(interrupted.code, 130);
-      assert.match(interrupted.stderr, /only the waiting has ended, and the removal of n5 goes on/);
+      assert.match(interrupted.stderr, /the removal of n5 continues in the background/);
       const [late, list, status] = await Promise.all([
         run([...remove, "--timeout", "1s"]),
         run(["member", "list", ...at(1)]),
         run(["status", ...at(1)]),
       ]);
-      assert.deepEqual([late.code, /--timeout is over/.test(late.stderr)], [1, true]);
+      assert.deepEqual([late.code, /timed out/.test(late.stderr)], [1, true]);
       assert.match(
         list.stdout,
         /^name +id +address +role +votes +lag +version +state\nn2 +\d+ .* up\n/,

@@ -15,7 +15,7 @@ import { TemporaryDirectory } from "./fixtures/program.ts";
 
 const ordersCount = 400;
 const killsMaxCount = 8;
-/** From so many kills on, one that falls halfway is the last. */
+/** After this many kills, the test stops once a kill has left the orders partly done. */
 const killsMinCount = byRound({ short: 1, long: killsMaxCount });
 const example = join(import.meta.dirname, "..", "..", "examples", "outbox.ts");
 

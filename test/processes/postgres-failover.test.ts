@@ -46,12 +46,12 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
       await using standby = await primary.standby();
       await assert.rejects(instance(freshLog(standby)), {
         code: "BADCONFIG",
-        message: `127.0.0.1:${standby.port} is a read-only standby; name the primary, or all hosts`,
+        message: `127.0.0.1:${standby.port} is a read-only standby; use the primary's address, or list all hosts`,
       });
       const log = freshLog({ url: urlOf([primary.port, standby.port]) });
       await using a = await instance(log);
       await using b = await instance(log);
-      assert.match(a.said.join("\n"), /names no synchronous standby/);
+      assert.match(a.said.join("\n"), /has no synchronous standby/);
       await a.db.queue("default").push("kept");
       const written = await primary.sql("SELECT pg_current_wal_flush_lsn()");
       await standby.until(`SELECT pg_last_wal_replay_lsn() >= '${written}'`, "true");
@@ -63,7 +63,10 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
       await standby.start();
       await standby.sql("SELECT pg_promote()");
       await eventually(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
-      assert.match(a.said.join("\n"), /has lost acknowledged writes .* at least 5 of them/);
+      assert.match(
+        a.said.join("\n"),
+        /has lost acknowledged writes .* at least 5 made through this node/,
+      );
       assert.equal(b.node.cluster.database?.lostOperations, 0);
       await a.db.queue("default").push("new");
       const tasks = await b.db.queue("default").popMany(10);

@@ -178,7 +178,10 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
         await standby.sql("SELECT pg_promote()");
         await eventually(() => log.leadingTerm > term);
       });
-      await assert.rejects(backupOf(it), { code: "STOPPED", message: /has reconnected .* repeat/ });
+      await assert.rejects(backupOf(it), {
+        code: "STOPPED",
+        message: /reconnected .* retry the backup/,
+      });
       assert.equal(rowsIn(await backupOf(it)), 5);
     },
   );
@@ -237,14 +240,17 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     const log = { url: urlOf([server.port], "limited"), schema };
     {
       await using limited = await instance(log);
-      await assert.rejects(backupOf(limited), { code: "BADCONFIG", message: /may not read it/ });
+      await assert.rejects(backupOf(limited), {
+        code: "BADCONFIG",
+        message: /has no privilege to read it/,
+      });
       await server.sql(`DROP TABLE ${schema}.inbox`);
       assert.equal(rowsIn(await backupOf(limited)), 0);
     }
     await server.sql(
       `TRUNCATE ${schema}.cluster, ${schema}.entries, ${schema}.checkpoints, ${schema}.runs`,
     );
-    const message = /has no inbox that the role may fill; let an owner run/;
+    const message = /has no inbox that the role may insert into; .*owner.* run/;
     await assert.rejects(restoreInto(log, backup), { code: "BADCONFIG", message });
     assert.equal(await server.sql(`SELECT count(*) FROM ${schema}.cluster`), "0");
   });

@@ -48,10 +48,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
     assert.match(text, /^Inbox +0 waiting, 30 refused, the oldest for 2 h 0 min$/m);
     assert.match(text, /^Refused +3 to "<img\/src=x>": NOQUEUE /m);
     assert.match(text, /^Refused +2 to "a\\",error=\\r\\nx:\\u001b": BADQUEUENAME /m);
-    assert.match(
-      text,
-      /^Warning +the inbox keeps and retries 30 refused pushes, such as to "<img/m,
-    );
+    assert.match(text, /^Warning +the inbox is retrying 30 refused pushes, for example to "<img/m);
 
     await context.test(
       "the console shows refused rows and escapes their targets",

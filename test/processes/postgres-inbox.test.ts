@@ -139,7 +139,10 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await using tx = await begun(server);
     await assert.rejects(jobs.push("x", { tx, priority: 0.5 }), /priority is 0.5/);
     await assert.rejects(jobs.push("x".repeat(2 ** 20 + 1), { tx }), { code: "PAYLOADTOOLARGE" });
-    await assert.rejects(jobs.push("x", { tx, requestId: "a" }), /requestId cannot go with tx/);
+    await assert.rejects(
+      jobs.push("x", { tx, requestId: "a" }),
+      /requestId cannot be used with tx/,
+    );
     await assert.rejects(jobs.push("x", { tx: {} as never }), /tx is an object without query/);
     await assert.rejects(jobs.push("x", { tx: null as never }), /tx is null/);
     await assert.rejects(jobs.push("x", { tx, signal: AbortSignal.abort("stop") }), /stop/);

@@ -79,7 +79,10 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await server.sql(`CREATE SCHEMA ${schema}; ${schemaSql(schema)} ${grantsSql(names)}`);
     await using a = await instance(log);
     await using b = await instance(log);
-    assert.match(a.said.join("\n"), /may not add or use the inbox.*truba log init --print/);
+    assert.match(
+      a.said.join("\n"),
+      /lacks the privileges to create or use the inbox.*truba log init --print/,
+    );
     await a.db.queue("default").push("plain");
     const push = () => committed(log, (tx) => a.db.queue("default").push("with tx", { tx }));
     await assert.rejects(push(), { code: "BADCONFIG", message: /truba log init/ });
@@ -120,7 +123,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await (await instance(freshLog(server), { files })).db.close();
     const log = freshLog(server);
     const { schema } = log;
-    const refused = { code: "BADCONFIG", message: /holds none; restore that log first/ };
+    const refused = { code: "BADCONFIG", message: /contains no log; restore the log first/ };
     await assert.rejects(instance(log, { files }), refused);
     assert.equal(await server.sql(`SELECT to_regnamespace('${schema}')`), "null");
 

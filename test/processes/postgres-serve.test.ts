@@ -64,7 +64,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     assert.equal(code, 2);
     assert.match(
       stderr,
-      /--log: .*must not stand in the address[^]*log-schema is "a;b"[^]*replication-factor is for the own log/,
+      /--log: .*the URL contains a password[^]*log-schema is "a;b"[^]*replication-factor applies only to the built-in log/,
     );
     assert.doesNotMatch(stderr, /hunter2/);
   });
@@ -87,7 +87,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
         flags: ["--log-schema", "jobs"],
       });
       const { stdout, stderr } = await node.end("SIGTERM");
-      assert.match(stdout + stderr, /log-schema is set, but no database is/);
+      assert.match(stdout + stderr, /log-schema is set without a database/);
     },
   );
 
@@ -111,7 +111,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       await server.sql((await run(["log", "init", "--print", ...flags])).stdout);
       assert.match(
         (await run(["log", "init", ...flags])).stdout,
-        /schema truba of .* was there already/,
+        /schema truba of .* is already up to date/,
       );
       await using db = await open(place(), {
         log: urlOf([server.port], `App:${encodeURIComponent(password)}`),
@@ -132,7 +132,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       [
         place(),
         { ...first, partitions: 32 },
-        /holds the cluster "Truba" with 4 partitions; this node wants 32/,
+        /holds the cluster "Truba" with 4 partitions; this node is configured with 32/,
       ],
       [place(), { log: `${server.url}_not` }, /database "postgres_not" does not exist/],
       [place(), { log: "" }, /^log is empty; it must be "own" or the address/],
@@ -163,7 +163,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       });
       await using newer = await open(copy, given);
       await eventually(() =>
-        said.includes("another process runs on a copy of this data directory"),
+        said.includes("another process is running on a copy of this data directory"),
       );
       assert.equal((await newer.records().set(randomUUID(), "a value")).created, true);
     },
@@ -226,10 +226,10 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       assert.equal(code, 2);
       assert.match(
         stderr,
-        /fsync = off.*\n.*full_page_writes = off.*\n.*need read committed.*\nrole app may not make schema other in postgres/,
+        /fsync = off.*\n.*full_page_writes = off.*\n.*need read committed.*\nrole app lacks the privilege to create schema other in postgres/,
       );
       const init = await run(["log", "init", "--log", own.url, "--log-durable-storage"]);
-      assert.match(init.stdout, /was there already/);
+      assert.match(init.stdout, /is already up to date/);
     },
   );
 });

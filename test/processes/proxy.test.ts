@@ -67,8 +67,8 @@ suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
     const url = `http://127.0.0.1:${port}/v1/documents/default/events`;
     const { status, body } = await fetch(url, { signal: stop.signal });
     assert.equal(status, 200);
-    // A proxy that buffers holds the first event back until kilobytes follow, and none do.
-    const timer = setTimeout(() => stop.abort(new Error("nothing came for 30 s")), 30_000);
+    // A buffering proxy would hold back the first event forever, since no more data follows.
+    const timer = setTimeout(() => stop.abort(new Error("no event arrived for 30 s")), 30_000);
     for await (const bytes of body ?? []) {
       assert.match(Buffer.from(bytes).toString(), /^event: snapshot/);
       break;

@@ -77,7 +77,7 @@ suite("truba reload", { skip: notBuilt || noOpenssl }, () => {
     const refused = await reload();
     assert.match(
       refused.stderr,
-      /old settings stay: truba\.yaml:2: node\.key is no key for node\.crt/,
+      /old settings remain in effect: truba\.yaml:2: node\.key is not the private key for node\.crt/,
     );
     assert.deepEqual([refused.code, await app.call("PING")], [1, "PONG"]);
 

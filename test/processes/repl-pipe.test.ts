@@ -160,7 +160,7 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
       assert.equal(stdout.length, 0);
       assert.match(
         stderr,
-        new RegExp(`^truba: no node answers at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
+        new RegExp(`^truba: cannot reach a node at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
       );
     },
   );

@@ -107,7 +107,7 @@ suite("truba repl: authentication and TLS", { skip: notBuilt }, () => {
     for (const args of [[], ["--token", "wrong"]]) {
       const { code, stdout, stderr } = await run([...words, ...args]);
       assert.equal(stdout, "");
-      assert.match(stderr, /^truba: the node at \S+ refuses: /);
+      assert.match(stderr, /^truba: the node at \S+ refused the connection: /);
       assert.equal(code, 3);
     }
   });

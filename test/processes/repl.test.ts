@@ -47,7 +47,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
       const server = await place.serve();
       const terminal = place.terminal(server.port);
       await terminal.prompted();
-      const note = `Note: "EX 60" is part of the value, which is the rest of the line; redis-cli sets a record that expires`;
+      const note = `Note: "EX 60" is part of the value, which is the rest of the line; use redis-cli to set a record with options`;
       terminal.type(`SET ${key} hello EX 60\r`);
       await terminal.answers(`Created (1 replicas)\n${note}`);
     },
@@ -236,8 +236,8 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
 });
 
 /**
- * One node of three: it says that a majority is missing, and reads locally. That it does so within
- * 5 s is checked on a virtual clock, in test/cluster/failover.test.ts.
+ * Asserts that the last of three nodes reports NOQUORUM, and serves local reads. The limit of 5 s
+ * is checked on a virtual clock in test/cluster/failover.test.ts.
  */
 async function isAlone(node: ServerProcess): Promise<void> {
   using client = await node.connect();

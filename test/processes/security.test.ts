@@ -84,7 +84,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     async () => {
       const settings = tokensYaml(tokenOf("write", randomUUID()));
       await using server = await ServerProcess.start({ settings, ...onWildcard });
-      assert.match(server.stderr, /in the clear/);
+      assert.match(server.stderr, /tokens and data are sent unencrypted/);
       assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
     },
   );
@@ -94,7 +94,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     { skip: longRoundOnly || skip },
     async () => {
       await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
-      assert.match(server.stderr, /may read and write everything/);
+      assert.match(server.stderr, /can read and write all data/);
       assert.equal(await pingInside(server), "+PONG\r\n");
     },
   );
@@ -268,7 +268,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
       assert.equal(refused.code, 1);
       assert.match(
         refused.stderr,
-        /refuses: "NOAUTH .*\nThe node wants a token: set TRUBA_TOKEN, or give --token/,
+        /denied access: "NOAUTH .*\nThe node requires a token; set TRUBA_TOKEN or pass --token/,
       );
       const status = await run(["status", ...where, "--json"], {
         environment: { TRUBA_TOKEN: reader.secret },
@@ -295,7 +295,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     const secret = "truba_a-secret-that-somebody-mistyped";
     assert.match(textOf(await client.call("AUTH", secret)), /^-WRONGPASS/);
     const { stderr } = server;
-    assert.match(stderr, /a token was shown that is not known/);
+    assert.match(stderr, /authentication failed: unknown token/);
     for (const text of [secret, app.secret, reader.secret]) assert.ok(!stderr.includes(text));
     const found = spawnSync("grep", ["-rlF", app.secret, server.data], { encoding: "utf8" });
     assert.equal(found.stdout, "");

@@ -110,7 +110,7 @@ suite("starting truba serve", { skip: notBuilt }, () => {
       assert.equal((await server.end("SIGTERM")).code, 0);
       const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
       assert.equal(ended.code, 2, ended.stderr);
-      assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot become 8/);
+      assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot be changed to 8/);
       await server.start({ flags: [] });
       assert.equal((await server.end("SIGTERM")).code, 0);
     },
@@ -122,7 +122,10 @@ suite("starting truba serve", { skip: notBuilt }, () => {
     writeFileSync(file, "");
     const ended = await runServe({ data: join(file, "data") });
     assert.equal(ended.code, 2, ended.stderr);
-    assert.match(ended.stderr, /BADCONFIG: .*file\/data" cannot be one/);
+    assert.match(
+      ended.stderr,
+      /BADCONFIG: cannot create data directory ".*file\/data": .* is a file/,
+    );
   });
 
   const root = process.getuid?.() === 0;

@@ -16,7 +16,7 @@ import { effectKey, jobs } from "./fixtures/session-job.ts";
 
 const sessionsCount = byRound({ short: 300, long: 10_000 });
 const dueMaxSeconds = byRound({ short: 2, long: 6 });
-/** So many processes are killed at once, because few sessions would not outlast them otherwise. */
+/** This many processes are killed immediately, or a small run would finish before any kill. */
 const earlyKillsCount = byRound({ short: 2, long: 0 });
 const roundsMaxCount = 60;
 const partitions = 16;
@@ -76,7 +76,7 @@ function firstCalls(log: string): { id: string; atMs: number }[] {
     .map(([, id = "", , atMs]) => ({ id, atMs: Number(atMs) }));
 }
 
-suite(`P4: ${sessionsCount} sessions and a handler that fails in every way`, () => {
+suite("P4: sessions whose handler fails in every way", () => {
   test("S21: each session takes effect once, never early, ordered by due time and then by store", async (t) => {
     const seed = Date.now() % 1_000_000;
     t.diagnostic(`seed ${seed}`);

@@ -139,6 +139,6 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     const dead = `127.0.0.1:${await freePort()}`;
     for (const command of ["queue list", "status", "repl -c 'queue list'", "backup -"])
       await succeeds(`${command} --address ${dead},${node.address}`);
-    await fails(`queue list --address ${dead}`, 3, /no node answers at/);
+    await fails(`queue list --address ${dead}`, 3, /cannot reach a node at/);
   });
 });

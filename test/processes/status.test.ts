@@ -108,7 +108,7 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.equal(stdout, "");
     assert.match(
       stderr,
-      new RegExp(`^truba: no node answers at 127\\.0\\.0\\.1:${port}: .*ECONNREFUSED`),
+      new RegExp(`^truba: cannot reach a node at 127\\.0\\.0\\.1:${port}: .*ECONNREFUSED`),
     );
   });
 
@@ -116,7 +116,7 @@ suite("truba status", { skip: notBuilt }, () => {
     {
       title: "a web server",
       serve: (socket) => socket.on("data", () => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")),
-      says: /does not speak RESP/,
+      says: /is not valid RESP/,
     },
     {
       title: "a server that hangs up",
@@ -130,12 +130,12 @@ suite("truba status", { skip: notBuilt }, () => {
           const count = requests.toString().split("*").length - 1;
           socket.write("-ERR unknown command\r\n".repeat(count));
         }),
-      says: /answers INFO with "ERR unknown command": it is no node/,
+      says: /is not a Truba node: it replied to INFO with "ERR unknown command"/,
     },
     {
       title: "a server that never answers",
       serve: (socket) => socket.resume(),
-      says: /no answer within 5 s/,
+      says: /no reply within 5 s/,
     },
   ];
   for (const { title, serve, says } of byRound({ short: strangers.slice(0, 1), long: strangers })) {
@@ -207,7 +207,7 @@ suite("truba bench", { skip: notBuilt }, () => {
     assert.match(stderr, /--connections is "0"; it must be a whole number from 1 to /);
     assert.match(stderr, /--pipeline is "many"/);
     assert.match(stderr, /--value-bytes is "99999999"/);
-    assert.match(stderr, /--test has "fly"; it must be some of set, get, mixed/);
+    assert.match(stderr, /unknown test "fly" in --test; use one or more of set, get, mixed/);
   });
 
   test(
@@ -305,7 +305,7 @@ suite("truba log", { skip: notBuilt }, () => {
     const { code, stdout } = await run(["log", "verify", "--data", data]);
     assert.equal(code, 0, stdout);
     assert.match(stdout, /Log +1 segments, \d+ batches, \d+ records/);
-    assert.match(stdout, /Nothing is damaged\.\n$/);
+    assert.match(stdout, /No damage found\.\n$/);
     assert.equal(fingerprint(data), unchanged);
   });
 
@@ -333,9 +333,11 @@ suite("truba log", { skip: notBuilt }, () => {
       assert.match(texts.join("\n"), /row 7\)/);
       assert.ok(texts.some((text: string) => text.startsWith(`${first}: block 0 at offset 32`)));
       assert.ok(
-        texts.some((text: string) => text.startsWith(`${second}: the run file is missing`)),
+        texts.some((text: string) =>
+          text.startsWith(`${second}: the run file is listed in the manifest but missing`),
+        ),
       );
-      for (const { lost } of damage) assert.match(lost, /rows: records|from there on/);
+      for (const { lost } of damage) assert.match(lost, /rows: records|the rest of the log/);
       const people = await run(["log", "verify", "--data", copy]);
       assert.equal(people.stdout.match(/^DAMAGED: /gm)?.length, 3);
     },
@@ -344,8 +346,8 @@ suite("truba log", { skip: notBuilt }, () => {
   test("log verify exits with 1 for a missing or empty data directory", async () => {
     using place = new TemporaryDirectory();
     for (const [path, says] of [
-      [join(place.path, "none"), /there is no data directory/],
-      [place.path, /holds no node/],
+      [join(place.path, "none"), /data directory .* does not exist/],
+      [place.path, /is not a Truba data directory/],
     ] as const) {
       const { code, stderr } = await run(["log", "verify", "--data", path]);
       assert.equal(code, 1);

@@ -46,7 +46,10 @@ suite("shutdown on signals", () => {
     program.child.kill("SIGINT");
     await program.ended;
     assert.equal(program.child.exitCode, 1, program.text);
-    assert.match(program.text, /ended at once by another signal {"signal":"SIGINT","waitsFor":"a/);
+    assert.match(
+      program.text,
+      /received a second signal; exiting immediately {"signal":"SIGINT","waitsFor":"a/,
+    );
   });
 
   const title = "a node stops gracefully on SIGHUP, and while it waits for its data directory";
@@ -55,7 +58,7 @@ suite("shutdown on signals", () => {
     const { data } = first;
     const serve = [main, "serve", "--data", data, "--http", "off", "--wait-for-data", "60"];
     await using second = new Program(serve, join(data, ".."));
-    assert.ok(await second.says(/waiting until/), second.text);
+    assert.ok(await second.says(/waiting for the lock/), second.text);
     second.child.kill("SIGTERM");
     await second.ended;
     assert.equal(second.child.exitCode, 0, second.text);

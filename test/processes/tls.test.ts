@@ -120,7 +120,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     const ca = certificates.authority.certificate;
     assert.match(await pingInside(server, outerAddress, ca), /^-NOAUTH/);
     const plain = await pingInside(server, outerAddress);
-    assert.equal(plain, "-NOTSUPPORTED from other machines this node takes TLS only\r\n");
+    assert.equal(plain, "-NOTSUPPORTED this node requires TLS for remote connections\r\n");
     assert.match(await pingInside(server), /^-NOAUTH/);
   });
 
@@ -140,16 +140,16 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
           ["--tls-cert", "/none.crt", "--tls-key", server.keyFile],
           /--tls-cert: \/none\.crt does not exist/,
         ],
-        [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem holds nothing in PEM/],
-        [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is cut off/],
+        [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem contains no PEM data/],
+        [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is truncated/],
         [
           ["--tls-cert", server.certificateFile, "--tls-key", client.keyFile],
-          /--tls-key: .*client\.key is no key for .*server\.crt/,
+          /--tls-key: .*client\.key is not the private key for .*server\.crt/,
         ],
-        [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert needs tls-key/],
+        [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert requires tls-key/],
         [
           [...tlsFlags(), "--tls-client-ca", server.keyFile],
-          /--tls-client-ca: .*server\.key holds no certificate/,
+          /--tls-client-ca: .*server\.key contains no certificate/,
         ],
       ];
       for (const [flags, said] of wrong) {

@@ -18,7 +18,7 @@ function asFromAfar(port: number, node: ServerProcess): Disposable {
     socket.once("data", (first: Buffer) => {
       const isTls = first[0] === 0x16;
       if (!isTls) {
-        socket.end("-NOTSUPPORTED this node takes TLS only\r\n");
+        socket.end("-NOTSUPPORTED this node requires TLS\r\n");
         return;
       }
       const onward = createConnection(node.port, "127.0.0.1").on("error", () => socket.destroy());
@@ -36,8 +36,8 @@ suite("truba recover", { skip: notBuilt }, () => {
     const words = ["recover", "--data", node.data, "--to", to, "--accept-data-loss"];
     await ends(words, 1, /is in use by .*; stop that node first/);
     await node.kill();
-    await ends([...words, "--to", join(node.data, "new")], 2, /must not change/);
-    await ends([...words, "--with", node.data], 2, /is named twice/);
+    await ends([...words, "--to", join(node.data, "new")], 2, /must not be modified/);
+    await ends([...words, "--with", node.data], 2, /is given twice/);
     await ends([...words, "--with", `${to}.backup`], 1, /^truba: ENOENT.*\.backup/);
     await ends(words, 0, /Recovered into/);
     await ends(words, 1, /is not empty/);
@@ -68,10 +68,10 @@ suite("truba recover", { skip: notBuilt }, () => {
       const words = ["recover", "--data", left.data, "--to", `${left.data}-new`];
       const trust = [...words, "--ca", authority.certificateFile];
       const shown = [...trust, "--cert", client.certificateFile, "--key", client.keyFile];
-      await ends(words, 1, /may still serve at [^]*Add --tls/);
-      await ends([...words, "--tls"], 1, /may still serve at [^]*Give the --ca/);
-      await ends(trust, 1, /may still serve at [^]*--cert and --key/);
-      await ends(shown, 1, /may still serve at [^]*TRUBA_TOKEN/);
+      await ends(words, 1, /may still be running at [^]*Add --tls/);
+      await ends([...words, "--tls"], 1, /may still be running at [^]*Pass the --ca/);
+      await ends(trust, 1, /may still be running at [^]*--cert and --key/);
+      await ends(shown, 1, /may still be running at [^]*TRUBA_TOKEN/);
       await ends([...shown, "--token", "reader"], 1, /is ready/);
     },
   );

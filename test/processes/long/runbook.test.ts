@@ -86,7 +86,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     await assertOrderKept(node);
 
     await deployment.start([added]);
-    assert.match(await run("Removing a member"), /node-4 is removed/);
+    assert.match(await run("Removing a member"), /node-4 was removed/);
     assert.equal((await added.ended).code, 0);
   });
 
