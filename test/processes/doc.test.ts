@@ -75,7 +75,7 @@ suite("truba doc", { skip: notBuilt }, () => {
         assert.equal(await good("get", "files"), `${text}\n`);
         for (const [bytes, cause] of [
           [Buffer.from(text, "latin1"), /is not valid UTF-8 at line 1/],
-          [Buffer.from(text, "utf16le"), /is in UTF-16/],
+          [Buffer.from(text, "utf16le"), /is encoded in UTF-16/],
           [Buffer.from('{"stock":5,"stock":7}'), /has the name "stock" twice/],
           [Buffer.from(`// 2015-07-08\n${text}`), /not JSON: .*begins with a comment/],
         ] as const) {

@@ -93,7 +93,7 @@ suite("the document page with several nodes", { skip: notBuilt || noChromium }, 
       await dialog.getByRole("textbox").fill("d");
       await page.keyboard.press("Enter");
       await dialog.getByText("To evict this member, type its name: e").waitFor();
-      await dialog.getByText(/This node holds \d+ transactions? of e/).waitFor();
+      await dialog.getByText(/This node holds \d+ transactions? from e/).waitFor();
       await dialog.getByRole("textbox").fill("e");
       await shoot(page, "documents-evict");
       await page.keyboard.press("Enter");

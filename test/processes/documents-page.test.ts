@@ -79,11 +79,8 @@ suite("the document page", { skip: notBuilt || noChromium }, () => {
       await row(page, "World").waitFor({ state: "detached" });
       assert.equal(await a.text(), `{"0":["Hello"]}`);
       assert.equal(asked.filter((each) => each.endsWith("/events")).length, 0, "one connection");
-      assert.deepEqual(
-        asked.filter((each) => /^GET \/(get|v1\/documents\/default)$/.test(each)),
-        [],
-        "the document comes by events only",
-      );
+      const reads = asked.filter((each) => /^GET \/(get|v1\/documents\/default)$/.test(each));
+      assert.deepEqual(reads, [], "the document must arrive by events only");
       await closePage(page);
     },
   );

@@ -102,7 +102,7 @@ suite("truba member", { skip: notBuilt }, () => {
     { skip: longRoundOnly },
     async () => {
       const { stdout, stderr } = await run(["set", "replication-factor", "1", ...at(1)]);
-      assert.equal(stdout, "replication-factor is 1 now\n");
+      assert.equal(stdout, "replication-factor is now 1\n");
       assert.match(stderr, /^truba: warning: .* only one of 2 members votes/);
       await eventually(() => cluster.node(1).stderr.includes("only one of 2 members votes"));
       const { nodes } = await cluster.status(cluster.node(1));

@@ -250,7 +250,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     await server.sql(
       `TRUNCATE ${schema}.cluster, ${schema}.entries, ${schema}.checkpoints, ${schema}.runs`,
     );
-    const message = /has no inbox that the role may insert into; .*owner.* run/;
+    const message = /has no inbox that the role may insert into; have the schema owner run/;
     await assert.rejects(restoreInto(log, backup), { code: "BADCONFIG", message });
     assert.equal(await server.sql(`SELECT count(*) FROM ${schema}.cluster`), "0");
   });

@@ -227,7 +227,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await untilRows(it.log, 1, `error LIKE 'BADVALUE the row is malformed%'`);
     assert.deepEqual(await texts(it.db, "jobs"), ["good"]);
     await eventually(
-      () => it.said.some((line) => /push to later was refused.*NOQUEUE/.test(line)),
+      () => it.said.some((line) => /push to later was rejected.*NOQUEUE/.test(line)),
       () => it.said.join("\n"),
     );
     await it.db.queue("later").create();
@@ -310,28 +310,23 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.pop({ wait: "30s" }))?.text(), "waits");
   });
 
-  test(
-    "the examples in docs/guides/transactions.md compile, run and print the stated output",
-    { skip: longRoundOnly },
-    async () => {
-      const page = readFileSync(
-        new URL("../../docs/guides/transactions.md", import.meta.url),
-        "utf8",
-      );
-      const examples = examplesOf(page);
-      using folder = new TemporaryDirectory();
-      const url = { "postgres://app@127.0.0.1/appdb": server.url };
-      const ran = new ExampleFolder(folder.path, examples, url);
-      const [errors, [outcome]] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
-      assert.deepEqual([errors, outcome?.error], ["", undefined]);
-      assert.deepEqual(
-        outcome?.printed.filter((line) => !line.includes("synchronous standby")),
-        examples[0]?.expected,
-      );
-      for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm))
-        await server.sql(statement);
-    },
-  );
+  test("the transaction guide's examples run as documented", { skip: longRoundOnly }, async () => {
+    const page = readFileSync(
+      new URL("../../docs/guides/transactions.md", import.meta.url),
+      "utf8",
+    );
+    const examples = examplesOf(page);
+    using folder = new TemporaryDirectory();
+    const url = { "postgres://app@127.0.0.1/appdb": server.url };
+    const ran = new ExampleFolder(folder.path, examples, url);
+    const [errors, [outcome]] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+    assert.deepEqual([errors, outcome?.error], ["", undefined]);
+    assert.deepEqual(
+      outcome?.printed.filter((line) => !line.includes("synchronous standby")),
+      examples[0]?.expected,
+    );
+    for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
+  });
 
   test(
     "a lone worker gets tasks in the commit that claims them, without starving a second one",

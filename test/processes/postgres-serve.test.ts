@@ -127,8 +127,8 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     await (await open(own)).close();
     const refusals: [string, OpenOptions, RegExp][] = [
       [cache, {}, /is the cache of a log in PostgreSQL/],
-      [cache, options(), /belongs to another log/],
-      [own, first, /has a log of its own/],
+      [cache, options(), /belongs to a different log/],
+      [own, first, /has its own log/],
       [
         place(),
         { ...first, partitions: 32 },
@@ -226,7 +226,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       assert.equal(code, 2);
       assert.match(
         stderr,
-        /fsync = off.*\n.*full_page_writes = off.*\n.*need read committed.*\nrole app lacks the privilege to create schema other in postgres/,
+        /fsync = off.*\n.*full_page_writes = off.*\n.*the log requires read committed.*\nrole app lacks the privilege to create schema other in postgres/,
       );
       const init = await run(["log", "init", "--log", own.url, "--log-durable-storage"]);
       assert.match(init.stdout, /is already up to date/);

@@ -220,7 +220,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         await checkpoint(a, log);
         assert.equal(textOf(must(await popped).value), "a task");
         assert.equal(b.node.cluster.database?.notifies, false);
-        assert.doesNotMatch([...a.said, ...b.said].join("\n"), /again/);
+        assert.doesNotMatch([...a.said, ...b.said].join("\n"), /again|retr(y|ied)/);
       },
     );
 

@@ -1,4 +1,6 @@
-/** `truba reload` with real nodes: certificates, tokens, handler secrets and the cluster's secret. */
+/**
+ * `truba reload` with real nodes: certificates, tokens, handler secrets and the cluster's secret.
+ */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";

@@ -68,7 +68,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
       assert.equal(ended.code, 2);
       assert.match(
         ended.stderr,
-        new RegExp(`${flag}: 0\\.0\\.0\\.0:0 can be reached from other machines`),
+        new RegExp(`${flag}: 0\\.0\\.0\\.0:0 is reachable from other machines`),
       );
       assert.match(ended.stderr, /truba token/);
       assert.match(ended.stderr, /--insecure/);

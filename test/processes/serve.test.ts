@@ -37,11 +37,11 @@ suite("starting truba serve", { skip: notBuilt }, () => {
     assert.equal(ended.stdout, "");
     const told = [
       /truba\.yaml:1: partitions is "0"/,
-      /truba\.yaml:2: "listen-to" is not an option/,
+      /truba\.yaml:2: "listen-to" is not a valid option/,
       /TRUBA_LOG_LEVEL: log-level is "loud"/,
       /--replication-factor: replication-factor is "nine"/,
-      /--no-such: is not an option/,
-      /--listen: 0\.0\.0\.0:0 can be reached from other machines/,
+      /--no-such: unknown option/,
+      /--listen: 0\.0\.0\.0:0 is reachable from other machines/,
     ];
     for (const problem of told) assert.match(ended.stderr, problem);
     assert.match(ended.stderr, /has [67] problems:/);

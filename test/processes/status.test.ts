@@ -53,7 +53,7 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.match(shown.get("Records") ?? "", /\b7$/);
     assert.match(shown.get("Connections") ?? "", /1 of at most/);
     assert.match(shown.get("Log") ?? "", /MiB on disk, segments: 1 in use/);
-    assert.match(shown.get("Memory") ?? "", /MiB of the process/);
+    assert.match(shown.get("Memory") ?? "", /MiB resident/);
     assert.equal(
       shown.get("Warning"),
       undefined,
@@ -89,7 +89,7 @@ suite("truba status", { skip: notBuilt }, () => {
       assert.equal((await set(node, "partitions", "8")).code, 2);
       assert.deepEqual(await set(node, "replication-factor", "2"), {
         code: 0,
-        said: "replication-factor is 2 now\n",
+        said: "replication-factor is now 2\n",
       });
       await node.end("SIGKILL");
       await node.start();
