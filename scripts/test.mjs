@@ -68,7 +68,7 @@ const steps = {
     })),
   postgres: (words) => [
     {
-      title: "Library and acceptance suites on PostgreSQL",
+      title: "Library suites on PostgreSQL",
       args: [...tests, "test/postgres/suites.ts", ...words],
       limitMinutes: 5,
     },

@@ -1,4 +1,4 @@
-/** How long calls take when a node hangs, is late, or is none. */
+/** How long calls take when the server hangs, starts late, or is not a Truba node. */
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { after, before, suite, test } from "node:test";
@@ -8,7 +8,7 @@ import { limits } from "../../src/base/limits.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import { LossyProxy } from "../acceptance/lossy-proxy.ts";
+import { LossyProxy } from "./lossy-proxy.ts";
 import { pluck, refusal } from "../checks.ts";
 import { listenLocally } from "../resources.ts";
 import { TestNode } from "./test-node.ts";
@@ -18,7 +18,7 @@ import { byRound } from "../round.ts";
 
 const timeout = "1s";
 
-/** The code that a call rejects with, in time. */
+/** Asserts that the call rejects promptly, and returns the error code. */
 async function codeOf(call: () => Promise<unknown>): Promise<string> {
   const refused = refusal(call());
   const ticks = await ticksDuring(() => refused);
@@ -26,7 +26,7 @@ async function codeOf(call: () => Promise<unknown>): Promise<string> {
   return (await refused).code;
 }
 
-suite("a node that takes connections and does not answer", () => {
+suite("a node that accepts connections but does not respond", () => {
   let node: TestNode;
   before(async () => {
     node = await TestNode.start();
@@ -37,7 +37,7 @@ suite("a node that takes connections and does not answer", () => {
     ["over RESP", async () => node.address, (at: string) => connect(at, { timeout })],
     ["over HTTP", () => node.httpUrl(), (at: string) => connectHttp(`http://${at}`, { timeout })],
   ] as const) {
-    test(`P7 every call ends soon after its timeout, and says whether it may have been done, ${way}`, async () => {
+    test(`P7: every call ends soon after its timeout and reports if it may have applied, ${way}`, async () => {
       await using relay = await LossyProxy.before(await target());
       await using db: Truba = await enter(relay.address);
       const jobs = db.queue("default");
@@ -62,10 +62,10 @@ suite("a node that takes connections and does not answer", () => {
     });
   }
 
-  test("writes that wait for their turn behind writes without an answer end with them, unsent", () =>
+  test("writes queued after unanswered writes time out with NOCONNECTION, without being sent", () =>
     withLimits(byRound({ short: { clientWritesMaxCount: 64 }, long: {} }), async () => {
       await using relay = await LossyProxy.before(node.address);
-      // The last are asked for long before half of it is over, on a busy machine too.
+      // The timeout is long enough to issue all writes within half of it, even on a busy machine.
       await using db = await connect(relay.address, {
         timeout: byRound({ short: "1s", long: "4s" }),
       });
@@ -80,7 +80,7 @@ suite("a node that takes connections and does not answer", () => {
 });
 
 suite("connect", () => {
-  test("waits for a node that starts later, over RESP and over HTTP", async () => {
+  test("connect waits for a node that starts later, over RESP and over HTTP", async () => {
     await using node = await TestNode.start();
     const http = new URL(await node.httpUrl());
     await node.cut();
@@ -98,10 +98,10 @@ suite("connect", () => {
     assert.equal((await web.queue("default").count()).waiting, 1);
   });
 
-  test("does not wait for what will not mend itself: a server of another kind", async () => {
+  test("connect fails without retrying if the server speaks another protocol", async () => {
     const server = createServer((socket) => socket.on("error", () => {}).end("220 mail ready\r\n"));
     const port = await listenLocally(server);
-    await assert.rejects(connect(`127.0.0.1:${port}`), /does not speak RESP/);
+    await assert.rejects(connect(`127.0.0.1:${port}`), /reply is not valid RESP/);
     server.close();
   });
 });

@@ -1,5 +1,5 @@
 /**
- * Runs the library's suites and the acceptance tests on a PostgreSQL of their own.
+ * Runs the library's suites on a PostgreSQL of their own.
  *
  *     node --import tsx test/postgres/suites.ts [WORD…]     words as for test/all.ts
  */
@@ -15,6 +15,7 @@ const library = [
   "sessions/session-turns",
   "placement",
   "queues/queues",
+  "records",
   "refusals",
   "sessions/sessions",
   "sessions/session-signals",
@@ -22,12 +23,18 @@ const library = [
   "queues/workers",
   "schedules",
 ];
+const longOnly = [
+  "client/metrics.",
+  "client/queues/failures.",
+  "client/sessions/lifecycle.",
+  "delivery/attempts",
+];
 const given = process.argv.slice(2);
 const words =
   given.length > 0
     ? given
     : [
-        ...byRound({ short: ["acceptance/warehouse"], long: ["acceptance/", "delivery/attempts"] }),
+        ...byRound({ short: [], long: longOnly }),
         "client/workflows/ways.",
         "client/workflows/schedules.",
         ...library.map((name) => `client/${name}.`),
@@ -43,4 +50,4 @@ if (noPostgres === false) {
     if (child.exitCode !== 0) process.exitCode = 1;
   });
   await Promise.all(halves);
-} else console.log(`skipped: the library and acceptance suites on PostgreSQL # ${noPostgres}`);
+} else console.log(`skipped: the library suites on PostgreSQL # ${noPostgres}`);

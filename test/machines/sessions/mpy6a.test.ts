@@ -1,6 +1,6 @@
 /**
  * The checks and defects of mpy6a, the source of sessions, that only the machine can show. The
- * others are in test/acceptance/mpy6a.test.ts.
+ * others are in test/client/sessions/lifecycle.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

@@ -1,4 +1,4 @@
-/** A proxy before a node. It can lose one answer with its connection, or hang. */
+/** A proxy in front of a node. It can drop one response and close the connection, or hang. */
 import { connect as dial, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { listenLocally } from "../resources.ts";
@@ -7,16 +7,16 @@ export class LossyProxy implements AsyncDisposable {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #isMeant: ((request: Buffer) => boolean) | undefined;
-  /** Answers lost so far. */
+  /** The number of responses dropped so far. */
   lost = 0;
-  /** Drops all bytes, and keeps the connections. */
+  /** If set, the proxy drops all bytes but keeps the connections open. */
   hangs = false;
 
   private constructor(port: number) {
     this.#server = createServer((client) => this.#pass(client, dial(port, "127.0.0.1")));
   }
 
-  /** `address`: HOST:PORT of the node. */
+  /** `address` is the node's HOST:PORT. */
   static async before(address: string): Promise<LossyProxy> {
     const proxy = new LossyProxy(Number(address.split(":").at(-1)));
     await listenLocally(proxy.#server);
@@ -27,12 +27,12 @@ export class LossyProxy implements AsyncDisposable {
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** The next request with this word arrives. Its answer is lost and the connection breaks. */
+  /** Forwards the next request that contains `word`, then drops its response and disconnects. */
   loseAnswerTo(word: string): void {
     this.#isMeant = (request) => request.includes(word);
   }
 
-  /** The same for the next request of at least this size, since TLS hides words. */
+  /** Like `loseAnswerTo`, but selects the request by size, because TLS hides its text. */
   loseAnswerToLarge(minBytes: number): void {
     this.#isMeant = (request) => request.length >= minBytes;
   }
@@ -66,7 +66,7 @@ export class LossyProxy implements AsyncDisposable {
         if (!this.hangs) client.write(bytes);
         return;
       }
-      // The node has done it.
+      // A response proves that the node has executed the request.
       this.lost++;
       end();
     });

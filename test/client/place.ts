@@ -1,4 +1,4 @@
-/** The data folder of an acceptance test, on the real disk. */
+/** A test's data directory on the real disk. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { copiedFrom } from "../engine.ts";
@@ -12,7 +12,7 @@ export class Place extends TemporaryDirectory {
     return join(this.path, "data");
   }
 
-  /** A copy of the data as a kill would leave it now. The original stays open. */
+  /** Copies the data directory as a kill would leave it. The original database stays open. */
   killed(): string {
     const copy = join(this.path, `killed-${++this.#deaths}`);
     cpSync(this.data, copy, { recursive: true });
