@@ -18,11 +18,11 @@ const checkout = session("checkout", { record: z.object({ step: z.string() }) })
 const jobs = queue("{order}jobs", { schema: z.string() });
 
 for (const way of ways) {
-  suite(`records and groups, ${way}`, () => {
+  suite(`records and atomic groups, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [checkout] });
     before(() => here.db.queue(jobs).create());
 
-    test("a record is set, read with its version, and deleted", async () => {
+    test("a record can be set, read with its version, and deleted", async () => {
       const all = here.db.records(orders);
       const key = randomUUID();
       assert.equal(await all.get(key), undefined);
@@ -35,7 +35,7 @@ for (const way of ways) {
       assert.equal(await all.delete(key), false);
     });
 
-    test("raw records are bytes under any key, and take an expiry", async () => {
+    test("records without a schema store bytes under any key, and can expire", async () => {
       const raw = here.db.records();
       await raw.set("Ёж/7", Uint8Array.of(0, 200, 13, 10), { expiry: "1m" });
       assert.deepEqual([...((await raw.get("Ёж/7"))?.value ?? [])], [0, 200, 13, 10]);
@@ -44,7 +44,7 @@ for (const way of ways) {
       await until(async () => (await raw.get("Ёж/7")) === undefined, "it has expired");
     });
 
-    test("a group does all it says: the step, the task, the record and the acknowledgement", async () => {
+    test("a group applies its ack, session append, record write and push together", async () => {
       const { db } = here;
       const key = `{order}${randomUUID()}`;
       const own = await db.sessions(checkout).new({ step: "a" }, { tag: "order" });
@@ -78,7 +78,7 @@ for (const way of ways) {
       await db.queue(jobs).purge();
     });
 
-    test("a group of which one condition does not hold does nothing, and leaves tasks and sessions as they were", async () => {
+    test("a group with a failed condition applies nothing, and its tasks and sessions stay held", async () => {
       const { db } = here;
       const key = `{order}${randomUUID()}`;
       await db.queue(jobs).push("one");
@@ -102,7 +102,7 @@ for (const way of ways) {
       await own.delete();
     });
 
-    test("a lost lease and a fenced session refuse the group, and are known to be lost then", async () => {
+    test("a group that acknowledges an expired lease fails, and the task's signal aborts", async () => {
       const { db } = here;
       const brief = db.queue(queue("{order}brief", { lease: "100ms" }));
       await brief.create();
@@ -118,7 +118,7 @@ for (const way of ways) {
       await brief.delete();
     });
 
-    test("a callback that throws, is asynchronous, or goes on afterwards sends nothing", async () => {
+    test("a group sends nothing if its callback throws or is async, or if it is used afterwards", async () => {
       const { db } = here;
       await assert.rejects(
         db.atomic((group) => {
@@ -127,14 +127,17 @@ for (const way of ways) {
         }),
         /mine/,
       );
-      // With this type the compiler cannot see that it is.
+      // This type hides from the compiler that the callback is asynchronous.
       const asynchronous: (group: Group) => unknown = async (group) => {
         group.queue(jobs).push("x");
         await Promise.resolve();
       };
       await assert.rejects(db.atomic(asynchronous), /must not be asynchronous/);
       const late = await db.atomic((group) => group);
-      assert.throws(() => late.queue(jobs).push("x"), /is complete/);
+      assert.throws(
+        () => late.queue(jobs).push("x"),
+        /cannot add to an atomic group after its callback has returned/,
+      );
       assert.deepEqual(await db.queue(jobs).count(), noTasks);
     });
   });

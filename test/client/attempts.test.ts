@@ -1,6 +1,6 @@
 /**
- * docs/reference/attempts.md for workers, consumers and the library's session handlers, by every
- * way.
+ * Checks docs/reference/attempts.md for workers, consumers and the library's session handlers, on
+ * every transport.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -25,7 +25,7 @@ const forEver = (): Promise<never> => new Promise(() => {});
 const hangs = (text: string, signal: AbortSignal) => text === "bad" && once(signal, "abort");
 
 for (const way of ways) {
-  suite(`what counts as an attempt, ${way}`, () => {
+  suite(`attempt counting, ${way}`, () => {
     const here = suiteWorld(way);
     let kinds = 0;
     const kind = async (options: { repeats: number; maxBytes?: number }) => {
@@ -47,7 +47,7 @@ for (const way of ways) {
       return Object.assign(made, { dead });
     };
 
-    test("an error counts, and its reason keeps the cause", async () => {
+    test("a handler error counts as an attempt, and the failure reason includes its cause", async () => {
       const reason = "fetch failed: ECONNREFUSED";
       const worked = await tasks({ maxDeliveries: 2 });
       await using _worker = worked.work(quick, () => Promise.reject(refused()));
@@ -66,7 +66,7 @@ for (const way of ways) {
       assert.deepEqual([repeats, lastError], [2, reason]);
     });
 
-    test("a timeout counts while other work succeeds", async () => {
+    test("a handler timeout counts as an attempt while other tasks succeed", async () => {
       const options = { ...quick, timeout: 20 };
       const worked = await tasks({ maxDeliveries: 2 });
       await using _worker = worked.work(options, (task, { signal }) => hangs(task.text(), signal));
@@ -84,7 +84,7 @@ for (const way of ways) {
       assert.match(must((await orders.dead(await orders.start())).lastError), /took longer/);
     });
 
-    test("only a first delivery that is not the last is prefetched", async () => {
+    test("a task is prefetched only for its first delivery, and never for its last", async () => {
       for (const [maxDeliveries, isRetry, leased] of [
         [3, false, 2],
         [3, true, 1],
@@ -103,7 +103,7 @@ for (const way of ways) {
               for await (const task of running) await handle(task).then(() => task.ack());
             })();
           await until(() => seen.length === 1);
-          // A write behind any pop that the node has proposed.
+          // This write is ordered after any pop that the node has already proposed.
           await jobs.resume();
           assert.equal((await jobs.count()).leased, leased, `${taker}, ${maxDeliveries}`);
           gate.open();
@@ -112,7 +112,7 @@ for (const way of ways) {
       }
     });
 
-    test("a consumer that collects tasks before it settles them gets redeliveries", async () => {
+    test("a consumer gets redelivered tasks while it still holds unsettled ones", async () => {
       const jobs = await tasks({});
       await jobs.pushMany(["a", "b", "c"]);
       for (const task of await jobs.popMany(3)) await task.nack();
@@ -120,7 +120,7 @@ for (const way of ways) {
       for (const text of "abc") assert.equal((await consumer.next()).value?.text(), text);
     });
 
-    test("a service that is down costs nothing if the task goes back uncounted", async () => {
+    test("an uncounted nack does not use up an attempt", async () => {
       const jobs = await tasks({ maxDeliveries: 1 });
       const deliveries: number[] = [];
       await using _worker = jobs.work(async (task) => {
@@ -131,7 +131,7 @@ for (const way of ways) {
       assert.deepEqual(deliveries, [1, 1, 1]);
     });
 
-    test("work whose result cannot be stored is dead at once; undefined is a result", async () => {
+    test("a result that cannot be stored dead-letters the work immediately; undefined is valid", async () => {
       const result = z.object({ at: z.date() }).optional();
       const worked = await tasks({ result });
       await using _worker = worked.work(quick, (task) =>
@@ -163,7 +163,7 @@ for (const way of ways) {
       }
     });
 
-    test("a sleep does not count; a store does, and its death is reported", async () => {
+    test("a session's sleep is not an attempt but a store is, and onError reports the dead session", async () => {
       const orders = await kind({ repeats: 2 });
       const errors: unknown[] = [];
       await using _handling = orders.handle({ onError: (e) => errors.push(e) }, ({ records }) =>
@@ -175,7 +175,7 @@ for (const way of ways) {
       assert.match(String(errors), /^TrubaError: session .* is dead: it was stored after 2 deliv/);
     });
 
-    test("a cancelled task is dropped if it is prefetched, and aborted if it runs", async () => {
+    test("a cancelled task is dropped if it is prefetched, and aborted if it is running", async () => {
       for (const taker of ["worker", "consumer"]) {
         const jobs = await tasks({});
         const [first, second] = await jobs.pushMany(["runs", "prefetched"]);
@@ -196,7 +196,7 @@ for (const way of ways) {
       }
     });
 
-    test("the handler of a removed session is aborted", async () => {
+    test("removing a session aborts its handler", async () => {
       const orders = await kind({ repeats: 2 });
       let signal: AbortSignal | undefined;
       await using _handling = orders.handle(quick, async (_, context) => {
@@ -209,7 +209,7 @@ for (const way of ways) {
       assert.match(String(must(signal).reason), /was removed/);
     });
 
-    test("a client that closes returns its running work uncounted", async () => {
+    test("closing a client returns its running work without counting an attempt", async () => {
       using folder = new TemporaryDirectory();
       const client = () => (way === "in process" ? open(folder.path) : here.other());
       await holdWork(await client(), "closing", (db) => db.close());
@@ -217,7 +217,7 @@ for (const way of ways) {
       await assertUncounted(db, "closing");
     });
 
-    test("a task counts if its consumer's loop throws, and the client then closes", async () => {
+    test("a task counts as attempted if the consumer loop throws and the client then closes", async () => {
       using folder = new TemporaryDirectory();
       const client = () => (way === "in process" ? open(folder.path) : here.other());
       const crash = async (): Promise<void> => {
@@ -233,8 +233,8 @@ for (const way of ways) {
   });
 }
 
-suite("a node that stops in order", () => {
-  test("waits for running work, hands out no more, and returns the rest uncounted", async () => {
+suite("graceful shutdown of a node", () => {
+  test("a stopping node waits for running work, delivers no more, and returns the rest uncounted", async () => {
     await using server = await TestNode.start();
     await using db = await connect(server.address);
     const gate = new Gate();
@@ -263,7 +263,7 @@ suite("a node that stops in order", () => {
 });
 
 suite("a node whose disk is full", () => {
-  test("neither kills a session nor repeats its step", async (t) => {
+  test("a full disk neither kills a session nor repeats its step", async (t) => {
     const files = new MemoryFileSystem();
     await using server = await TestNode.start({ files });
     await using db = await connect(server.address);
@@ -297,7 +297,10 @@ suite("a node whose disk is full", () => {
   });
 });
 
-/** A worker, a consumer and a session handler each hold work on its only attempt, until `end`. */
+/**
+ * Makes a worker, a consumer and a session handler each hold work on its only attempt, then calls
+ * `end`.
+ */
 async function holdWork(db: Truba, name: string, end: (db: Truba) => Promise<void>) {
   const jobs = db.queue(queue(name, { maxDeliveries: 1 }));
   const orders = db.sessions(session(name, { repeats: 1 }));

@@ -1,4 +1,4 @@
-/** What a browser loads: everything that src/browser.ts imports, and nothing of Node in it. */
+/** Checks that the modules imported by src/browser.ts use nothing from Node.js. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
@@ -11,12 +11,13 @@ import { replacedInBrowsers } from "../../scripts/bundle.mjs";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Follows the imports that remain at run time. `outside` maps each package to its importer. */
-function load(door: string) {
+function load(entryPoint: string) {
   const files = new Set<string>();
   const outside = new Map<string, string>();
   const visit = (path: string): void => {
     const { file, by } = replacedInBrowsers;
-    if (door === "src/browser.ts" && path.endsWith(file)) return visit(join(dirname(path), by));
+    if (entryPoint === "src/browser.ts" && path.endsWith(file))
+      return visit(join(dirname(path), by));
     if (files.has(path)) return;
     files.add(path);
     const { program } = parseSync(path, readFileSync(path, "utf8"));
@@ -43,11 +44,11 @@ function load(door: string) {
       ImportExpression: () => assert.fail(`${path} imports something when it runs`),
     }).visit(program);
   };
-  visit(join(root, door));
+  visit(join(root, entryPoint));
   return { files, outside };
 }
 
-/** Names of Node that browsers do not have. */
+/** Returns the Node.js globals that the file uses. */
 function globalsOfNode(path: string): string[] {
   const found: string[] = [];
   const notReferences = new Set<number>();
@@ -74,14 +75,14 @@ function globalsOfNode(path: string): string[] {
   return found;
 }
 
-suite("the browser's door", () => {
+suite("the browser entry point", () => {
   const browser = load("src/browser.ts");
 
-  test("imports nothing of Node and no package", () => {
+  test("the browser entry point imports no Node.js module and no package", () => {
     assert.deepEqual([...browser.outside], []);
   });
 
-  test("leads to the whole client but its TCP channel", () => {
+  test("the browser entry point loads the whole client except the RESP channel", () => {
     const paths = [...browser.files].map((path) => relative(root, path));
     assert.ok(
       paths.includes("src/client/truba.ts") && paths.includes("src/client/http/http-channel.ts"),
@@ -93,14 +94,14 @@ suite("the browser's door", () => {
     assert.ok(!paths.some((path) => /resp/.test(path)), paths.join("\n"));
   });
 
-  test("uses no global of Node", () => {
+  test("the browser entry point uses no Node.js global", () => {
     const found = [...browser.files].flatMap((path) =>
       globalsOfNode(path).map((name) => `${relative(root, path)}: ${name}`),
     );
     assert.deepEqual(found, []);
   });
 
-  test("Node's door, for comparison, does import parts of Node", () => {
+  test("the import scan finds built-in modules in the Node.js entry point", () => {
     assert.ok([...load("src/embedded/connect.ts").outside.keys()].some(isBuiltin));
   });
 });

@@ -11,7 +11,7 @@ import type { Channel } from "../../src/client/channel.ts";
 
 const never = (): never => assert.fail("only calls are made");
 
-test("writes above the limit wait for their turn, and aborted ones end at once", async () => {
+test("writes above the in-flight limit wait in order, and aborted ones reject immediately", async () => {
   const sent: number[] = [];
   const answers: (() => void)[] = [];
   const others = { atomic: never, document: never, tasks: never, sessions: never, watch: never };
@@ -47,7 +47,7 @@ test("writes above the limit wait for their turn, and aborted ones end at once",
   assert.deepEqual(sent.slice(-3), [most - 1, most, most + 2]);
 });
 
-test("a write without a request id is repeated after a refusal, never after a lost answer", async () => {
+test("a write without a request id is retried after a rejection, never after a lost response", async () => {
   const ids: unknown[] = [];
   const codes = ["OVERLOADED", "UNKNOWNOUTCOME", "UNKNOWNOUTCOME"] as const;
   const channel = {

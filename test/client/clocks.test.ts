@@ -1,4 +1,4 @@
-/** Leases, silence, delays and writes when the clock jumps, by each way to a database. */
+/** Leases, silence timeouts, delays and writes when the wall clock jumps, on every transport. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
@@ -24,11 +24,11 @@ const hourMs = 3_600_000;
 const jobsDefinition = queue("jobs", { lease: "30s" });
 const checkout = session("checkout", { delay: "1s", spread: 0, silence: "30s" });
 
-/** Node and client on one machine, whose clock the test moves. */
+/** Starts a node and a client that share one virtual clock. */
 async function machine(way: Way) {
   const clock = new VirtualClock();
   const random = new SystemRandom();
-  /** Sets the wall clock forward or back, or lets the machine sleep. */
+  /** Shifts the wall clock forward or back. A forward shift also simulates a suspended machine. */
   const jump = (ms: number): void => clock.shiftWall(ms);
   /** Advances the clock in steps, so that messages can cross the sockets. */
   const pass = async (ms: number): Promise<void> => {
@@ -73,8 +73,8 @@ const isLost = (error: unknown) => error instanceof TrubaError && error.code ===
 const ownClock = notThroughGateway("the test moves the clock of one node by hand");
 
 for (const way of ways) {
-  suite(`clocks that jump, ${way}`, ownClock, () => {
-    test("after sleep or a clock set forward: leases and silence have ended, what was put off is due, writes are accepted", async () => {
+  suite(`wall clock jumps, ${way}`, ownClock, () => {
+    test("a forward clock jump expires leases and sessions, ends delays, and blocks no write", async () => {
       await using here = await machine(way);
       const { db } = here;
       const jobs = db.queue(jobsDefinition);
@@ -100,7 +100,7 @@ for (const way of ways) {
       await assert.rejects(own.touch(), { code: "FENCED" });
     });
 
-    test("a worker begins nothing whose lease ended while the machine slept, and does everything once", async () => {
+    test("after a suspend, a worker starts no task whose lease has expired, and finishes all tasks", async () => {
       await using here = await machine(way);
       const jobs = here.db.queue(jobsDefinition);
       await jobs.create();
@@ -119,7 +119,7 @@ for (const way of ways) {
       await here.pass(1_500);
       gate.open();
       await here.pass(1_500);
-      // The prefetched task went back uncounted.
+      // The prefetched task was returned without counting an attempt.
       assert.deepEqual(begun.toSorted(), ["first 1", "first 2", "second 1"]);
       const counted = jobs.count();
       await here.pass(500);
@@ -127,7 +127,7 @@ for (const way of ways) {
       await Promise.all([worker.stop(), here.pass(500)]);
     });
 
-    test("a clock that was a day ahead is set right: leases and delays last their length, writes are accepted", async () => {
+    test("setting the clock back by a day keeps lease and delay lengths, and blocks no write", async () => {
       await using here = await machine(way);
       const { db } = here;
       here.jump(24 * hourMs);
@@ -150,7 +150,7 @@ for (const way of ways) {
       assert.equal(textOf(await later.pop()), "in half a minute");
     });
 
-    test("leases of tasks in hand are extended in time, whatever the clock does", async () => {
+    test("a worker extends its leases in time when the clock jumps in either direction", async () => {
       await using here = await machine(way);
       const jobs = here.db.queue(jobsDefinition);
       await jobs.create();

@@ -11,14 +11,14 @@ import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const timeout = 400;
 
-/** Three addresses. Each answers for the cluster `own` until it is told otherwise. */
+/** Three nodes. Each belongs to the cluster `own` until `replace` is called. */
 interface Nodes extends AsyncDisposable {
   readonly addresses: readonly string[];
-  /** The id of the cluster that got each write. */
+  /** Returns, for each write, the id of the cluster that received it. */
   writes(): readonly string[];
   connect(given: readonly number[], discover?: boolean): Promise<Truba>;
   kill(at: number): Promise<void>;
-  /** The node comes back as the only node of the cluster `id`. */
+  /** Restarts the node as the only member of the cluster `id`. */
   replace(at: number, id: string): Promise<void>;
 }
 
@@ -68,7 +68,7 @@ async function httpNodes(): Promise<Nodes> {
       connectHttp(pick(addresses, given), { timeout: 3 * timeout, discover, fetch }),
     kill: async (at) => void (ids[at] = undefined),
     async replace(at, id) {
-      // No request fails meanwhile, so only the time of a restart tells the client anything.
+      // No request fails during the restart, so the client checks the id only after this idle time.
       await sleep(limits.clientClusterCheckAfterMs + 20);
       ids[at] = id;
     },
@@ -85,7 +85,7 @@ for (const [protocol, start] of [
   ["HTTP", httpNodes],
 ] as const) {
   suite(`cluster ids over ${protocol}`, { concurrency: true }, () => {
-    test("a failover passes over a given address of another cluster", async () => {
+    test("a failover skips a configured address that belongs to another cluster", async () => {
       await using nodes = await start();
       await using db = await nodes.connect([0, 1, 2]);
       await nodes.replace(1, "other");
@@ -94,7 +94,7 @@ for (const [protocol, start] of [
       assert.deepEqual(nodes.writes(), ["own"]);
     });
 
-    test("the node in use is left when it returns in another cluster", async () => {
+    test("a client leaves its node when that node restarts in another cluster", async () => {
       await using nodes = await start();
       await using db = await nodes.connect([0]);
       await nodes.replace(0, "other");
@@ -106,7 +106,7 @@ for (const [protocol, start] of [
       [[0], 0],
       [[0, 1], 1],
     ] as const) {
-      test(`if only another cluster answers at ${given.length} given addresses, the error names both ids and the address`, async () => {
+      test(`if only another cluster responds, the error names both ids (${given.length} configured)`, async () => {
         await using nodes = await start();
         await using db = await nodes.connect(given, false);
         await nodes.replace(foreign, "other");
@@ -119,7 +119,7 @@ for (const [protocol, start] of [
       });
     }
 
-    test("a client of one lone server follows its restart with another folder", async () => {
+    test("a client of a standalone server follows it to a new data directory", async () => {
       await using nodes = await start();
       await nodes.replace(0, "first");
       await using db = await nodes.connect([0]);
@@ -128,7 +128,7 @@ for (const [protocol, start] of [
       assert.deepEqual(nodes.writes(), ["second"]);
     });
 
-    test("a new client prefers the cluster to a given node that is alone in another", async () => {
+    test("a new client prefers the cluster to a standalone node among its addresses", async () => {
       await using nodes = await start();
       await nodes.replace(0, "other");
       await using db = await nodes.connect([0, 1, 2]);
@@ -136,7 +136,7 @@ for (const [protocol, start] of [
       assert.deepEqual(nodes.writes(), ["own"]);
     });
 
-    test("a new client refuses the addresses of two lone servers", async () => {
+    test("a new client rejects the addresses of two unrelated standalone servers", async () => {
       await using nodes = await start();
       await Promise.all([nodes.replace(0, "first"), nodes.replace(1, "second")]);
       await assert.rejects(nodes.connect([0, 1]), {

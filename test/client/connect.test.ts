@@ -17,7 +17,7 @@ import { TestNode } from "./test-node.ts";
 
 const token = (name: string, role: "write" | "read") => tokenOf(name, role, `secret-of-${name}`);
 
-/** A request that the test can break. */
+/** Sends a request that the test can abort. */
 function breakable(address: string, init: RequestInit, { signal }: AbortController) {
   return fetch(address, { ...init, signal: AbortSignal.any([signal, must(init.signal)]) });
 }
@@ -29,7 +29,7 @@ suite("connect", () => {
   });
   after(() => node.stop());
 
-  test("a node that wants a token lets in who has one, with its role, over RESP and over HTTP", async () => {
+  test("a node with tokens admits only valid ones and enforces their roles, over RESP and HTTP", async () => {
     const ways = [
       (options: object) => connect(node.address, options),
       async (options: object) => connectHttp(await node.httpUrl(), options),
@@ -47,7 +47,7 @@ suite("connect", () => {
     }
   });
 
-  test("nobody at the address, and nothing that is one, have their codes", async () => {
+  test("connect rejects a closed port with NOCONNECTION and a bad address with BADVALUE", async () => {
     const nobody = `127.0.0.1:${await closedPort()}`;
     const timeout = "50ms";
     await assert.rejects(connect(nobody, { timeout }), { code: "NOCONNECTION" });
@@ -57,17 +57,17 @@ suite("connect", () => {
     await assert.rejects(connectHttp("127.0.0.1:8080"), { code: "BADVALUE" });
   });
 
-  test("what answers and is no node has its code", async () => {
+  test("connect rejects a port or URL that does not speak the expected protocol", async () => {
     const url = new URL(await node.httpUrl());
-    // Its HTTP port takes HELLO for a broken request and closes.
+    // The HTTP port treats HELLO as a malformed request and closes the connection.
     await assert.rejects(connect(`127.0.0.1:${url.port}`), { code: "NOCONNECTION" });
     await assert.rejects(connectHttp(`${url.origin}/elsewhere`), (error) =>
       ["NOROUTE", "NOAUTH", "BADANSWER"].includes((error as TrubaError).code),
     );
   });
 
-  test("addresses are HOST, HOST:PORT, [IPV6]:PORT, with or without truba://", () => {
-    assert.throws(() => parseAddress("8765"), /"8765" is no address .* HOST:PORT/);
+  test("parseAddress accepts HOST, HOST:PORT and [IPV6]:PORT, with or without truba://", () => {
+    assert.throws(() => parseAddress("8765"), /"8765" is not a node address; .* HOST:PORT/);
     assert.deepEqual(parseAddress("a.example"), { host: "a.example", port: 8_765 });
     assert.deepEqual(parseAddress("truba://a:1"), { host: "a", port: 1 });
     assert.deepEqual(parseAddress("[::1]:80"), { host: "::1", port: 80 });
@@ -78,7 +78,7 @@ suite("connect", () => {
 });
 
 test(
-  "over TLS a client trusts only whom it was told to, and shows its own certificate",
+  "over TLS, a client trusts only the given authorities and presents its own certificate",
   { skip: noOpenssl },
   async () => {
     using certificates = new Certificates();
@@ -100,8 +100,8 @@ test(
   },
 );
 
-suite("over HTTP", () => {
-  test("a consumer whose stream is lost loses what it brought, and goes on over another", async () => {
+suite("the client over HTTP", () => {
+  test("a consumer whose event stream breaks loses its tasks and continues on a new stream", async () => {
     await using node = await TestNode.start();
     const streams: AbortController[] = [];
     const url = await node.httpUrl();
@@ -130,7 +130,7 @@ suite("over HTTP", () => {
     await consumer.return();
   });
 
-  test("a group that is answered after its task was taken for lost frees one credit, not two", async () => {
+  test("a group that succeeds after its task was considered lost frees only one credit", async () => {
     await using node = await TestNode.start();
     let breaking = new AbortController();
     await using db = await connectHttp(await node.httpUrl(), {
@@ -157,7 +157,7 @@ suite("over HTTP", () => {
     assert.equal((await consumer.next()).value?.task, task);
   });
 
-  test("what a proxy refuses for now is sent again when it says", async () => {
+  test("a request that a proxy rejects temporarily is resent after Retry-After", async () => {
     await using node = await TestNode.start();
     const url = await node.httpUrl();
     for (const status of [408, 425, 429, 503]) {
@@ -180,7 +180,7 @@ suite("over HTTP", () => {
     assert.equal((await web.queue("default").count()).waiting, 4);
   });
 
-  test("P3 a page that goes offline keeps its patch, and sends it once, whether the request or its answer was lost", async () => {
+  test("P3: a patch is applied once after an offline period that lost its request or response", async () => {
     await using node = await TestNode.start();
     for (const lost of ["request", "answer"]) {
       let sent = 0;
@@ -206,7 +206,7 @@ suite("over HTTP", () => {
     }
   });
 
-  test("P3 a write whose answer is lost is sent again with the same id, and takes effect once", async () => {
+  test("P3: a write whose response is lost is resent with the same id and takes effect once", async () => {
     await using node = await TestNode.start();
     const url = await node.httpUrl();
     let broken = 0;
@@ -222,7 +222,7 @@ suite("over HTTP", () => {
     assert.deepEqual(pluck(await db.queue("default").peek(), "task"), [pushed.task]);
   });
 
-  test("events are read however they are cut: HTML standard §9.2.6", () => {
+  test("server-sent events decode the same for any chunk size (HTML standard §9.2.6)", () => {
     const text =
       ":\n\nevent: a\ndata: 1\ndata: é\r\n\r\ndata:x\rid: 7\r\revent: none\n\n: c\ndata\n\ndata: cut";
     const bytes = new TextEncoder().encode(text);
@@ -241,7 +241,7 @@ suite("over HTTP", () => {
   });
 });
 
-test("request ids are a client and a number, with how many before it are not settled", () => {
+test("a request id holds the client id, a sequence number and the distance to the oldest unsettled one", () => {
   const ids = new RequestIds(new SystemRandom());
   const [first, ...others] = Array.from({ length: 4 }, () => ids.next());
   const client = /^~([\w-]{16})~1~0$/.exec(first ?? "")?.[1];

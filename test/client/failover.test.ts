@@ -1,4 +1,4 @@
-/** Which nodes a client goes to, and which never see it (docs/operations/cluster.md#clients). */
+/** How a client chooses nodes, and which it avoids (docs/operations/cluster.md#clients). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -18,15 +18,15 @@ function knowing(given: string, listed: readonly string[], discovers = true): Kn
   return known;
 }
 
-suite("the nodes that a client knows", () => {
-  test("given ones come first, then the last to join; failed ones come last", () => {
+suite("KnownNodes", () => {
+  test("candidates list configured nodes first, then the newest members, and failed nodes last", () => {
     const known = knowing("a:1", ["a:1", "b:1", "c:1"]);
     assert.deepEqual(known.candidates(), ["a:1", "c:1", "b:1"]);
     known.failed(["c:1", "a:1"]);
     assert.deepEqual(known.candidates(), ["b:1", "c:1", "a:1"]);
   });
 
-  test("a node that is down is remembered, but not into another cluster", () => {
+  test("a node that is down is remembered until the cluster id changes", () => {
     const known = knowing("a:1", ["a:1", "b:1"]);
     known.learn({ clusterId: "13", listed: ["a:1"], reached: ["a:1"] });
     assert.deepEqual(known.candidates(), ["a:1", "b:1"]);
@@ -34,19 +34,19 @@ suite("the nodes that a client knows", () => {
     assert.deepEqual(known.candidates(), ["a:1"]);
   });
 
-  test("nothing is learned through a proxy, or against the option", () => {
+  test("no nodes are discovered through a proxy or when discovery is off", () => {
     assert.deepEqual(knowing("proxy:1", ["a:1", "b:1"]).candidates(), ["proxy:1"]);
     assert.deepEqual(knowing("a:1", ["a:1", "b:1"], false).candidates(), ["a:1"]);
   });
 
-  test("wildcards and the loopback of another machine are left out", () => {
+  test("discovery ignores wildcard addresses and a remote machine's loopback addresses", () => {
     const listed = ["a:1", "0.0.0.0:1", "[::]:1", "127.0.0.1:1", "localhost:1", "[::1]:1"];
     assert.deepEqual(knowing("a:1", listed).candidates(), ["a:1"]);
   });
 });
 
 suite("failover over RESP", () => {
-  test("a learned address that has passed to another cluster gets no request", async () => {
+  test("a discovered address that another cluster has taken over gets no request", async () => {
     await using own = await ScriptedNode.start(new ScriptedCluster());
     await using other = await ScriptedNode.start(new ScriptedCluster());
     other.cluster.id = "14";
@@ -63,7 +63,7 @@ suite("failover over RESP", () => {
     assert.equal(own.cluster.records.get(key), "v");
   });
 
-  test("a node that is cut off is left for one that is ready", async () => {
+  test("a client moves from an isolated node to one that is ready", async () => {
     const cluster = new ScriptedCluster();
     await using first = await ScriptedNode.start(cluster);
     await using second = await ScriptedNode.start(cluster);
@@ -78,7 +78,7 @@ suite("failover over RESP", () => {
 });
 
 suite("failover over HTTP", () => {
-  test("keeps TLS, and passes over other clusters and nodes that are not ready", async () => {
+  test("an HTTP failover keeps TLS, and skips other clusters and nodes that are not ready", async () => {
     const nodes = ["a", "b", "loading", "foreign"].map((host) => ({ http: `${host}:443` }));
     const status = (url: string) => ({
       timeMs: 0,
@@ -99,7 +99,7 @@ suite("failover over HTTP", () => {
     assert.equal(failover.url, "https://b");
   });
 
-  test("P3 a patch that a lost node may hold is not sent to another", async (t) => {
+  test("P3: a patch that a lost node may hold is not sent to another node", async (t) => {
     const nodes = [await TestNode.start(), await TestNode.start()];
     t.after(() => Promise.all(nodes.map((node) => node.stop())));
     const urls = await Promise.all(nodes.map((node) => node.httpUrl()));
@@ -111,7 +111,7 @@ suite("failover over HTTP", () => {
         const isPatch = init.method === "PATCH" && !address.includes("dry-run");
         if (isPatch && ++patches === 1) throw new TypeError("Failed to fetch");
         if (!address.endsWith("/v1/status")) return response;
-        // The two nodes stand for members of one cluster that have not exchanged the patch yet.
+        // The two nodes simulate members of one cluster that have not exchanged the patch yet.
         return Response.json({ ...((await response.json()) as object), clusterId: "13" });
       },
     });
@@ -122,7 +122,7 @@ suite("failover over HTTP", () => {
   });
 });
 
-test("an embedded database is the one node of every key", async () => {
+test("in an embedded database, where() reports a single leader for a key", async () => {
   await using db = await open({ memory: true });
   const { slot, nodes } = await db.where("foo");
   assert.deepEqual([slot, nodes.map(({ role }) => role)], [12_182, ["leader"]]);

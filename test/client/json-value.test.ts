@@ -1,4 +1,4 @@
-/** JSON gives back what was given, or it is refused. */
+/** A value either survives the round trip through JSON or is rejected. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -10,7 +10,7 @@ import { refusal } from "../checks.ts";
 const anything = {
   "~standard": { version: 1 as const, vendor: "own", validate: (value: unknown) => ({ value }) },
 };
-/** What JSON.stringify would change without a word, and how the text names it. */
+/** Values that JSON.stringify would silently change, each with the expected error message. */
 const changed: readonly (readonly [unknown, RegExp])[] = [
   [NaN, /is NaN/],
   [-Infinity, /is -Infinity/],
@@ -24,7 +24,7 @@ const changed: readonly (readonly [unknown, RegExp])[] = [
 ];
 
 suite("values as JSON", () => {
-  test("what JSON would change is refused with its place, wherever it stands", () => {
+  test("a value that JSON would change is rejected with its path, at any depth", () => {
     for (const [value, text] of changed) {
       assert.throws(() => jsonText(value, "it"), text);
       assert.throws(
@@ -37,7 +37,7 @@ suite("values as JSON", () => {
     assert.throws(() => jsonText(1n, "it"), /it cannot be written as JSON: .*BigInt/);
   });
 
-  test("all else is as JSON.stringify has it: dates, and what is left out", () => {
+  test("other values, including dates and omitted members, encode as with JSON.stringify", () => {
     const moment = new Date(0);
     const given = { moment, left: undefined, out: () => 1, kept: null, nested: [{ a: -0 }] };
     assert.equal(jsonText(given, "it"), JSON.stringify(given));
@@ -47,7 +47,7 @@ suite("values as JSON", () => {
     );
   });
 
-  test("no surface of the library takes NaN for null", async () => {
+  test("every write method rejects NaN instead of storing null", async () => {
     const kind = session("steps", { record: anything });
     await using db = await open({ memory: true, sessions: [kind] });
     const jobs = db.queue(queue("jobs", { schema: anything }));

@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { LogTime } from "../../src/client/log-time.ts";
 
-suite("log time as a client knows it", () => {
-  test("goes on from the last stamp by the larger of monotonic and wall time", async () => {
+suite("the client's estimate of log time", () => {
+  test("log time advances from the last stamp by the larger of monotonic and wall time", async () => {
     const clock = new VirtualClock(1_000_000);
     const time = new LogTime(clock);
     assert.equal(time.now(), 1_000_000);
@@ -17,7 +17,7 @@ suite("log time as a client knows it", () => {
     assert.equal(time.now(), 5_000_250 + 3_600_000);
   });
 
-  test("a new stamp replaces it, downwards too; one that is far ahead is told", async () => {
+  test("a new stamp replaces the estimate, even downwards, and a forward jump calls onJump", async () => {
     const clock = new VirtualClock();
     const time = new LogTime(clock);
     let jumps = 0;
@@ -33,7 +33,7 @@ suite("log time as a client knows it", () => {
     }
   });
 
-  test("an answer that lay here while the process stood still does not set it back; the second one counts", async () => {
+  test("a response delayed by a process pause sets log time back only on the second try", async () => {
     const clock = new VirtualClock();
     const time = new LogTime(clock);
     time.stamped(1_000_000, time.moment());

@@ -11,18 +11,18 @@ import { simulatedPair } from "./simulated-pair.ts";
 
 const patch = [{ op: "add", path: "/a", value: 1 }] as const;
 const reads: Readonly<Record<string, (db: Truba) => Promise<unknown>>> = {
-  "a record": (db) => db.records().get("key"),
-  "the counts of a queue": (db) => db.queue("default").count(),
-  "the nodes of a key": (db) => db.where("key"),
-  "a document": (db) => db.document("default").get(),
+  "a record read": (db) => db.records().get("key"),
+  "a queue count": (db) => db.queue("default").count(),
+  "a lookup of a key's nodes": (db) => db.where("key"),
+  "a document read": (db) => db.document("default").get(),
   "a dry run": (db) => db.document("default").patch(patch, { dryRun: true }),
 };
 
 const fetch = async (): Promise<Response> => new Response(null, { status: 504 });
 
-suite("a read without an answer", () => {
+suite("a read without a response", () => {
   for (const [name, read] of Object.entries(reads)) {
-    test(`${name} is asked again when the connection breaks`, async () => {
+    test(`${name} is retried when the connection breaks`, async () => {
       await using pair = await simulatedPair(1, { timeout: 5_000 });
       await pair.jobs();
       const answer = read(pair.db);
@@ -30,7 +30,7 @@ suite("a read without an answer", () => {
       await pair.clock.drive(answer);
     });
 
-    test(`${name} ends as NOCONNECTION when the node is gone`, async () => {
+    test(`${name} fails with NOCONNECTION when the node is down`, async () => {
       await using pair = await simulatedPair(1, { timeout: 5_000 });
       await pair.jobs();
       const answer = read(pair.db);
@@ -38,7 +38,7 @@ suite("a read without an answer", () => {
       await assert.rejects(pair.clock.drive(answer), { code: "NOCONNECTION", retryable: true });
     });
 
-    test(`${name} ends as NOCONNECTION when a proxy answers 504`, async () => {
+    test(`${name} fails with NOCONNECTION when a proxy returns 504`, async () => {
       const clock = new SimulatedClock();
       const channel = new HttpChannel({ clock, fetch, url: "http://proxy" });
       const db = new Truba(channel, { clock, random: new SeededRandom(1) });
@@ -47,7 +47,7 @@ suite("a read without an answer", () => {
     });
   }
 
-  test("a group of reads in a log without a majority gets NOQUORUM; one with a write does not", async () => {
+  test("without a majority, a read-only group gets NOQUORUM and a writing one UNKNOWNOUTCOME", async () => {
     const { world, a, b, c } = await threeNodes();
     const { requests } = a.node;
     const get: AnyRequest = { verb: "record.get", request: { key: "key" } };

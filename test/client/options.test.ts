@@ -1,4 +1,4 @@
-/** Calls from plain JavaScript: misspelt options and missing arguments are refused by name. */
+/** Calls from plain JavaScript: errors name misspelt options and missing arguments. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
@@ -9,12 +9,12 @@ import { open } from "../../src/embedded/open.ts";
 import { refusal } from "../checks.ts";
 import { closedPort } from "../resources.ts";
 
-/** As a program without types has it. */
+/** An object as untyped JavaScript sees it. */
 type Anything = Record<string, (...given: unknown[]) => unknown>;
 const untyped = (value: unknown): Anything => value as Anything;
 
-/** Calls with an option that is nearly right, and the one that is meant. */
-async function nearlyRight(db: Truba): Promise<readonly (readonly [string, () => unknown])[]> {
+/** Returns calls with a misspelt option, each with the intended name. */
+async function misspeltCalls(db: Truba): Promise<readonly (readonly [string, () => unknown])[]> {
   const all = untyped(db);
   const jobs = untyped(db.queue("default"));
   const kind = untyped(db.sessions("steps"));
@@ -91,15 +91,15 @@ async function nearlyRight(db: Truba): Promise<readonly (readonly [string, () =>
   ];
 }
 
-suite("what programs without types give", () => {
-  test("every call refuses an option that it does not have, and names the one that is meant", async () => {
+suite("arguments from untyped JavaScript", () => {
+  test("every method rejects an unknown option and suggests the intended one", async () => {
     await using db = await open({ memory: true, sessions: [session("steps")] });
-    for (const [meant, call] of await nearlyRight(db)) {
+    for (const [meant, call] of await misspeltCalls(db)) {
       const { code, message } = await refusal(call);
       assert.equal(code, "BADVALUE", call.toString());
       assert.match(
         message,
-        new RegExp(`is no option of .*; did you mean ${meant}\\?$`),
+        new RegExp(`is not an option of .*; did you mean ${meant}\\?$`),
         call.toString(),
       );
     }
@@ -107,21 +107,21 @@ suite("what programs without types give", () => {
       .message;
     assert.equal(
       text,
-      '"ttl" is no option of set; there are ifAbsent, ifPresent, ifVersion, expiry, signal, requestId',
+      '"ttl" is not an option of set; valid options: ifAbsent, ifPresent, ifVersion, expiry, signal, requestId',
     );
     assert.equal((await db.queue("default").count()).waiting, 0, "nothing was done");
   });
 
-  test("open refuses them as what is no configuration", async () => {
+  test("open rejects an unknown option with BADCONFIG", async () => {
     const wrong = untyped({ open });
     const { code, message } = await refusal(() => wrong["open"]?.({ memory: true, partition: 4 }));
     assert.deepEqual(
       [code, message],
-      ["BADCONFIG", '"partition" is no option of open; did you mean partitions?'],
+      ["BADCONFIG", '"partition" is not an option of open; did you mean partitions?'],
     );
   });
 
-  test("what was never set is named, in every place for a name, handler or task", async () => {
+  test("the error for a missing name, key, handler or task names the argument", async () => {
     await using db = await open({ memory: true, sessions: [session("steps")] });
     const all = untyped(db);
     const named: readonly (readonly [RegExp, () => unknown])[] = [
@@ -139,9 +139,9 @@ suite("what programs without types give", () => {
         /the handler of handle is undefined/,
         () => untyped(db.sessions("steps"))["handle"]?.({}, undefined),
       ],
-      [/undefined is no task/, () => db.atomic((group) => void untyped(group)["ack"]?.())],
+      [/undefined is not a task/, () => db.atomic((group) => void untyped(group)["ack"]?.())],
       [
-        /undefined is no session/,
+        /undefined is not a session/,
         () => db.atomic((group) => void untyped(untyped(group)["session"]?.())["touch"]?.()),
       ],
       [/the options of push are 5/, () => untyped(db.queue("default"))["push"]?.("x", 5)],
@@ -149,7 +149,7 @@ suite("what programs without types give", () => {
     for (const [text, call] of named) assert.match((await refusal(call)).message, text);
   });
 
-  test("an option that is undefined is one that is left out", async () => {
+  test("an option set to undefined is treated as omitted", async () => {
     await using db = await open({ memory: true });
     await untyped(db.queue("default"))["push"]?.("x", { delay: undefined, delayMs: undefined });
     assert.equal((await db.queue("default").count()).waiting, 1);

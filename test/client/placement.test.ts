@@ -1,4 +1,4 @@
-/** TRUBA.PLACEMENT at a node that is alone, on either engine. */
+/** TRUBA.PLACEMENT on a standalone node, with either engine. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
@@ -11,7 +11,7 @@ import type { PlacementTable } from "../../src/protocol/placement-table.ts";
 import { TestNode } from "./test-node.ts";
 
 suite("the placement table of one node", () => {
-  test("lists it for every partition, and its heartbeat asks no client to route", async () => {
+  test("a standalone node hosts every partition, and its heartbeat does not enable routing", async () => {
     await using node = await TestNode.start({ partitions: 2, gateway: false });
     const clock = new SystemClock({ keepsAlive: true });
     const link = await RespLink.open({

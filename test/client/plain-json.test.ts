@@ -1,4 +1,4 @@
-/** Values without a schema library, and calls on queues that must leave other things alone. */
+/** Values without a schema library, and queue calls that must not have side effects. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -13,7 +13,7 @@ for (const way of ways) {
   suite(`plain JSON and partial changes, ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("tasks and records have text() and json(), and value is the bytes", async () => {
+    test("tasks and records offer text() and json(), and value holds the bytes", async () => {
       const mails = await here.queue(queue("mails"));
       const { task } = await mails.push({ to: "ann" });
       await here.db.records().set("mail", { to: "ann" });
@@ -28,13 +28,13 @@ for (const way of ways) {
       assert.match((await refusal(() => bytes.json())).message, /1 bytes that are not JSON/);
     });
 
-    test("json() is a schema that gives values their type", async () => {
+    test("the json() schema gives values a static type", async () => {
       const mails = await here.queue(queue("typed", { schema: json<{ to: string }>() }));
       await mails.push({ to: "ann" });
       assert.equal((await mails.pop())?.value.to, "ann");
     });
 
-    test("a new rate keeps the queue's period", async () => {
+    test("altering a queue's rate keeps its period", async () => {
       const calls = await here.queue(queue("calls", { rate: { max: 100, per: "1h" } }));
       await calls.alter({ rate: { max: 50 } });
       const { rate, ratePeriodMs } = await calls.stats();
@@ -56,7 +56,7 @@ for (const way of ways) {
 }
 
 suite("a handler that ignores its timeout", () => {
-  test("is logged once, since it exceeds the concurrency", async () => {
+  test("a handler that outlives its timeout is logged once for exceeding the concurrency", async () => {
     const clock = new VirtualClock();
     const lines: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
@@ -65,6 +65,6 @@ suite("a handler that ignores its timeout", () => {
     db.queue("default").work({ timeout: 100, onError() {} }, () => new Promise(() => {}));
     await clock.advance(3_000);
     assert.equal(lines.length, 1);
-    assert.match(must(lines[0]), /still runs after its timeout, so more than its concurrency/);
+    assert.match(must(lines[0]), /still running after its timeout, so concurrency may be exceeded/);
   });
 });

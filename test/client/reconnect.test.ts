@@ -1,6 +1,6 @@
 /**
- * The client over connections that break: a whole server and its client in a simulated network,
- * time and randomness from a seed.
+ * The client over connections that break. A complete server and its client run in a simulated
+ * network, with seeded time and randomness.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -19,7 +19,7 @@ const start = (seed: number, options = {}) =>
 
 suite("the client over RESP, when connections break", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
-    test(`P3 every push takes effect once, however often its connection breaks (seed ${seed})`, async () => {
+    test(`P3, Q14: every push takes effect once, however often the connection breaks (seed ${seed})`, async () => {
       await using pair = await start(seed);
       const { clock, random, cut } = pair;
       const jobs = await pair.jobs();
@@ -35,7 +35,7 @@ suite("the client over RESP, when connections break", () => {
       assert.equal(waiting, 200, `seed ${seed}`);
     });
 
-    test(`P4 a consumer goes on after every break, and each task is done in the end (seed ${seed})`, async () => {
+    test(`P4: a consumer resumes after each disconnect and finishes every task (seed ${seed})`, async () => {
       await using pair = await start(seed);
       const { clock, random, cut } = pair;
       const jobs = await pair.jobs();
@@ -57,7 +57,7 @@ suite("the client over RESP, when connections break", () => {
         if (chance(random, 0.05)) cut();
       }
       await clock.drive(consumed, { maxMs: 600_000 });
-      // An answered acknowledgement is final: the task is never delivered again.
+      // A confirmed acknowledgement is final: the task is never delivered again.
       assert.ok(
         [...acknowledged.values()].every((count) => count === 1),
         `seed ${seed}`,
@@ -66,7 +66,7 @@ suite("the client over RESP, when connections break", () => {
     });
   }
 
-  test("what is held when a connection breaks is lost at once: signals abort, and it is delivered again", async () => {
+  test("a disconnect aborts held tasks and attached sessions, and the tasks are redelivered", async () => {
     await using pair = await start(9);
     const { clock, db, cut } = pair;
     const jobs = await pair.jobs();
@@ -87,7 +87,7 @@ suite("the client over RESP, when connections break", () => {
     await assert.rejects(own.append("d"), { code: "FENCED" });
   });
 
-  test("a pop that waits when the connection breaks waits on, and loses nothing", async () => {
+  test("a waiting pop survives a disconnect and loses no task", async () => {
     await using pair = await start(10);
     const { clock, cut } = pair;
     const jobs = await pair.jobs();
@@ -100,7 +100,7 @@ suite("the client over RESP, when connections break", () => {
     assert.equal(task?.deliveries, 1);
   });
 
-  test("a handler goes on after a break; what it had in hand is fenced and handled again", async () => {
+  test("a session handler resumes after a disconnect; its session is fenced and redelivered", async () => {
     await using pair = await start(11);
     const { clock, db, cut } = pair;
     const seen: number[] = [];
@@ -127,11 +127,11 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(handling.stop());
   });
 
-  test("P7 without a node in the time it has, what was never sent is NOCONNECTION and what was sent is UNKNOWNOUTCOME", async () => {
+  test("P7: on timeout, an unsent write gets NOCONNECTION and a sent one UNKNOWNOUTCOME", async () => {
     await using pair = await start(12, { timeout: 5_000 });
     const { clock, network } = pair;
     const jobs = await pair.jobs();
-    // The request arrives, the answer does not.
+    // The request arrives, but the response is lost.
     network.partitionOneWay("node", "client");
     const sent = assert.rejects(jobs.push("sent"), { code: "UNKNOWNOUTCOME" });
     await clock.advanceSettled(5);
@@ -148,7 +148,7 @@ suite("the client over RESP, when connections break", () => {
     );
   });
 
-  test("a node that is silent is left, and its consumers come back when it speaks again", async () => {
+  test("a client disconnects from a silent node, and its consumers resume after recovery", async () => {
     await using pair = await start(13);
     const { clock, network } = pair;
     const jobs = await pair.jobs();
@@ -173,12 +173,12 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(consumed);
   });
 
-  test("the next address is tried when one does not answer", async () => {
+  test("a client tries the next address when one does not respond", async () => {
     await using pair = await start(14, { hosts: ["nobody", "node"] });
     await pair.clock.drive(pair.db.queue("default").push("x"));
   });
 
-  test("close refuses what comes after it, and leaves no timer behind", async () => {
+  test("close rejects later calls and leaves no timer running", async () => {
     await using pair = await start(15);
     const { clock, db } = pair;
     await clock.drive(db.queue("default").push("x"));
@@ -193,7 +193,7 @@ suite("the client over RESP, when connections break", () => {
     assert.ok(clock.timerCount <= before, `${clock.timerCount} timers, ${before} before`);
   });
 
-  test("requests at once share one connection and few writes, and answers come to whom they belong", async () => {
+  test("concurrent requests share one connection, and each gets its own response", async () => {
     await using pair = await start(16);
     const { clock, db } = pair;
     await clock.drive(db.queue("jobs").create());

@@ -1,4 +1,4 @@
-/** The table of the library: call → code and message, the same by every way to a node. */
+/** A table of invalid calls with their error codes and messages, the same on every transport. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
@@ -48,7 +48,7 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => jobs.cancel(NaN), "BADVALUE", /task is NaN/],
     [() => jobs.move(1, { delay: 0 }), "NOTASK"],
     [() => jobs.move(1, { to: "far" }), "CROSSSLOT"],
-    [() => full.events().next(), "NOEVENTS", /option keep/],
+    [() => full.events().next(), "NOEVENTS", /the keep option/],
     [() => full.result(1), "NOEVENTS"],
 
     [() => schedule(), "BADVALUE", /one of cron and at/],
@@ -71,7 +71,7 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => runs.signal("missing", "approved"), "NORUN"],
     [() => runs.start(1, { id: "x".repeat(65) }), "BADVALUE", /at most 64 bytes/],
     [() => runs.start("x".repeat(1_000_000)), "TOOLARGE"],
-    [() => runs.list({ after: "order-7" }), "BADVALUE", /cursor of a run/],
+    [() => runs.list({ after: "order-7" }), "BADVALUE", /a run's cursor/],
 
     [() => all.set("missing", "x", { ifPresent: true }), "NOTFOUND"],
     [() => all.set("key", "x", { ifAbsent: true }), "EXISTS"],
@@ -92,10 +92,10 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
 }
 
 for (const way of ways)
-  suite(`refusals, ${way}`, () => {
+  suite(`rejected calls, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [steps] });
 
-    test("each rejects with its code, and changes nothing", async () => {
+    test("each invalid call rejects with its error code and changes nothing", async () => {
       const { db } = here;
       await db.queue(queue("full", { maxSize: 1, maxPayload: 3 })).create();
       const { version } = await db.records().set("key", "old");
@@ -111,7 +111,7 @@ for (const way of ways)
     });
 
     if (engineLog() === undefined)
-      test("tx is refused on the own log, and is not used", async () => {
+      test("the tx option is rejected without a PostgreSQL log, and the transaction is not used", async () => {
         const tx = { query: () => assert.fail("the transaction was used") };
         const refused = { code: "NOTSUPPORTED", message: /tx needs a log in PostgreSQL/ };
         await assert.rejects(here.db.queue("default").push("a", { tx }), refused);
@@ -120,7 +120,7 @@ for (const way of ways)
         assert.deepEqual(await here.db.queue("default").count(), noTasks);
       });
 
-    test("consume and work throw at once", () => {
+    test("consume and work throw synchronously on invalid options", () => {
       const jobs = here.db.queue("default");
       assert.throws(() => jobs.consume({ prefetch: 0 }), /prefetch is 0/);
       assert.throws(() => jobs.work({ concurrency: 1.5 }, () => {}), /concurrency is 1\.5/);

@@ -11,18 +11,18 @@ import type { CallOptions, Channel } from "../../src/client/channel.ts";
 
 /** The codes after which a program may repeat its call. */
 const retryable: readonly ErrorCode[] = [
-  // The queue has taken nothing.
+  // The queue has accepted nothing.
   "QUEUEFULL",
-  // Refused before the log.
+  // The request was rejected before it reached the log.
   ...(["REQUESTAHEAD", "OVERLOADED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"] as const),
   ...(["SHUTTINGDOWN", "STOPPED"] as const),
-  // It has not come so far.
+  // The request never reached the node's pipeline.
   ...(["SLOWREQUEST", "NOCONNECTION", "MAXCONNECTIONS", "DATALOCKED", "MEMORYFULL"] as const),
 ];
 
 const never = (): never => assert.fail("this test asks for nothing of the kind");
 
-/** Answers each attempt with the next error, and the last one for ever. */
+/** Fails each attempt with the next error code, and repeats the last code forever. */
 class FailingChannel implements Channel {
   readonly requestIds: (string | undefined)[] = [];
   readonly #codes: ErrorCode[];
@@ -32,7 +32,7 @@ class FailingChannel implements Channel {
   readonly watch = never;
   readonly close = never;
 
-  /** `jumpsAfter`: so many attempts later the node's clock is a day ahead. */
+  /** After `jumpsAfter` attempts, the node's clock is a day ahead. */
   constructor(codes: readonly ErrorCode[], jumpsAfter = Infinity) {
     this.#codes = [...codes];
     this.#jumpsAfter = jumpsAfter;
@@ -71,16 +71,17 @@ const push =
 const change = (caller: Caller): Promise<unknown> =>
   caller.document("doc.patch", { document: "notes", patch: "[]" });
 
-suite("retryable (P3, P7)", () => {
-  test("it is so of these codes and no others, whose texts say that nothing was done", () => {
+suite("retryable errors (P3, P7)", () => {
+  test("exactly the listed codes are retryable, and their descriptions say that nothing was done", () => {
     assert.deepEqual(
       errorCodes.filter((code) => errorTable[code].retryable).sort(),
       retryable.toSorted(),
     );
-    for (const code of retryable) assert.match(errorTable[code].meaning, /[Nn]othing/, code);
+    for (const code of retryable)
+      assert.match(errorTable[code].meaning, /[Nn]othing was|was not executed/, code);
   });
 
-  test("a first attempt that is refused is told as it is", async () => {
+  test("an error of the first attempt is passed to the caller unchanged", async () => {
     for (const code of errorCodes) {
       const { error } = await errorOf([code], push());
       assert.equal(error.code, code);
@@ -88,10 +89,10 @@ suite("retryable (P3, P7)", () => {
     }
   });
 
-  test("after an attempt without an answer no refusal is retryable, for the first one may have been done", async () => {
+  test("after a lost response only QUEUEFULL is retryable, as the first attempt may have applied", async () => {
     for (const code of errorCodes) {
       const { error, requestIds } = await errorOf(["UNKNOWNOUTCOME", code], push());
-      // The log has looked for the id before it said that a queue is full.
+      // The state machine looks up the request id before it reports a full queue.
       assert.equal(error.retryable, code === "QUEUEFULL", code);
       if (errorTable[code].retryable && code !== "QUEUEFULL")
         assert.equal(error.code, "UNKNOWNOUTCOME");
@@ -100,7 +101,7 @@ suite("retryable (P3, P7)", () => {
     }
   });
 
-  test("with a request id of the caller's an unknown outcome is retryable, as long as the id is known", async () => {
+  test("UNKNOWNOUTCOME is retryable with a caller's request id while the node remembers the id", async () => {
     for (const code of ["UNKNOWNOUTCOME", "OVERLOADED", "NOCONNECTION"] as const) {
       const { error, requestIds } = await errorOf(
         ["UNKNOWNOUTCOME", code],
@@ -121,7 +122,7 @@ suite("retryable (P3, P7)", () => {
     await late;
   });
 
-  test("a write that may have been done is not sent again when the node's clock has jumped by a day: its id is forgotten", async () => {
+  test("a write is not resent after a clock jump that may have expired its request id", async () => {
     const clock = new VirtualClock();
     const channel = new FailingChannel(["UNKNOWNOUTCOME"], 2);
     const caller = new Caller({ channel, clock, random: new SeededRandom(3), timeoutMs: 5_000 });
@@ -134,7 +135,7 @@ suite("retryable (P3, P7)", () => {
     assert.equal(channel.requestIds.length, 2);
   });
 
-  test("a change of a document is not sent again once it may have been made", async () => {
+  test("a document change is not resent once it may have been applied", async () => {
     for (const code of errorCodes) {
       const { error, requestIds } = await errorOf([code, "UNKNOWNOUTCOME"], change);
       assert.ok(requestIds.length <= 2, code);

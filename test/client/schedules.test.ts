@@ -1,4 +1,4 @@
-/** Schedules in the library, by each way to a node. When they fire: test/node/schedules.test.ts. */
+/** Schedules in the library, on every transport. test/node/schedules.test.ts covers due times. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
@@ -15,7 +15,7 @@ for (const way of ways)
   suite(`schedules ${way}`, () => {
     const here = suiteWorld(way, { sessions: [closing] });
 
-    test("create, get, list, pause, run, resume, delete", async () => {
+    test("a schedule can be created, read, listed, paused, run, resumed and deleted", async () => {
       const target = here.db.queue(reports);
       const { schedules } = target;
       await target.create();
@@ -36,7 +36,7 @@ for (const way of ways)
       await assert.rejects(schedules.get("s"), { code: "NOSCHEDULE" });
     });
 
-    test("a due time brings a session to its handler", async () => {
+    test("a due schedule starts a session that reaches its handler", async () => {
       const sessions = here.db.sessions(closing);
       const seen: unknown[] = [];
       await using _ = sessions.handle(({ records }) => {

@@ -1,4 +1,4 @@
-/** A server and its client in a simulated network, with time and randomness from a seed. */
+/** A server and its client in a simulated network, with seeded time and randomness. */
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";

@@ -1,4 +1,4 @@
-/** A spread cluster with client ports in virtual time, which notes the commands that nodes get. */
+/** A spread cluster with client ports, in virtual time. It records the commands of each node. */
 import assert from "node:assert/strict";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -23,7 +23,7 @@ import { serverContext } from "../server/ports.ts";
 
 export const partitions = [0, 1, 2, 3];
 
-/** A key or queue name on the partition. */
+/** Returns a key or queue name that hashes to the partition. */
 export function nameOn(partition: number, stem = "q"): string {
   for (let number = 0; ; number++) {
     const name = `${stem}${number}`;
@@ -31,7 +31,7 @@ export function nameOn(partition: number, stem = "q"): string {
   }
 }
 
-class NotingIndex extends CommandIndex {
+class RecordingIndex extends CommandIndex {
   readonly names: string[] = [];
 
   override find(call: Call): Command | undefined {
@@ -58,7 +58,7 @@ interface MemberSetup extends NodeSetup {
   readonly encryption?: Encryption;
 }
 
-/** As `truba serve --placement spread` does. */
+/** Starts a node as `truba serve --placement spread` does. */
 export async function startMember(setup: MemberSetup): Promise<Member> {
   const { address, join, tokens = [], encryption, ...options } = setup;
   const { clock, network } = options;
@@ -72,7 +72,7 @@ export async function startMember(setup: MemberSetup): Promise<Member> {
     cluster,
   });
   const context = serverContext(node, clock, { advertised: address, tokens });
-  const index = new NotingIndex(commandTable());
+  const index = new RecordingIndex(commandTable());
   const port = new ClientPort(context, index, encryption);
   await port.listen(network, address);
   node.peers.start({ address, http: undefined });
@@ -93,7 +93,9 @@ export class SpreadWorld {
     this.#setup = setup;
   }
 
-  /** Runs `body` while time passes. `hosts` has a letter for each node; the first one founds. */
+  /**
+   * Runs `body` in virtual time. Each letter of `hosts` is a node; the first founds the cluster.
+   */
   static async run(
     hosts: string,
     body: (world: SpreadWorld) => Promise<void>,
@@ -126,7 +128,7 @@ export class SpreadWorld {
       version = cluster.placementVersion;
   }
 
-  /** Without `join` it founds a cluster of its own. */
+  /** Starts a node. Without `join`, the node founds a new cluster. */
   async start(host: string, join: readonly string[] = []): Promise<void> {
     const clock = new ProcessClock(this.clock);
     const member = await startMember({
@@ -158,7 +160,7 @@ export class SpreadWorld {
     }
   }
 
-  /** The host that leads the partition, by its own account. */
+  /** Returns the host that considers itself the partition's leader. */
   leaderOf(partition: number): string {
     const leads = (host: string): boolean =>
       must(this.member(host).node.partitions[partition]).ledTerm > 0;
@@ -170,7 +172,7 @@ export class SpreadWorld {
     return must(partitions.find((partition) => !hosts.includes(this.leaderOf(partition))));
   }
 
-  /** The hosts that have got a command, a letter for each time, since the last such question. */
+  /** Returns one host letter for each receipt of `command` since the last call for that command. */
   whoGot(command: string): string {
     let hosts = "";
     for (const [host, { got }] of this.#members) {
@@ -192,7 +194,7 @@ export class SpreadWorld {
     return { network: this.network.host("client"), clock, random, addresses: [{ host, port: 1 }] };
   }
 
-  /** `refresh` brings a heartbeat now, and with it a new table. */
+  /** Connects a client. `refresh` forces a heartbeat, which updates the placement table. */
   async connect(host: string, options: Partial<RespChannelOptions> = {}) {
     const channel = new RespChannel({ ...this.clientOptions(host), timeoutMs: 30_000, ...options });
     const db = new Truba(channel, this);

@@ -1,12 +1,18 @@
-/** A document change has no request id, so a stopping node must say that it has not done it. */
+/**
+ * A document change may lack a request id, so a stopping node must report that it was not applied.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { simulatedPair } from "./simulated-pair.ts";
 
-suite("a change that is on its way while the node closes the connection", () => {
+suite("a document change in flight while the node closes the connection", () => {
   for (const [title, isDrained, code] of [
-    ["is sent again if the node is drained", true, "NOCONNECTION"],
-    ["has an unknown outcome if the node could still do it", false, "UNKNOWNOUTCOME"],
+    ["a change in flight is safe to resend if the node was drained", true, "NOCONNECTION"],
+    [
+      "a change in flight has an unknown outcome if the node could still apply it",
+      false,
+      "UNKNOWNOUTCOME",
+    ],
   ] as const)
     test(title, async () => {
       await using pair = await simulatedPair(1, { timeout: 5_000 });

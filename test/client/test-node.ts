@@ -1,4 +1,4 @@
-/** A node in memory with real ports on loopback, for tests of the client. */
+/** An in-memory node with real loopback ports, for tests of the client. */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
 import type { FileSystem } from "../../src/base/files/file-system.ts";
@@ -22,9 +22,9 @@ import { type GatewayChoice, TestedNode } from "../tested-node.ts";
 export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
-  /** The client port takes TLS too. */
+  /** Enables TLS on the client port. */
   readonly tls?: TlsFiles;
-  /** A disk whose data folder is named `memory`. Default: an empty one. */
+  /** A file system with a data directory named `memory`. Default: an empty one. */
   readonly files?: FileSystem;
   readonly clock?: Clock;
   readonly requestIdsBytes?: number;
@@ -76,7 +76,7 @@ export class TestNode {
     return made;
   }
 
-  /** The node that has the replicas. */
+  /** The node that holds the replicas. */
   get host(): Node {
     return this.#tested.host;
   }
@@ -87,7 +87,7 @@ export class TestNode {
     return `${host}:${port}`;
   }
 
-  /** `http://HOST:PORT`, of an HTTP port that is opened when it is first asked for. */
+  /** Returns `http://HOST:PORT`. The first call opens the HTTP port. */
   async httpUrl(): Promise<string> {
     if (this.#http === undefined) {
       const { context } = this;
@@ -98,7 +98,7 @@ export class TestNode {
     return this.#http.url;
   }
 
-  /** The port serves again, under the address that it had. */
+  /** Opens the client port, at its previous address if it had one. */
   async listen(): Promise<void> {
     const port = clientPort(this.context, this.#encryption);
     const wanted = this.#address ?? { host: "127.0.0.1", port: 0 };
@@ -106,7 +106,7 @@ export class TestNode {
     this.#port = port;
   }
 
-  /** All connections break and no new ones are taken; the node lives on. */
+  /** Closes the client port and all its connections. The node keeps running. */
   async cut(): Promise<void> {
     const port = must(this.#port);
     this.#port = undefined;

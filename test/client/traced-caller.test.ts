@@ -1,4 +1,4 @@
-/** One trace for each task and session, with the real SDK of OpenTelemetry, by every way. */
+/** Each task and session has one trace. Uses the real OpenTelemetry SDK, on every transport. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, suite, test } from "node:test";
 import * as opentelemetry from "@opentelemetry/api";
@@ -52,7 +52,7 @@ suite("OpenTelemetry", () => {
   });
 
   for (const way of ways) {
-    test(`one trace from push to each attempt of its handler, ${way}`, async () => {
+    test(`one trace covers a push and each attempt of its handler, ${way}`, async () => {
       await using here = await world(way, { opentelemetry });
       const retried = { backoff: { first: 0 }, onError() {} };
       (await here.other()).queue("default").work(retried, async ({ deliveries }) => {
@@ -70,7 +70,7 @@ suite("OpenTelemetry", () => {
       ]);
     });
 
-    test(`one trace from the start of a run to each attempt, undo and child, ${way}`, async () => {
+    test(`one trace covers the start of a run and each attempt, undo and child, ${way}`, async () => {
       await using here = await world(way, { opentelemetry });
       const [order, shipping] = [workflow("order"), workflow("shipping")];
       const other = await here.other();
@@ -106,7 +106,7 @@ suite("OpenTelemetry", () => {
       assert.deepEqual([...new Set(paths())], expected);
     });
 
-    test(`one trace from new to delete, also from a group, ${way}`, async () => {
+    test(`one trace covers a session from new to delete, even if a group starts it, ${way}`, async () => {
       await using here = await world(way, { opentelemetry, sessions: [job] });
       const own = await here.db.sessions(job).new();
       await within("other", () => own.append("a"));
@@ -142,7 +142,7 @@ suite("OpenTelemetry", () => {
     assert.equal(paths().at(-1), "request > push default > process default");
   });
 
-  test("P3: a request id holds when the write is repeated from another trace, or from none", async () => {
+  test("P3: a request id deduplicates a write that is repeated from another trace or from none", async () => {
     await using node = await TestNode.start({ sessions: [job] });
     await using traced = await connect(node.address, { opentelemetry });
     await using plain = await connect(node.address);
@@ -160,13 +160,13 @@ suite("OpenTelemetry", () => {
 });
 
 suite("OpenTelemetry without an SDK", () => {
-  test("nothing is stored with a task", async () => {
+  test("without an SDK, no traceparent is stored with a task", async () => {
     await using db = await open({ memory: true, opentelemetry });
     await db.queue("default").push("a");
     assert.deepEqual(pluck(await db.queue("default").peek(), "traceparent"), [undefined]);
   });
 
-  test("anything but the API package is refused, with the import to write", async () => {
+  test("an invalid opentelemetry option is rejected with the correct import statement", async () => {
     await assert.rejects(open({ memory: true, opentelemetry: true as never }), /import \* as/);
   });
 });

@@ -23,7 +23,7 @@ function isBadValue(error: unknown): boolean {
 }
 
 // The grammar of durations is tested in test/base/time/duration.test.ts.
-test("a duration is milliseconds, or text with units", () => {
+test("a duration is a number of milliseconds or a string with units", () => {
   const good: readonly Duration[] = [0, 1_500, 1.4, "1.5s", "1d12h"];
   assert.deepEqual(
     good.map((each) => durationMs(each, "x")),
@@ -34,7 +34,7 @@ test("a duration is milliseconds, or text with units", () => {
     assert.throws(() => durationMs(bad as Duration, "my delay"), refusal);
 });
 
-/** The same type in each library; `when` is transformed at the reader. */
+/** The same schema in each library. `when` is transformed on reading. */
 const libraries = {
   zod: z.object({
     to: z.string(),
@@ -57,14 +57,14 @@ suite("schemas (Standard Schema)", () => {
     const { values } = queue("typed", { schema });
     const good = { to: "ann", lines: [{ n: 1 }, { n: 2 }], when: "2026-01-02T03:04:05.000Z" };
 
-    test(`${name}: what is pushed is JSON, what is read is what the schema makes of it`, async () => {
+    test(`${name}: a value is stored as JSON and transformed by the schema on reading`, async () => {
       const bytes = await values.encode(good);
       assert.deepEqual(JSON.parse(new TextDecoder().decode(bytes)), good);
       const read = (await values.decode(bytes)) as unknown as { when: Date };
       assert.deepEqual(read, { ...good, when: new Date(good.when) });
     });
 
-    test(`${name}: what does not fit is refused, with its place`, () => {
+    test(`${name}: an invalid value is rejected with the path of the invalid field`, () => {
       const bad = { ...good, lines: [{ n: 1 }, { n: "two" as unknown as number }] };
       assert.throws(
         () => values.encode(bad),
@@ -87,7 +87,7 @@ suite("schemas (Standard Schema)", () => {
     await assert.rejects(async () => values.encode("no"), isBadValue);
   });
 
-  test("what would not come back as it was is refused at once: JSON has no dates, functions or bigints", () => {
+  test("encode rejects dates, functions and bigints, which would not survive JSON", () => {
     const { values } = queue("dates", { schema: z.object({ at: z.date() }) });
     assert.throws(() => values.encode({ at: new Date() }), /at: .*date/i);
     const any = queue("any", { schema: z.any() }).values;
@@ -96,7 +96,7 @@ suite("schemas (Standard Schema)", () => {
     assert.throws(() => any.encode(() => 1), isBadValue);
   });
 
-  test("without a schema bytes stay, text is UTF-8, and all else is JSON or refused", () => {
+  test("without a schema, bytes are kept, strings become UTF-8 and other values become JSON", () => {
     const { values } = queue("raw");
     assert.deepEqual([...(values.encode("é") as Uint8Array)], [0xc3, 0xa9]);
     const bytes = Uint8Array.of(1, 2);
@@ -112,12 +112,12 @@ function typeFor(priorities: QueueOptions["priorities"] & {}): string | undefine
   return queue("q", { priorities }).settings.implementation;
 }
 
-/** `true` if the two are one type; the compiler refuses the assignment otherwise. */
+/** `true` if A and B are the same type. Otherwise the assignment does not compile. */
 type Same<A, B> = [A, B] extends [B, A] ? true : false;
 type TypesOf<D> = D extends QueueDefinition<infer In, infer Out> ? [In, Out] : never;
 
 suite("definitions", () => {
-  test("have the types of their schemas: what goes in, and what comes out", () => {
+  test("a queue definition infers its input and output types from its schema", () => {
     const ofZod = queue("q", { schema: z.object({ n: z.number().default(1) }) });
     const zodTypes: Same<TypesOf<typeof ofZod>, [{ n?: number | undefined }, { n: number }]> = true;
     const ofValibot = queue("q", { schema: v.pipe(v.string(), v.transform(Number)) });
@@ -129,7 +129,7 @@ suite("definitions", () => {
     assert.deepEqual([zodTypes, valibotTypes, arktypeTypes, rawTypes], [true, true, true, true]);
   });
 
-  test("priorities decide the type: none, a small range, a large one, any", () => {
+  test("the priorities option selects the fifo, range or priority implementation", () => {
     assert.equal(queue("q").settings.implementation, "fifo");
     assert.equal(typeFor("any"), "priority");
     assert.equal(typeFor({ min: 0, max: 9 }), "range");
@@ -139,7 +139,7 @@ suite("definitions", () => {
     assert.throws(() => typeFor({ min: 0.5, max: 2 }), isBadValue);
   });
 
-  test("deadLetter: true names a queue on the slot of its own", () => {
+  test("deadLetter: true names a dead-letter queue in the same slot", () => {
     for (const name of ["emails", "mail{eu}", "{a}b"]) {
       const dead = queue(name, { deadLetter: true }).settings.deadLetter;
       assert.ok(typeof dead === "string" && dead !== name && dead.endsWith(".dead"));
@@ -149,7 +149,7 @@ suite("definitions", () => {
       assert.throws(() => queue(name, { deadLetter: true }), isBadValue);
   });
 
-  test("settings are in milliseconds; what is not said is not set", () => {
+  test("a definition converts durations to milliseconds and leaves omitted settings unset", () => {
     assert.deepEqual(queue("q", { lease: "2s", dedupWindow: "1m", maxDeliveries: 3 }).settings, {
       implementation: "fifo",
       leaseMs: 2_000,
@@ -166,7 +166,7 @@ suite("definitions", () => {
   });
 });
 
-test("base64: any bytes come back, as RFC 4648 writes them", () => {
+test("base64 encoding follows RFC 4648 and round-trips any bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20_000 }), (bytes) => {
       assert.equal(toBase64(bytes), Buffer.from(bytes).toString("base64"));

@@ -1,4 +1,4 @@
-/** The three ways to a real node: in this process, over RESP and over HTTP. */
+/** The three transports to a real node: in process, RESP and HTTP. */
 import { after, before } from "node:test";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
@@ -20,7 +20,7 @@ export const ways = isOnPostgres ? byRound({ short: allWays.slice(0, 1), long: a
 
 export interface World extends AsyncDisposable {
   readonly db: Truba;
-  /** A second client of the same database; in process there is but one. */
+  /** Returns a second client of the same database. In process, it returns the same client. */
   other(): Promise<Truba>;
 }
 
@@ -28,12 +28,12 @@ export interface WorldOptions extends TrubaOptions, GatewayChoice {
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
 }
 
-/** An empty database, reached in one of the ways. */
+/** Opens an empty database on the given transport. */
 export async function world(way: Way, options: WorldOptions = {}): Promise<World> {
   const { sessions = [], gateway = isGatewayRun, ...rest } = options;
   if (way === "in process" && !gateway) {
     const db = await open({ memory: true, sessions, ...rest });
-    // The timers of a database in memory do not keep the process alive.
+    // The timers of an in-memory database do not keep the process alive.
     const alive = setInterval(() => {}, 1_000);
     return {
       db,
@@ -62,7 +62,7 @@ export async function world(way: Way, options: WorldOptions = {}): Promise<World
   };
 }
 
-/** A client of a node that runs already. In process it uses the channel that handlers use. */
+/** Connects to a running node. In process, it uses the same channel as HTTP handlers do. */
 export async function clientOf(
   node: TestNode,
   way: Way,

@@ -1,4 +1,4 @@
-/** What every `Clock` promises. */
+/** The contract tests that every `Clock` must pass. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Clock } from "../../src/base/time/clock.ts";
@@ -6,20 +6,20 @@ import { delay, nextTurn } from "../../src/base/time/clock.ts";
 
 export interface ClockUnderTest {
   readonly clock: Clock;
-  /** Lets time pass until the promise settles. */
+  /** Advances time until the promise settles. */
   readonly run: <T>(promise: Promise<T>) => Promise<T>;
 }
 
 export function clockContract(name: string, make: () => ClockUnderTest): void {
-  suite(`the contract of Clock: ${name}`, () => {
-    test("monotonic time does not go back, and passes at least as long as a delay", async () => {
+  suite(`Clock contract: ${name}`, () => {
+    test("monotonic time advances by at least the length of a delay", async () => {
       const { clock, run } = make();
       const start = clock.monotonicMs();
       await run(delay(clock, 5));
       assert.ok(clock.monotonicMs() - start >= 5, `${clock.monotonicMs() - start} ms`);
     });
 
-    test("a timer of more than 2^31 ms does not run at once", async () => {
+    test("a timer longer than 2^31 ms does not fire immediately", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
       const month = clock.after(30 * 86_400_000, () => seen.push("month"));
@@ -30,13 +30,13 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       never.cancel();
     });
 
-    test("wall time is whole milliseconds since 1970", () => {
+    test("wall time is an integer number of milliseconds since 1970", () => {
       const { clock } = make();
       assert.ok(Number.isSafeInteger(clock.wallMs()));
       assert.ok(clock.wallMs() > Date.UTC(2020, 0, 1));
     });
 
-    test("soon runs tasks in their order, after the code that asked, each once", async () => {
+    test("soon runs each task once, in order, after the calling code", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
       clock.soon(() => seen.push("a"));
@@ -47,7 +47,7 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       assert.deepEqual(seen, ["code", "a", "b"]);
     });
 
-    test("timers run in the order of their time, and of their creation at one time", async () => {
+    test("timers fire in order of deadline, and in order of creation for equal deadlines", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
       clock.after(20, () => seen.push("20"));
@@ -57,7 +57,7 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       assert.deepEqual(seen, ["1", "1 again", "20"]);
     });
 
-    test("a cancelled timer does not run; to cancel one that has run is nothing", async () => {
+    test("a cancelled timer does not fire, and cancelling a fired timer has no effect", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
       const cancelled = clock.after(2, () => seen.push("cancelled"));

@@ -1,4 +1,4 @@
-/** What every `FileSystem` promises, as far as it shows without a power loss. */
+/** The contract tests that every `FileSystem` must pass. They do not cover power loss. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -8,39 +8,42 @@ export interface FileSystemUnderTest {
   readonly files: FileSystem;
   /** An empty directory. */
   readonly root: string;
-  /** Lets time pass until the promise settles. */
-  readonly run: <T>(promise: Promise<T>) => Promise<T>;
+  /** Advances time until the promise settles. */
+  readonly run: <T>(contractTest: Promise<T>) => Promise<T>;
   readonly dispose: () => void;
 }
 
 type Check = (under: FileSystemUnderTest) => void | Promise<void>;
 
 export function fileSystemContract(name: string, make: () => FileSystemUnderTest): void {
-  const promise = (title: string, check: Check): void => {
+  const contractTest = (title: string, check: Check): void => {
     test(title, async (t) => {
       const under = make();
       t.after(under.dispose);
       await check(under);
     });
   };
-  suite(`the contract of FileSystem: ${name}`, () => {
-    names(promise);
-    contents(promise);
-    misuse(promise);
-    locks(promise);
+  suite(`FileSystem contract: ${name}`, () => {
+    names(contractTest);
+    contents(contractTest);
+    misuse(contractTest);
+    locks(contractTest);
   });
 }
 
-function names(promise: (title: string, check: Check) => void): void {
-  promise("create makes a file that was not there and refuses one that was", ({ files, root }) => {
-    const path = `${root}/a`;
-    assert.equal(files.existsSync(path), false);
-    files.openSync(path, "create").closeSync();
-    assert.equal(files.existsSync(path), true);
-    assert.throws(() => files.openSync(path, "create"), { code: "EEXIST" });
-  });
+function names(contractTest: (title: string, check: Check) => void): void {
+  contractTest(
+    "create makes a new file, and fails with EEXIST for an existing one",
+    ({ files, root }) => {
+      const path = `${root}/a`;
+      assert.equal(files.existsSync(path), false);
+      files.openSync(path, "create").closeSync();
+      assert.equal(files.existsSync(path), true);
+      assert.throws(() => files.openSync(path, "create"), { code: "EEXIST" });
+    },
+  );
 
-  promise("what is not there is ENOENT", async ({ files, root, run }) => {
+  contractTest("operations on a missing path fail with ENOENT", async ({ files, root, run }) => {
     const path = `${root}/missing`;
     assert.throws(() => files.openSync(path, "read"), { code: "ENOENT" });
     assert.throws(() => files.openSync(path, "write"), { code: "ENOENT" });
@@ -54,54 +57,63 @@ function names(promise: (title: string, check: Check) => void): void {
     await assert.rejects(run(files.lock(path)), { code: "ENOENT" });
   });
 
-  promise("a directory is made with its parents, again is nothing", ({ files, root }) => {
-    files.makeDirectorySync(`${root}/a/b/c`);
-    files.makeDirectorySync(`${root}/a/b`);
-    assert.deepEqual(files.listSync(`${root}/a`), ["b"]);
-    assert.deepEqual(files.listSync(`${root}/a/b/c`), []);
-    put(files, `${root}/file`, "x");
-    assert.throws(() => files.makeDirectorySync(`${root}/file`), { code: "EEXIST" });
-    assert.throws(() => files.makeDirectorySync(`${root}/file/a`), { code: "ENOTDIR" });
-    assert.throws(() => files.listSync(`${root}/file`), { code: "ENOTDIR" });
-  });
+  contractTest(
+    "makeDirectorySync creates parent directories and is idempotent",
+    ({ files, root }) => {
+      files.makeDirectorySync(`${root}/a/b/c`);
+      files.makeDirectorySync(`${root}/a/b`);
+      assert.deepEqual(files.listSync(`${root}/a`), ["b"]);
+      assert.deepEqual(files.listSync(`${root}/a/b/c`), []);
+      put(files, `${root}/file`, "x");
+      assert.throws(() => files.makeDirectorySync(`${root}/file`), { code: "EEXIST" });
+      assert.throws(() => files.makeDirectorySync(`${root}/file/a`), { code: "ENOTDIR" });
+      assert.throws(() => files.listSync(`${root}/file`), { code: "ENOTDIR" });
+    },
+  );
 
-  promise("names are listed in order", ({ files, root }) => {
+  contractTest("listSync returns names in sorted order", ({ files, root }) => {
     for (const name of ["b", "spare-1", "a", "10", "9"]) put(files, `${root}/${name}`, "");
     assert.deepEqual(files.listSync(root), ["10", "9", "a", "b", "spare-1"]);
   });
 
-  promise("a rename replaces; who has the old file open reads on", ({ files, root }) => {
-    put(files, `${root}/new`, "new");
-    put(files, `${root}/old`, "old");
-    const open = files.openSync(`${root}/old`, "read");
-    files.renameSync(`${root}/new`, `${root}/old`);
-    assert.deepEqual(files.listSync(root), ["old"]);
-    assert.equal(get(files, `${root}/old`), "new");
-    const bytes = Buffer.alloc(3);
-    assert.equal(open.readSync(bytes, 0), 3);
-    assert.equal(bytes.toString(), "old");
-    open.closeSync();
-  });
+  contractTest(
+    "a rename replaces its target, and open handles still read the old file",
+    ({ files, root }) => {
+      put(files, `${root}/new`, "new");
+      put(files, `${root}/old`, "old");
+      const open = files.openSync(`${root}/old`, "read");
+      files.renameSync(`${root}/new`, `${root}/old`);
+      assert.deepEqual(files.listSync(root), ["old"]);
+      assert.equal(get(files, `${root}/old`), "new");
+      const bytes = Buffer.alloc(3);
+      assert.equal(open.readSync(bytes, 0), 3);
+      assert.equal(bytes.toString(), "old");
+      open.closeSync();
+    },
+  );
 
-  promise("an unlinked file that is open stays whole", async ({ files, root, run }) => {
-    put(files, `${root}/a`, "first");
-    put(files, `${root}/b`, "second");
-    const [a, b] = [files.openSync(`${root}/a`, "write"), files.openSync(`${root}/b`, "read")];
-    files.unlinkSync(`${root}/a`);
-    await run(files.unlink(`${root}/b`));
-    assert.deepEqual(files.listSync(root), []);
-    a.writeSync(Buffer.from("F"), 0);
-    a.syncDataSync();
-    const bytes = Buffer.alloc(6);
-    assert.equal(a.readSync(bytes, 0), 5);
-    assert.equal(bytes.toString("utf8", 0, 5), "First");
-    assert.equal(b.readSync(bytes, 0), 6);
-    assert.equal(bytes.toString(), "second");
-    a.closeSync();
-    b.closeSync();
-  });
+  contractTest(
+    "an unlinked file stays usable through its open handles",
+    async ({ files, root, run }) => {
+      put(files, `${root}/a`, "first");
+      put(files, `${root}/b`, "second");
+      const [a, b] = [files.openSync(`${root}/a`, "write"), files.openSync(`${root}/b`, "read")];
+      files.unlinkSync(`${root}/a`);
+      await run(files.unlink(`${root}/b`));
+      assert.deepEqual(files.listSync(root), []);
+      a.writeSync(Buffer.from("F"), 0);
+      a.syncDataSync();
+      const bytes = Buffer.alloc(6);
+      assert.equal(a.readSync(bytes, 0), 5);
+      assert.equal(bytes.toString("utf8", 0, 5), "First");
+      assert.equal(b.readSync(bytes, 0), 6);
+      assert.equal(bytes.toString(), "second");
+      a.closeSync();
+      b.closeSync();
+    },
+  );
 
-  promise("a directory can be synced and has free bytes", ({ files, root }) => {
+  contractTest("a directory can be synced and reports its free space", ({ files, root }) => {
     put(files, `${root}/a`, "x");
     files.syncDirectorySync(root);
     assert.ok(Number.isSafeInteger(files.freeBytesSync(root)));
@@ -109,8 +121,8 @@ function names(promise: (title: string, check: Check) => void): void {
   });
 }
 
-function contents(promise: (title: string, check: Check) => void): void {
-  promise("bytes come back from where they were written, both ways of calling", async (under) => {
+function contents(contractTest: (title: string, check: Check) => void): void {
+  contractTest("sync and async reads return the bytes written at an offset", async (under) => {
     const { files, root, run } = under;
     const handle = files.openSync(`${root}/a`, "create");
     handle.writeSync(Buffer.from("hello world"), 0);
@@ -127,7 +139,7 @@ function contents(promise: (title: string, check: Check) => void): void {
     assert.equal(get(files, `${root}/a`), "hello WORLD");
   });
 
-  promise("a read at the end gives what there is, behind it nothing", async (under) => {
+  contractTest("a read is short at the end of a file, and empty past the end", async (under) => {
     const { files, root, run } = under;
     put(files, `${root}/a`, "abc");
     const handle = files.openSync(`${root}/a`, "read");
@@ -140,7 +152,7 @@ function contents(promise: (title: string, check: Check) => void): void {
     handle.closeSync();
   });
 
-  promise("a write behind the end leaves zeros before it", ({ files, root }) => {
+  contractTest("a write past the end of a file fills the gap with zeros", ({ files, root }) => {
     const handle = files.openSync(`${root}/a`, "create");
     handle.writeSync(Buffer.from("x"), 10_000);
     assert.equal(handle.sizeSync(), 10_001);
@@ -150,23 +162,26 @@ function contents(promise: (title: string, check: Check) => void): void {
     handle.closeSync();
   });
 
-  promise("large writes over page edges come back whole, both ways of calling", async (under) => {
-    const { files, root, run } = under;
-    const data = Buffer.alloc(3_000_017);
-    for (let i = 0; i < data.length; i++) data[i] = (i * 31 + (i >> 8)) & 0xff;
-    const handle = files.openSync(`${root}/a`, "create");
-    handle.writeSync(data.subarray(0, 1_000_003), 77);
-    await run(handle.write(data.subarray(1_000_003), 77 + 1_000_003));
-    const back = Buffer.alloc(data.length);
-    assert.equal(handle.readSync(back, 77), data.length);
-    assert.ok(back.equals(data));
-    back.fill(0);
-    assert.equal(await run(handle.read(back, 77)), data.length);
-    assert.ok(back.equals(data));
-    handle.closeSync();
-  });
+  contractTest(
+    "large sync and async writes across page boundaries read back intact",
+    async (under) => {
+      const { files, root, run } = under;
+      const data = Buffer.alloc(3_000_017);
+      for (let i = 0; i < data.length; i++) data[i] = (i * 31 + (i >> 8)) & 0xff;
+      const handle = files.openSync(`${root}/a`, "create");
+      handle.writeSync(data.subarray(0, 1_000_003), 77);
+      await run(handle.write(data.subarray(1_000_003), 77 + 1_000_003));
+      const back = Buffer.alloc(data.length);
+      assert.equal(handle.readSync(back, 77), data.length);
+      assert.ok(back.equals(data));
+      back.fill(0);
+      assert.equal(await run(handle.read(back, 77)), data.length);
+      assert.ok(back.equals(data));
+      handle.closeSync();
+    },
+  );
 
-  promise("zeros written over data are zeros, beside them the data stays", ({ files, root }) => {
+  contractTest("writing zeros overwrites only the given range", ({ files, root }) => {
     const handle = files.openSync(`${root}/a`, "create");
     handle.writeSync(Buffer.alloc(20_000, 7), 0);
     handle.writeSync(Buffer.alloc(12_000), 5_000);
@@ -177,7 +192,7 @@ function contents(promise: (title: string, check: Check) => void): void {
     handle.closeSync();
   });
 
-  promise("two handles see one file", ({ files, root }) => {
+  contractTest("a write through one handle is visible through another", ({ files, root }) => {
     put(files, `${root}/a`, "abc");
     const [one, other] = [
       files.openSync(`${root}/a`, "write"),
@@ -192,7 +207,7 @@ function contents(promise: (title: string, check: Check) => void): void {
     other.closeSync();
   });
 
-  promise("many reads of one handle may run at once", async ({ files, root, run }) => {
+  contractTest("a handle supports concurrent reads", async ({ files, root, run }) => {
     put(files, `${root}/a`, "0123456789");
     const handle = files.openSync(`${root}/a`, "read");
     const targets = Array.from({ length: 10 }, () => Buffer.alloc(1));
@@ -202,8 +217,8 @@ function contents(promise: (title: string, check: Check) => void): void {
   });
 }
 
-function misuse(promise: (title: string, check: Check) => void): void {
-  promise("a handle opened to read does not write", async ({ files, root, run }) => {
+function misuse(contractTest: (title: string, check: Check) => void): void {
+  contractTest("a read-only handle rejects writes with EBADF", async ({ files, root, run }) => {
     put(files, `${root}/a`, "abc");
     const handle = files.openSync(`${root}/a`, "read");
     assert.throws(() => handle.writeSync(Buffer.from("x"), 0), { code: "EBADF" });
@@ -212,7 +227,7 @@ function misuse(promise: (title: string, check: Check) => void): void {
     assert.equal(get(files, `${root}/a`), "abc");
   });
 
-  promise("a closed handle refuses all but another close", async ({ files, root, run }) => {
+  contractTest("a closed handle rejects every call except close", async ({ files, root, run }) => {
     const handle = files.openSync(`${root}/a`, "create");
     handle.closeSync();
     handle.closeSync();
@@ -227,8 +242,8 @@ function misuse(promise: (title: string, check: Check) => void): void {
   });
 }
 
-function locks(promise: (title: string, check: Check) => void): void {
-  promise("a directory is locked by one at a time", async ({ files, root, run }) => {
+function locks(contractTest: (title: string, check: Check) => void): void {
+  contractTest("a directory lock has one holder at a time", async ({ files, root, run }) => {
     files.makeDirectorySync(`${root}/data`);
     files.makeDirectorySync(`${root}/other`);
     const lock = await run(files.lock(`${root}/data`));
@@ -246,14 +261,14 @@ function locks(promise: (title: string, check: Check) => void): void {
   });
 }
 
-/** Makes a file with this content. */
+/** Creates a file with this content. */
 export function put(files: FileSystem, path: string, content: string): void {
   const handle = files.openSync(path, "create");
   handle.writeSync(Buffer.from(content), 0);
   handle.closeSync();
 }
 
-/** The content of a file. */
+/** Returns the content of a file. */
 export function get(files: FileSystem, path: string): string {
   const handle = files.openSync(path, "read");
   const content = Buffer.alloc(handle.sizeSync());

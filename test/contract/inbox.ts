@@ -1,4 +1,4 @@
-/** The promises of the inbox's part of every `LogStore` (src/log/inbox.ts). */
+/** The contract tests for the inbox of every `LogStore` (src/log/inbox.ts). */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, suite, test } from "node:test";
@@ -15,12 +15,12 @@ import type { Cursor, LogStore } from "../../src/log/log-store.ts";
 import { ask, shop } from "./log-store.ts";
 import { textsOf } from "./shared-log.ts";
 
-/** An empty store, and what the users' transactions do to it. */
+/** An empty store, with the operations that user transactions perform on it. */
 export interface InboxUnderTest {
   readonly store: LogStore;
   /** Commits the rows. */
   insert(pushes: readonly InboxPush[]): Promise<void>;
-  /** An open transaction locks the row, until it is disposed of. */
+  /** Locks the row in an open transaction, until the result is disposed of. */
   lock(number: number): Promise<AsyncDisposable>;
 }
 
@@ -31,7 +31,7 @@ const full = "QUEUEFULL it is full";
 const missing = "NOQUEUE it is missing";
 
 export function inboxContract(name: string, make: () => InboxUnderTest): void {
-  /** The rows get the numbers 1, 2, … */
+  /** Opens a store with the given rows, numbered from 1. */
   async function filled(t: TestContext, given: number | readonly Partial<InboxPush>[]) {
     const made = make();
     const { store } = made;
@@ -97,7 +97,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
     };
   }
 
-  suite(`the contract of the inbox: ${name}`, { concurrency: 4 }, () => {
+  suite(`inbox contract: ${name}`, { concurrency: 4 }, () => {
     test("a read returns every field and byte of a row", async (t) => {
       const payload = Buffer.from(Array.from({ length: 3_000 }, (_, i) => i % 256));
       const it = await filled(t, [
@@ -109,7 +109,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual(await it.exchange({}), { positions: [], first: 1, rows, isQuiet: true });
     });
 
-    test("a read obeys after and count, and names the first row without reading it", async (t) => {
+    test("a read respects after and count, and reports the first row's number without reading it", async (t) => {
       const it = await filled(t, 5);
       assert.deepEqual(await it.read({ after: 1, count: 2 }), [2, 3]);
       for (const [after, first] of [
@@ -121,7 +121,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       }
     });
 
-    test("a read ends with the row that reaches the limit of bytes", async (t) => {
+    test("a read stops after the row that reaches the byte limit", async (t) => {
       const half = limits.inboxReadBytes / 2;
       const sizes = [half, half - 1, 1, 1];
       const it = await filled(
@@ -131,7 +131,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual(await it.read(), [1, 2, 3]);
     });
 
-    test("a claim takes all its rows or none, and each row once", async (t) => {
+    test("a claim takes all its rows or none, and no row is claimed twice", async (t) => {
       const it = await filled(t, 4);
       const claims = [[1, 2], [2, 3], [3, 5], [4]].map(it.claimOf);
       const { positions, rows, first } = await it.exchange({ claims });
@@ -141,7 +141,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual(await it.entries(), ["push 1,2", "push 4"]);
     });
 
-    test("a claim needs the cursor of its log, and the ids of its rows", async (t) => {
+    test("a claim fails unless the log cursor and all row ids match", async (t) => {
       const it = await filled(t, 2);
       assert.equal(await it.claim([1], lostCursor), 0);
       const rows = [it.row(1), { number: 2, id: randomUUID() }];
@@ -153,7 +153,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual([await it.read(), await it.entries()], [[1, 2], []]);
     });
 
-    test("a locked row is not claimed, and delays no other", async (t) => {
+    test("a locked row cannot be claimed, and does not delay other rows", async (t) => {
       const it = await filled(t, 3);
       await using _lock = await it.lock(2);
       const { positions, rows } = await it.exchange({ claims: [it.claimOf([1, 2])] });
@@ -162,7 +162,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual(await it.entries(), ["push 1,3"]);
     });
 
-    test("a settlement needs the cursor, and touches only rows with its claim", async (t) => {
+    test("a settlement needs a valid cursor, and affects only the rows of its claim", async (t) => {
       const it = await filled(t, 4);
       await it.claim([1, 2]);
       await it.claim([3]);
@@ -183,7 +183,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual([claimed, refused, waiting], [["0/1: 1,2", "0/2: 3"], [], 1]);
     });
 
-    test("refusals are forgotten only when every refused row has its error", async (t) => {
+    test("a settlement's batch is appended only once every rejected row has its error", async (t) => {
       const it = await filled(t, 3);
       await it.claim([1, 2, 3]);
       const errors = [
@@ -203,7 +203,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual([claimed, refused], [[], [{ target: "jobs", count: 2, error: full }]]);
     });
 
-    test("an invalid row becomes refused, unless it is claimed or has another id", async (t) => {
+    test("an invalid row is marked as rejected, unless it is claimed or its id differs", async (t) => {
       const it = await filled(t, 3);
       await it.claim([1]);
       const rows = [it.row(1), it.row(2), { number: 3, id: randomUUID() }];
@@ -212,17 +212,17 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual([claimed, refused[0]?.count, first], [["0/1: 1"], 1, 3]);
     });
 
-    test("refused rows are read only as retries, those tried longest ago first", async (t) => {
+    test("rejected rows are read only as retries, least recently tried first", async (t) => {
       const it = await filled(t, [{}, {}, {}, { target: "other" }, {}]);
       const refuse = (number: number, error: string) =>
         it.exchange({ invalid: [{ ...it.row(number), error }] });
       for (const number of [1, 2, 4]) await refuse(number, full);
-      // The queue did not exist, so that was no attempt.
+      // A missing queue does not count as an attempt.
       await refuse(3, missing);
       assert.deepEqual(await it.read(), [5]);
       assert.deepEqual(await it.read({ after: 9, retries: [["jobs", 2]] }), [1, 3]);
       await it.claim([3]);
-      // Until the store's clock has moved, the order of the numbers decides.
+      // Rows are ordered by number until the store's clock advances.
       while ((await it.read({ count: 0, retries: [["jobs", 1]] }))[0] === 1) await refuse(1, full);
       const retries = [
         ["other", 9],
@@ -243,7 +243,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       );
     });
 
-    test("the summary has all rows; one that is retried is both refused and claimed", async (t) => {
+    test("the summary covers all rows, and counts a retried row as both rejected and claimed", async (t) => {
       const it = await filled(t, [{}, {}, { target: "other" }, {}, {}, {}]);
       await it.exchange({ invalid: [1, 2, 3].map((n) => ({ ...it.row(n), error: full })) });
       await it.claim([2, 4]);
@@ -260,7 +260,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       });
     });
 
-    test("a page has the rows in every state, each with its claim", async (t) => {
+    test("a page lists rows in every state, each with its claim", async (t) => {
       const it = await filled(t, 4);
       await it.exchange({ invalid: [{ ...it.row(3), error: full }], claims: [it.claimOf([2])] });
       const [, claimed, ...others] = it.pushes.map((push, i) => ({ ...push, number: i + 1 }));

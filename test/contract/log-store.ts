@@ -1,4 +1,4 @@
-/** The promises of every `LogStore`, and those of `SharedLog` over it. */
+/** The contract tests for every `LogStore`, and for a `SharedLog` on top of it. */
 import assert from "node:assert/strict";
 import { type TestContext, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,7 +11,7 @@ import type { StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
 import { StoreLogs } from "../../src/log/store-logs.ts";
 import { type LogUnderTest, batch, sharedLogContract, textsOf } from "./shared-log.ts";
 
-/** Makes an empty store; the result makes connections to it. */
+/** Creates an empty store, and returns a function that connects to it. */
 type MakeStore = () => () => LogStore;
 
 export const shop = { clusterId: "c1", clusterName: "Sh'op", partitions: 2 };
@@ -24,7 +24,7 @@ const fromStart: LogRequest = {
 const afterFirst = { cursor: { position: 1, mark: 7 } };
 const plain = { node: 1, mark: 7, floorMs: 0, isBarrier: false };
 
-/** An exchange for one log; by default it reads log 0 from its start. */
+/** Performs an exchange for one log. By default it reads log 0 from the start. */
 export async function ask(store: LogStore, given: Partial<LogRequest & Exchange> = {}) {
   const { logs } = await store.exchange({ ...plain, ...given, logs: [{ ...fromStart, ...given }] });
   return must(logs[0]);
@@ -38,8 +38,8 @@ export function logStoreContract(name: string, make: MakeStore): void {
     return store;
   };
 
-  suite(`the contract of LogStore: ${name}`, () => {
-    test("of nodes that start together one founds the cluster", async (t) => {
+  suite(`LogStore contract: ${name}`, () => {
+    test("when several nodes start together, exactly one founds the cluster", async (t) => {
       const stores = Array.from({ length: 4 }, make());
       t.after(() => stores.forEach((store) => store.close()));
       const found = await Promise.all(
@@ -49,7 +49,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.equal(found[3]?.clusterName, shop.clusterName);
     });
 
-    test("concurrent writers get one order without gaps, and each keeps its own", async (t) => {
+    test("concurrent writers share one gapless order that preserves each writer's order", async (t) => {
       const connect = make();
       const stores = await Promise.all([0, 1, 2, 3].map(() => opened(t, connect)));
       const texts = Array.from({ length: 30 }, (_, i) => `batch ${i}`);
@@ -73,7 +73,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       }
     });
 
-    test("the writer and a reader get the same entries, with every byte", async (t) => {
+    test("the writer and a reader get identical entries", async (t) => {
       const store = await opened(t);
       const batches = [Buffer.from(Array.from({ length: 70_000 }, (_, i) => i % 256)), batch(1)];
       const written = await ask(store, { batches, mark: Number.MAX_SAFE_INTEGER });
@@ -86,7 +86,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.deepEqual([short.last, short.entries], [4, written.entries.slice(0, 1)]);
     });
 
-    test("stamps follow the store's clock, keep the floor and never fall", async (t) => {
+    test("timestamps follow the store's clock, respect the floor and never decrease", async (t) => {
       const store = await opened(t);
       const startMs = Date.now();
       const laterMs = startMs + 3_600_000;
@@ -96,7 +96,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.deepEqual(later, [laterMs, laterMs]);
     });
 
-    test("nothing is appended or read behind an entry that the log lacks", async (t) => {
+    test("an exchange with a lost cursor neither appends nor reads", async (t) => {
       const store = await opened(t);
       await ask(store, { batches: [batch(0), batch(1)] });
       for (const position of [1, 2, 3]) {
@@ -105,7 +105,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       }
     });
 
-    test("a checkpoint deletes the entries below the one before it, and all other files", async (t) => {
+    test("a checkpoint trims the log to the previous checkpoint and deletes unused files", async (t) => {
       const store = await opened(t);
       await ask(store, { batches: [1, 2, 3, 4, 5].map(batch) });
       assert.equal(await store.checkpoints.checkpoint(0), undefined);
@@ -128,7 +128,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       );
     });
 
-    test("a checkpoint that is older, of lost entries, or incomplete changes nothing", async (t) => {
+    test("a checkpoint is rejected if it is stale, incomplete or covers lost entries", async (t) => {
       const store = await opened(t);
       await ask(store, { batches: [1, 2, 3].map(batch) });
       const stored = await uploaded(store, 2);
@@ -141,7 +141,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.equal((await ask(store, afterFirst)).entries.length, 2);
     });
 
-    test("files can be listed and dropped, but not those of the checkpoint", async (t) => {
+    test("files can be listed and dropped, except those of the current checkpoint", async (t) => {
       const store = await opened(t);
       const { checkpoints } = store;
       const listed = async (): Promise<string[]> =>
@@ -157,7 +157,7 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.deepEqual(await listed(), ["run 2 at 0", "run 2 at 7", "run 4 at 0", "run 4 at 7"]);
     });
 
-    test("a beat reads the rows as they were; a closed store rejects", async (t) => {
+    test("beat returns the node rows from before its update, and a closed store rejects calls", async (t) => {
       const store = await opened(t);
       assert.deepEqual(await store.beat(1, "first"), []);
       await store.beat(2, "other");

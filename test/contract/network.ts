@@ -1,4 +1,4 @@
-/** What every `Network` promises between two ends that can reach each other. */
+/** The contract tests that every `Network` must pass, between two reachable endpoints. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -11,13 +11,13 @@ import type {
 
 export interface NetworkUnderTest {
   readonly network: Network;
-  /** Lets time pass until the promise settles. */
-  readonly run: <T>(promise: Promise<T>) => Promise<T>;
-  /** Lets so much time pass, in milliseconds. */
+  /** Advances time until the promise settles. */
+  readonly run: <T>(contractTest: Promise<T>) => Promise<T>;
+  /** Advances time by this many milliseconds. */
   readonly pass: (ms: number) => Promise<void>;
 }
 
-/** The owner of one end: keeps what it is told, ends when the peer has ended. */
+/** Records the events of one endpoint. By default it ends the connection when the peer does. */
 export class RecordingEnd implements ConnectionEvents {
   readonly connection: Connection;
   readonly told: string[] = [];
@@ -97,7 +97,7 @@ interface Pair extends NetworkUnderTest {
 }
 
 export function networkContract(name: string, make: () => NetworkUnderTest): void {
-  const promise = (
+  const contractTest = (
     title: string,
     check: (pair: Pair) => Promise<void>,
     answer: "end" | "nothing" = "end",
@@ -115,9 +115,9 @@ export function networkContract(name: string, make: () => NetworkUnderTest): voi
       }
     });
   };
-  suite(`the contract of Network: ${name}`, () => {
-    streams(promise);
-    ends(promise);
+  suite(`Network contract: ${name}`, () => {
+    streams(contractTest);
+    ends(contractTest);
     listeners(make);
   });
 }
@@ -144,23 +144,29 @@ type Check = (
   answer?: "end" | "nothing",
 ) => void;
 
-function streams(promise: Check): void {
-  promise("bytes arrive in order, both ways, whole", async ({ client, server, run }) => {
-    const wanted = Array.from({ length: 2_000 }, (_, at) => `request ${at}\n`);
-    for (const line of wanted) client.connection.writeText(line);
-    server.connection.writeBytes(Buffer.from("answer"));
-    await run(server.untilReceived(wanted.join("")));
-    await run(client.untilReceived("answer"));
-  });
+function streams(contractTest: Check): void {
+  contractTest(
+    "bytes arrive complete and in order, in both directions",
+    async ({ client, server, run }) => {
+      const wanted = Array.from({ length: 2_000 }, (_, at) => `request ${at}\n`);
+      for (const line of wanted) client.connection.writeText(line);
+      server.connection.writeBytes(Buffer.from("answer"));
+      await run(server.untilReceived(wanted.join("")));
+      await run(client.untilReceived("answer"));
+    },
+  );
 
-  promise("text is bytes 0 to 255, one per character", async ({ client, server, run }) => {
-    const all = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));
-    client.connection.writeText(all);
-    await run(server.untilReceived(all));
-    assert.deepEqual([...server.received], [...Buffer.from(all, "latin1")]);
-  });
+  contractTest(
+    "writeText sends one byte per character, for values 0 to 255",
+    async ({ client, server, run }) => {
+      const all = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));
+      client.connection.writeText(all);
+      await run(server.untilReceived(all));
+      assert.deepEqual([...server.received], [...Buffer.from(all, "latin1")]);
+    },
+  );
 
-  promise("text and bytes under a cork leave in their order at uncork", async (pair) => {
+  contractTest("corked text and bytes are sent in order on uncork", async (pair) => {
     const { client, server, run, pass } = pair;
     client.connection.cork();
     client.connection.writeText("a");
@@ -171,36 +177,39 @@ function streams(promise: Check): void {
     assert.equal(server.text, "");
     client.connection.uncork();
     await run(server.untilReceived("abc"));
-    // A layer in between may hear later than the receiver that they have left.
+    // An intermediate layer may learn that the bytes were sent after the receiver has them.
     await pass(10);
     assert.equal(client.connection.bufferedBytes, 0);
   });
 
-  promise("a receiver that pauses holds the sender's bytes back; drained tells", async (pair) => {
-    const { client, server, run, pass } = pair;
-    server.connection.pause();
-    const megabytes = 32;
-    for (let i = 0; i < megabytes; i++) client.connection.writeBytes(Buffer.alloc(1_000_000, i));
-    await pass(30);
-    assert.equal(server.chunks, 0);
-    assert.ok(client.connection.bufferedBytes > 0);
-    assert.deepEqual(client.told, []);
-    let chunksOfPause = 0;
-    server.connection.resume();
-    await run(server.until(() => server.receivedBytes > 1_000_000));
-    server.connection.pause();
-    chunksOfPause = server.chunks;
-    await pass(10);
-    assert.ok(server.chunks <= chunksOfPause + 1);
-    server.connection.resume();
-    await run(server.until(() => server.receivedBytes === megabytes * 1_000_000));
-    await run(client.untilTold("drained"));
-    assert.equal(client.connection.bufferedBytes, 0);
-    const { received } = server;
-    for (let i = 0; i < megabytes; i++) assert.equal(received[i * 1_000_000 + 999_999], i);
-  });
+  contractTest(
+    "a paused receiver causes backpressure, and drained signals its end",
+    async (pair) => {
+      const { client, server, run, pass } = pair;
+      server.connection.pause();
+      const megabytes = 32;
+      for (let i = 0; i < megabytes; i++) client.connection.writeBytes(Buffer.alloc(1_000_000, i));
+      await pass(30);
+      assert.equal(server.chunks, 0);
+      assert.ok(client.connection.bufferedBytes > 0);
+      assert.deepEqual(client.told, []);
+      let chunksOfPause = 0;
+      server.connection.resume();
+      await run(server.until(() => server.receivedBytes > 1_000_000));
+      server.connection.pause();
+      chunksOfPause = server.chunks;
+      await pass(10);
+      assert.ok(server.chunks <= chunksOfPause + 1);
+      server.connection.resume();
+      await run(server.until(() => server.receivedBytes === megabytes * 1_000_000));
+      await run(client.untilTold("drained"));
+      assert.equal(client.connection.bufferedBytes, 0);
+      const { received } = server;
+      for (let i = 0; i < megabytes; i++) assert.equal(received[i * 1_000_000 + 999_999], i);
+    },
+  );
 
-  promise("short texts to a receiver that pauses keep their order", async (pair) => {
+  contractTest("short texts to a paused receiver keep their order", async (pair) => {
     const { client, server, run } = pair;
     client.connection.pause();
     let sent = "";
@@ -220,7 +229,7 @@ function streams(promise: Check): void {
     assert.ok(client.text === sent);
   });
 
-  promise("bytes that came during a pause go before the end", async (pair) => {
+  contractTest("bytes received during a pause are delivered before the end event", async (pair) => {
     const { client, server, run, pass } = pair;
     server.connection.pause();
     for (const text of ["one", "two"]) {
@@ -235,16 +244,16 @@ function streams(promise: Check): void {
     assert.equal(server.text, "onetwo");
   });
 
-  promise("an end knows the other's address", async ({ client, listener, server }) => {
+  contractTest("each endpoint knows the remote address", async ({ client, listener, server }) => {
     assert.equal(client.connection.remote.port, listener.address.port);
     assert.ok(server.connection.remote.port > 0);
     assert.notEqual(server.connection.remote.host, "");
   });
 }
 
-function ends(promise: Check): void {
-  promise(
-    "a client that has ended still gets its answers (printf | nc -N)",
+function ends(contractTest: Check): void {
+  contractTest(
+    "a half-closed client still receives responses (printf | nc -N)",
     async ({ client, server, run, pass }) => {
       client.connection.writeText("request");
       client.connection.end();
@@ -264,7 +273,7 @@ function ends(promise: Check): void {
     "nothing",
   );
 
-  promise("end sends all that was written before it, corked too", async (pair) => {
+  contractTest("end flushes all earlier writes, including corked ones", async (pair) => {
     const { client, server, run } = pair;
     client.connection.writeBytes(Buffer.alloc(3_000_000, 1));
     client.connection.cork();
@@ -277,17 +286,20 @@ function ends(promise: Check): void {
     assert.deepEqual(server.told, ["ended", "closed"]);
   });
 
-  promise("destroy tells both ends, each once", async ({ client, server, run, pass }) => {
-    client.connection.destroy();
-    client.connection.destroy();
-    await run(client.untilTold("closed"));
-    await run(server.untilTold("closed"));
-    await pass(10);
-    assert.deepEqual(client.told, ["closed"]);
-    assert.equal(server.told.filter((event) => event === "closed").length, 1);
-  });
+  contractTest(
+    "destroy emits closed once at each endpoint",
+    async ({ client, server, run, pass }) => {
+      client.connection.destroy();
+      client.connection.destroy();
+      await run(client.untilTold("closed"));
+      await run(server.untilTold("closed"));
+      await pass(10);
+      assert.deepEqual(client.told, ["closed"]);
+      assert.equal(server.told.filter((event) => event === "closed").length, 1);
+    },
+  );
 
-  promise("what is written after end and after destroy is ignored", async (pair) => {
+  contractTest("writes after end or destroy are ignored", async (pair) => {
     const { client, server, run, pass } = pair;
     server.connection.end();
     server.connection.writeText("too late");
@@ -303,8 +315,8 @@ function ends(promise: Check): void {
     assert.deepEqual(client.told, ["ended", "closed"]);
   });
 
-  promise(
-    "a peer that is gone shows itself to who goes on writing, as closed, without an error",
+  contractTest(
+    "writing to a destroyed peer emits closed, not an error",
     async ({ client, server, run, pass }) => {
       client.connection.destroy();
       await run(client.untilTold("closed"));
@@ -320,7 +332,7 @@ function ends(promise: Check): void {
 }
 
 function listeners(make: () => NetworkUnderTest): void {
-  test("a closed listener frees its port and leaves its connections alone", async () => {
+  test("closing a listener frees its port and keeps its connections open", async () => {
     const under = make();
     const { network, run } = under;
     const { listener, client, server } = await connectPair(under, "end");
@@ -335,7 +347,7 @@ function listeners(make: () => NetworkUnderTest): void {
     await run(server.untilTold("closed"));
   });
 
-  test("a port has one listener", async () => {
+  test("a second listener on the same port fails with EADDRINUSE", async () => {
     const { network, run } = make();
     const listener = await run(network.listen({ host: "127.0.0.1", port: 0 }, () => {}));
     await assert.rejects(run(network.listen(listener.address, () => {})), { code: "EADDRINUSE" });

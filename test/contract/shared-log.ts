@@ -9,13 +9,13 @@ import { pluck, oneTo } from "../lists.ts";
 
 export interface LogUnderTest {
   readonly log: SharedLog;
-  /** Lets the log confirm all that was appended. */
+  /** Lets the log confirm every appended batch. */
   readonly settle: () => Promise<void>;
-  /** Lets an engine whose entries lie elsewhere fetch them, after `readFrom`. */
+  /** Lets an engine with remote storage fetch entries after `readFrom`. */
   fetch?(): Promise<void>;
-  /** From now on the engine can confirm nothing any more. */
+  /** Makes the engine fail, so that it confirms nothing more. */
   fail(error: Error): void;
-  /** Other copies would bring back what a reset has forgotten. */
+  /** Set if other replicas would restore the entries that a reset discards. */
   readonly hasOthers?: boolean;
   close(): Promise<void>;
 }
@@ -31,8 +31,8 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     });
   };
 
-  suite(`the contract of SharedLog: ${name}`, () => {
-    check("batches come back in the order in which they were given", async ({ log, settle }) => {
+  suite(`SharedLog contract: ${name}`, () => {
+    check("batches are read in the order in which they were appended", async ({ log, settle }) => {
       const first = log.status().last + 1;
       const given = [0, 1, 2, 3, 4];
       assert.deepEqual(
@@ -43,7 +43,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.deepEqual(textsOf(drain(log, oneMegabyte)), batchTexts(5));
     });
 
-    check("positions count from 1 without gap, and each entry is read once", async (under) => {
+    check("positions count from 1 without gaps, and each entry is read once", async (under) => {
       const { log, settle } = under;
       for (let i = 0; i < 20; i++) {
         put(log, batch(i));
@@ -56,7 +56,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.deepEqual(log.committed(oneMegabyte), []);
     });
 
-    check("nothing is given before it is confirmed", async ({ log, settle }) => {
+    check("an entry cannot be read before it is confirmed", async ({ log, settle }) => {
       await settle();
       drain(log, oneMegabyte);
       put(log, batch(1));
@@ -65,7 +65,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.deepEqual(textsOf(log.committed(oneMegabyte)), ["batch 1"]);
     });
 
-    check("at least one entry is given, however large, and not many more bytes", async (under) => {
+    check("a read returns at least one entry, and stops near its byte limit", async (under) => {
       const { log, settle } = under;
       for (let i = 0; i < 9; i++) put(log, Buffer.alloc(1_000, i));
       await settle();
@@ -82,7 +82,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.ok(several.length >= 2 && several.length <= 3, `${several.length} entries`);
     });
 
-    check("readFrom goes back and forth", async (under) => {
+    check("readFrom can move the read position backward and forward", async (under) => {
       const { log, settle } = under;
       const random = new SeededRandom(11);
       for (let i = 0; i < 30; i++) put(log, batch(i));
@@ -109,40 +109,43 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.deepEqual(textsOf(drain(log, 50)), batchTexts(40, 100));
     });
 
-    check("what was trimmed reads as DATADAMAGED, never as a gap", async (under) => {
-      const { log, settle } = under;
-      for (let i = 0; i < 10; i++) put(log, batch(i));
-      await settle();
-      const all = drain(log, oneMegabyte);
-      const upTo = all.length - 4;
-      log.trim(upTo);
-      log.trim(upTo - 2);
-      await settle();
-      assert.equal(log.status().first, upTo + 1);
-      log.readFrom(upTo);
-      await under.fetch?.();
-      assert.deepEqual(drain(log, oneMegabyte), all.slice(upTo));
-      for (const from of [0, upTo - 1]) {
-        log.readFrom(from);
-        assert.throws(() => log.committed(oneMegabyte), { code: "DATADAMAGED" });
-      }
-      log.readFrom(all.length);
-      log.trim(all.length);
-      await settle();
-      assert.equal(log.status().first, all.length + 1);
-      assert.equal(log.status().last, all.length);
-      assert.equal(put(log, batch(77)), all.length + 1);
-      await settle();
-      assert.deepEqual(textsOf(drain(log, oneMegabyte)), ["batch 77"]);
-    });
+    check(
+      "reading trimmed entries fails with DATADAMAGED instead of skipping them",
+      async (under) => {
+        const { log, settle } = under;
+        for (let i = 0; i < 10; i++) put(log, batch(i));
+        await settle();
+        const all = drain(log, oneMegabyte);
+        const upTo = all.length - 4;
+        log.trim(upTo);
+        log.trim(upTo - 2);
+        await settle();
+        assert.equal(log.status().first, upTo + 1);
+        log.readFrom(upTo);
+        await under.fetch?.();
+        assert.deepEqual(drain(log, oneMegabyte), all.slice(upTo));
+        for (const from of [0, upTo - 1]) {
+          log.readFrom(from);
+          assert.throws(() => log.committed(oneMegabyte), { code: "DATADAMAGED" });
+        }
+        log.readFrom(all.length);
+        log.trim(all.length);
+        await settle();
+        assert.equal(log.status().first, all.length + 1);
+        assert.equal(log.status().last, all.length);
+        assert.equal(put(log, batch(77)), all.length + 1);
+        await settle();
+        assert.deepEqual(textsOf(drain(log, oneMegabyte)), ["batch 77"]);
+      },
+    );
 
-    check("a trim above what was read is a bug of the caller", async ({ log, settle }) => {
+    check("trimming past the read position fails an assertion", async ({ log, settle }) => {
       put(log, batch(0));
       await settle();
       assert.throws(() => log.trim(log.status().committed), { name: "AssertionError" });
     });
 
-    check("a barrier is at or above all that was confirmed before it", async ({ log, settle }) => {
+    check("a barrier covers every entry that was confirmed before it", async ({ log, settle }) => {
       for (let i = 0; i < 5; i++) {
         put(log, batch(i));
         if (i % 2 === 0) await settle();
@@ -154,7 +157,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     });
 
     check(
-      "resetTo forgets all, also what is not confirmed, and goes on behind it",
+      "resetTo discards all entries, even unconfirmed ones, and continues at the new position",
       async (under) => {
         if (under.hasOthers === true) return;
         const { log, settle } = under;
@@ -179,7 +182,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       },
     );
 
-    check("status tells the range that can be read, and what is confirmed of it", async (under) => {
+    check("status reports the readable range and the committed position", async (under) => {
       const { log, settle } = under;
       await settle();
       drain(log, oneMegabyte);
@@ -195,7 +198,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.equal(log.status().first, 1);
     });
 
-    check("the listener is told when there is something to read", async ({ log, settle }) => {
+    check("onChange fires when new entries can be read", async ({ log, settle }) => {
       await settle();
       drain(log, oneMegabyte);
       let read = 0;
@@ -210,7 +213,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     });
 
     check(
-      "P7: a log that has failed confirms nothing more and refuses all, at once",
+      "P7: a failed log confirms nothing more and rejects every call immediately",
       async (under) => {
         const { log, settle } = under;
         put(log, batch(0));
@@ -235,7 +238,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       },
     );
 
-    check("an own entry of the engine reads as an empty batch", async ({ log, settle }) => {
+    check("an internal entry of the engine reads as an empty batch", async ({ log, settle }) => {
       put(log, batch(0));
       await settle();
       for (const entry of drain(log, oneMegabyte)) {
@@ -245,7 +248,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
   });
 }
 
-/** Gives a batch to a log that leads. Returns its position. */
+/** Appends a batch to a leader's log and returns its position. */
 export function put(log: SharedLog, bytes: Buffer): Position {
   assert.equal(log.append(bytes), undefined);
   return log.status().last;
@@ -259,7 +262,7 @@ export function batchTexts(count: number, first = 0): string[] {
   return Array.from({ length: count }, (_, i) => `batch ${first + i}`);
 }
 
-/** All that is confirmed. */
+/** Reads all remaining confirmed entries. */
 export function drain(log: SharedLog, maxBytes: number): LogEntry[] {
   const entries: LogEntry[] = [];
   for (;;) {
@@ -269,12 +272,12 @@ export function drain(log: SharedLog, maxBytes: number): LogEntry[] {
   }
 }
 
-/** The batches, without the engine's own. */
+/** Returns the batches as text, without the engine's internal entries. */
 export function textsOf(entries: readonly LogEntry[]): string[] {
   return entries.map((entry) => entry.batch.toString()).filter((text) => text !== "");
 }
 
-/** The code that the promise is rejected with; "resolved" if it is not. */
+/** Returns the error code that the promise rejects with, or "resolved". */
 export function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(
     () => "resolved",

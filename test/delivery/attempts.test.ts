@@ -8,7 +8,7 @@ import { deliveryWorld, type Received } from "./delivery-world.ts";
 
 type Settings = Readonly<Record<string, string | number>>;
 
-/** Tasks or sessions of one text each, behind the same methods. */
+/** Wraps tasks or sessions, each holding one string, in a common interface. */
 async function workWorld(source: "tasks" | "sessions", attempts: number, settings: Settings = {}) {
   const here = await deliveryWorld({ kind: { repeats: attempts, ...settings }, queue: settings });
   const mails = here.db.queue(queue("mails", { maxDeliveries: attempts }));
@@ -37,7 +37,7 @@ async function workWorld(source: "tasks" | "sessions", attempts: number, setting
       isTasks ? mails.pushMany(texts) : Promise.all(texts.map((text) => here.jobs.start(text))),
     cancel: ({ data }: Received) =>
       isTasks ? mails.cancel(data["task"] as number) : here.jobs.remove(data.session),
-    /** From now on every request gets the status that `answer` gives; none: it hangs. */
+    /** Responds to every request with the status that `answer` returns, or hangs on `undefined`. */
     serve(answer: (text: string) => number | [number, object] | undefined): void {
       clearInterval(timer);
       timer = setInterval(() => {
@@ -59,8 +59,8 @@ async function workWorld(source: "tasks" | "sessions", attempts: number, setting
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
 
 for (const source of ["tasks", "sessions"] as const) {
-  suite(`what counts as an attempt, for ${source} over HTTP`, { concurrency: 4 }, () => {
-    test("an error and a crash count, and the reason has the message of the page", async () => {
+  suite(`attempt counting for ${source} over HTTP`, { concurrency: 4 }, () => {
+    test("a 500 and a dropped connection count as attempts, and the reason quotes the error page", async () => {
       await using work = await workWorld(source, 2);
       await work.add("a");
       for (let tries = 0; tries < 2; tries++) (await work.here.next()).response.destroy();
@@ -71,7 +71,7 @@ for (const source of ["tasks", "sessions"] as const) {
       assert.deepEqual(await work.all("dead"), [{ text: "a", attempts: 2, reason }]);
     });
 
-    test("nothing is taken ahead of a free slot, and a stop returns work uncounted", async () => {
+    test("work is not taken before a slot is free, and a stop returns running work uncounted", async () => {
       await using work = await workWorld(source, 1, { concurrency: 1 });
       await work.add("a", "b");
       await work.here.next();
@@ -81,7 +81,7 @@ for (const source of ["tasks", "sessions"] as const) {
       for (const { attempts } of await work.all("waiting")) assert.equal(attempts, 0);
     });
 
-    test("a closed port costs nothing, and status says why", async () => {
+    test("a closed port uses up no attempts, and the status reports the cause", async () => {
       await using work = await workWorld(source, 1);
       await new Promise((closed) => work.here.server.close(closed));
       await work.add("a", "b");
@@ -93,7 +93,7 @@ for (const source of ["tasks", "sessions"] as const) {
     });
 
     for (const answer of [429, [503, { "retry-after": "0" }], 410, 502, 503, 504] as const) {
-      test(`${JSON.stringify(answer)} for all work costs nothing`, async () => {
+      test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
         await using work = await workWorld(source, 1);
         work.serve(() => answer as never);
         await work.add(...numbers(8));
@@ -119,11 +119,12 @@ for (const source of ["tasks", "sessions"] as const) {
     });
 
     for (const [what, answer, reason] of [
-      ["503", 503, /answered 503/],
+      ["503 responses", 503, /answered 503/],
       ["timeouts", undefined, /took longer/],
     ] as const) {
-      test(`${what} for six jobs count, and do not stall the good ones`, async () => {
-        // A timeout among the 503s would be another trouble, which needs a later success.
+      test(`${what} for six jobs count as attempts, and do not stall healthy jobs`, async () => {
+        // A timeout among the 503s would be a different kind of failure, which needs a later
+        // success.
         const settings: Settings = answer === undefined ? { timeout: "300ms" } : {};
         await using work = await workWorld(source, 3, settings);
         await work.add(...Array<string>(6).fill("bad"));
@@ -137,7 +138,7 @@ for (const source of ["tasks", "sessions"] as const) {
       });
     }
 
-    test("a cancellation drops the request", async () => {
+    test("cancelling the work aborts its request", async () => {
       await using work = await workWorld(source, 1);
       await work.add("a");
       const request = await work.here.next();
@@ -146,7 +147,7 @@ for (const source of ["tasks", "sessions"] as const) {
       assert.deepEqual([work.status().up, work.status().failures], [true, 0]);
     });
 
-    test("the second try after a reset has a new connection", async () => {
+    test("the retry after a connection reset uses a new connection", async () => {
       await using work = await workWorld(source, 1);
       await work.add(...numbers(3));
       await until(() => work.here.inbox.length === 3);
@@ -160,8 +161,8 @@ for (const source of ["tasks", "sessions"] as const) {
   });
 }
 
-suite("what counts as an attempt, for the answers of sessions over HTTP", () => {
-  test("a record that cannot be stored is not asked for again", async () => {
+suite("attempt counting for session responses over HTTP", () => {
+  test("a session dies without a retry if the handler's record cannot be stored", async () => {
     await using here = await deliveryWorld({ kind: { length: 4 } });
     const id = await here.jobs.start();
     (await here.next()).answer({ append: "too long" });
@@ -170,7 +171,7 @@ suite("what counts as an attempt, for the answers of sessions over HTTP", () => 
     assert.match(must(lastError), /^its result cannot be stored: /);
   });
 
-  test("a sleep does not count, and a signal reaches the next step", async () => {
+  test("a sleep does not count as an attempt, and a signal reaches the next step", async () => {
     await using here = await deliveryWorld({ kind: { repeats: 1 } });
     const id = await here.jobs.start();
     for (let i = 0; i < 3; i++)

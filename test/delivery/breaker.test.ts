@@ -1,4 +1,4 @@
-/** Whom the breaker blames, and when it lets probes through. */
+/** Which failures the circuit breaker counts against the work, and when it allows probes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
@@ -15,8 +15,8 @@ function breakerOf() {
   return { clock, breaker, begin, fail, succeed };
 }
 
-suite("the breaker", () => {
-  test("a 503 counts when it comes again after later work has succeeded", async () => {
+suite("the circuit breaker", () => {
+  test("a 503 counts as an attempt if it recurs after later work has succeeded", async () => {
     const { breaker, fail, succeed } = breakerOf();
     assert.deepEqual([await fail("a"), await fail("a")], [false, false]);
     await succeed("b");
@@ -24,7 +24,7 @@ suite("the breaker", () => {
     assert.equal(breaker.isOpen, false, "suspect work does not open it");
   });
 
-  test("the success of an earlier request, or an earlier 429, makes no work suspect", async () => {
+  test("work is not suspect after an earlier request's success, or if its failure was a 429", async () => {
     const { breaker, begin, fail, succeed } = breakerOf();
     const draining = await begin("b");
     await fail("a");
@@ -35,7 +35,7 @@ suite("the breaker", () => {
     assert.equal(await fail("c"), false);
   });
 
-  test("while it is open only timeouts count, even for suspect work", async () => {
+  test("while the breaker is open only timeouts count as attempts, even for suspect work", async () => {
     const { breaker, fail, succeed } = breakerOf();
     await fail("a");
     await succeed("b");
@@ -44,7 +44,7 @@ suite("the breaker", () => {
     assert.equal(await fail("h", "unanswered"), true);
   });
 
-  test("pauses double from 250 ms to 5 s, and Retry-After lengthens one", async () => {
+  test("probe intervals double from 250 ms to 5 s, and Retry-After extends one", async () => {
     const { clock, breaker, fail } = breakerOf();
     await fail("a", "unreachable");
     for (const ms of [250, 500, 1_000, 2_000, 4_000, 5_000, 60_000]) {
@@ -61,8 +61,8 @@ suite("the breaker", () => {
 const reasonOf = (body: string) =>
   new FailedReply({ status: 500, body: Buffer.from(body) }, 0).message;
 
-suite("the reason of a failed reply", () => {
-  test("has the message of a long JSON body or page, and no control characters", () => {
+suite("FailedReply", () => {
+  test("a failure reason extracts the message from JSON or HTML, and escapes control characters", () => {
     const filler = "x".repeat(5_000);
     assert.match(reasonOf(JSON.stringify({ stack: filler, message: "no stock" })), /no stock/);
     assert.match(reasonOf(`<script>${filler}</script><h1>no stock</h1>`), /500: no stock$/);

@@ -1,6 +1,6 @@
 /**
- * docs/guides/handlers.md, over real sockets. Nodes that die are in
- * test/processes/handlers.test.ts.
+ * Checks docs/guides/handlers.md over real sockets. test/processes/handlers.test.ts covers node
+ * failures.
  */
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
@@ -17,7 +17,7 @@ import { deliveryWorld } from "./delivery-world.ts";
 const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString("base64")}`;
 
 suite("handlers over HTTP: sessions", () => {
-  test("a session is kept beyond its silence while the handler works", async () => {
+  test("a session stays active past its silence timeout while the handler works", async () => {
     await using here = await deliveryWorld({ kind: { silence: "1s" } });
     await here.jobs.start("a");
     const { response, data } = await here.next();
@@ -26,7 +26,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([epoch, response.destroyed, here.inbox.length], [data.epoch, false, 0]);
   });
 
-  test("each step is posted when the one before is durable, on one connection", async () => {
+  test("each step is posted after the previous one is durable, on one connection", async () => {
     await using here = await deliveryWorld();
     const session = await here.jobs.start("груша", { tag: "Ёж. 7" });
     const steps = [
@@ -56,7 +56,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([ids.size, sockets.size], [3, 1]);
   });
 
-  test("New → Append → Store(2): records in order, not before 2 s, sessions in store order", async () => {
+  test("sessions stored for 2 s are posted on time and in store order, with records in order", async () => {
     await using here = await deliveryWorld({ kind: { concurrency: 1 } });
     const second = await here.jobs.new("second", { tag: "t" });
     const first = await here.jobs.new("a", { tag: "t" });
@@ -70,7 +70,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.equal((await here.next()).data.session, second.id);
   });
 
-  test("the public library verifies a request by each secret; headers and trace come along", async () => {
+  test("standardwebhooks verifies a request with each secret; headers and trace are included", async () => {
     await using here = await deliveryWorld({
       kind: { "secret-file": "secret", "headers-file": "headers" },
       files: {
@@ -96,7 +96,7 @@ suite("handlers over HTTP: sessions", () => {
     );
   });
 
-  test("a step is sent again with its webhook-id after a reset; the next epoch has another", async () => {
+  test("a step resent after a reset keeps its webhook-id, and the next epoch gets a new one", async () => {
     await using here = await deliveryWorld();
     await here.jobs.start();
     const ids: unknown[] = [];
@@ -110,18 +110,18 @@ suite("handlers over HTTP: sessions", () => {
     assert.notEqual(ids[1], ids[2]);
   });
 
-  test("a bad answer changes no record, and the dead session has it as its last error", async () => {
+  test("an invalid response changes no record, and becomes the dead session's last error", async () => {
     await using here = await deliveryWorld({ kind: { repeats: 1, length: 10 } });
     const cases: readonly [string | Buffer | ((response: ServerResponse) => void), RegExp][] = [
-      ["", /^the answer is empty; it must be \{"append"/],
-      ["<html>", /^the answer is "<html>"/],
-      ["null", /^the answer is "null"/],
-      ['{"delete":"yes"}', /^the answer is/],
+      ["", /^the response is empty; it must be \{"append"/],
+      ["<html>", /^the response is "<html>"/],
+      ["null", /^the response is "null"/],
+      ['{"delete":"yes"}', /^the response is/],
       ['{"delete":true,"store":"1s"}', /^the handler's answer has both delete and store/],
       ['{"append":"x","stor":"1s"}', /^the handler's answer has "stor"; did you mean store/],
       [
         (response) => response.writeHead(200, { "content-encoding": "gzip" }).end("x"),
-        /^the answer has Content-Encoding gzip/,
+        /^the response has Content-Encoding gzip/,
       ],
       ['{"append":{"step":1}}', /^append is .*step.*; it must be Unicode text/],
       ['{"append":"\\ud800"}', /^append is/],
@@ -158,7 +158,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.equal(here.warnings.filter((line) => line.includes('"job" failed')).length, 1);
   });
 
-  test("the timeout covers the body of the answer, and closes the connection", async () => {
+  test("the timeout covers the response body, and closes the connection", async () => {
     await using here = await deliveryWorld({ kind: { repeats: 1, timeout: "500ms" } });
     const id = await here.jobs.start();
     const { response } = await here.next();
@@ -188,7 +188,7 @@ suite("handlers over HTTP: sessions", () => {
     }
   });
 
-  test("a store after the last repeat leaves the session dead, and the log says so", async () => {
+  test("a store after the last repeat leaves the session dead and logs a warning", async () => {
     await using here = await deliveryWorld({ kind: { repeats: 1 } });
     const id = await here.jobs.start();
     (await here.next()).answer({ store: "1s" });
@@ -206,7 +206,7 @@ suite("handlers over HTTP: sessions", () => {
     await here.finished();
   });
 
-  test("a handler that is down gets one probe, and all slots when it answers", async () => {
+  test("a handler that is down gets one probe, and full concurrency once it responds", async () => {
     await using here = await deliveryWorld({ kind: { concurrency: 5, delay: "1h" } });
     const active = async (): Promise<number> => (await here.jobs.list({ state: "active" })).length;
     const start = (length: number) => Promise.all(Array.from({ length }, () => here.jobs.start()));
@@ -222,7 +222,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [5, true]);
   });
 
-  test("a stop finishes the running delivery and takes no other", async () => {
+  test("a stop finishes the running delivery and starts no other", async () => {
     await using here = await deliveryWorld();
     await here.jobs.start();
     const request = await here.next();
@@ -234,7 +234,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual(left, [[later, 0]]);
   });
 
-  test("a stop gives back at once a session whose handler hangs", async () => {
+  test("a stop returns a session uncounted and due immediately if its handler hangs", async () => {
     await using here = await deliveryWorld({ kind: { delay: "1h" } });
     const id = await here.jobs.start();
     await here.next();
@@ -243,7 +243,7 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([dueAtMs <= here.channel.serverNowMs(), repeats], [true, 0]);
   });
 
-  test("with ca, cert and key both sides are verified", { skip: noOpenssl }, async () => {
+  test("the ca, cert and key settings enable mutual TLS", { skip: noOpenssl }, async () => {
     using issued = new Certificates();
     const { authority, stranger, server, client } = issued;
     const tls = {
@@ -271,7 +271,7 @@ suite("handlers over HTTP: sessions", () => {
 });
 
 suite("handlers over HTTP: tasks", () => {
-  test("the lease is extended while the handler works", async () => {
+  test("a task's lease is extended while the handler works", async () => {
     await using here = await deliveryWorld();
     const mails = here.db.queue(queue("mails", { lease: "1s" }));
     await mails.create();
@@ -282,10 +282,10 @@ suite("handlers over HTTP: tasks", () => {
     assert.deepEqual([task?.deliveries, response.destroyed, here.inbox.length], [1, false, 0]);
   });
 
-  test("a queue is waited for; its task is posted under one id until a 2xx acknowledges it", async () => {
+  test("delivery waits for a missing queue, then posts a task under one id until it gets a 2xx", async () => {
     await using here = await deliveryWorld();
     await until(() => here.warnings.length > 0, "the missing queue was reported");
-    assert.match(here.warnings.join(), /queue "mails" waits: there is no queue/);
+    assert.match(here.warnings.join(), /queue "mails" cannot receive work: there is no queue/);
     assert.deepEqual(
       [here.deliveries.status()[1]?.up, here.deliveries.status()[1]?.reason],
       [false, 'there is no queue "mails"'],

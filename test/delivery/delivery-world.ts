@@ -1,4 +1,4 @@
-/** A node in memory that delivers, by a real configuration, to a real HTTP server of the test. */
+/** An in-memory node that uses a real configuration to deliver to the test's HTTP server. */
 import assert from "node:assert/strict";
 import * as http from "node:http";
 import * as https from "node:https";
@@ -16,7 +16,7 @@ import { eventually } from "../processes/fixtures/eventually.ts";
 import { listenLocally } from "../resources.ts";
 import { type GatewayChoice, TestedNode } from "../tested-node.ts";
 
-/** A request that waits for the test's answer. */
+/** A request that waits for the test to respond. */
 export interface Received {
   readonly headers: Record<string, string>;
   readonly body: string;
@@ -26,9 +26,9 @@ export interface Received {
 }
 
 interface WorldOptions extends GatewayChoice {
-  /** Settings of the kind `job` beside its number and handler. */
+  /** Settings of the kind `job`, in addition to its number and handler. */
   readonly kind?: Readonly<Record<string, string | number>>;
-  /** Settings of the handler of the queue `mails`. */
+  /** Handler settings of the queue `mails`. */
   readonly queue?: Readonly<Record<string, string | number>>;
   readonly files?: Readonly<Record<string, string>>;
   readonly tls?: https.ServerOptions;

@@ -1,4 +1,4 @@
-/** A database on a virtual clock skips idle time, and does all that is due at its moment. */
+/** A database on a virtual clock skips idle time, yet runs everything at its exact due time. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Timer } from "../../src/base/time/clock.ts";
@@ -71,14 +71,14 @@ const idleUses: Readonly<Record<string, (db: EmbeddedTruba) => unknown>> = {
 
 suite("idle time on a virtual clock", () => {
   for (const [name, use] of Object.entries(idleUses))
-    test(`30 days with ${name} run fewer than 50 timers`, async () => {
+    test(`30 idle days with ${name} fire fewer than 50 timers`, async () => {
       await using world = await opened();
       await use(world.db);
       world.clock.maxTimers = 49;
       await world.clock.advance(30 * dayMs);
     });
 
-  test("a daily schedule fires at its time on each of 30 days", async () => {
+  test("a daily schedule fires on time on each of 30 days", async () => {
     await using world = await opened();
     const times = workedAt(world);
     await world.db.queue("default").schedules.create("daily", "x", { cron: "0 9 * * *" });
@@ -87,7 +87,7 @@ suite("idle time on a virtual clock", () => {
     assert.deepEqual(times, expected);
   });
 
-  test("delays, stored sessions, expiries and results come at their moments, in order", async () => {
+  test("delays, stored sessions, expiries and results take effect on time and in order", async () => {
     await using world = await opened();
     const { clock, db } = world;
     const seen: [string, number][] = [];
@@ -117,7 +117,7 @@ suite("idle time on a virtual clock", () => {
     ]);
   });
 
-  test("a lease that begins after idle days ends at its moment", async () => {
+  test("a lease that begins after idle days expires on time", async () => {
     await using world = await opened();
     await world.db.queue("default").push("x");
     await world.clock.advance(3 * dayMs);
@@ -127,7 +127,7 @@ suite("idle time on a virtual clock", () => {
     assert.deepEqual(times, [3 * dayMs + 20_000]);
   });
 
-  test("a request id is known for its time, and then forgotten", async () => {
+  test("a request id is remembered for its retention period, and then forgotten", async () => {
     await using world = await opened();
     const push = async (): Promise<number> =>
       (await world.db.queue("default").push("x", { requestId: "once" })).task;
@@ -138,7 +138,7 @@ suite("idle time on a virtual clock", () => {
     assert.notEqual(await push(), first);
   });
 
-  test("a jump of the wall clock after idle days is noticed within two seconds", async () => {
+  test("a wall clock jump after idle days is noticed within two seconds", async () => {
     await using world = await opened();
     const times = workedAt(world);
     await world.db.queue("default").push("x", { delay: "10d" });
@@ -152,7 +152,7 @@ suite("idle time on a virtual clock", () => {
     );
   });
 
-  test("a step of the wall clock too small to be a jump still moves a deadline", async () => {
+  test("a wall clock step below the jump threshold still moves a deadline", async () => {
     await using world = await opened();
     const times = workedAt(world);
     await world.db.queue("default").push("x", { delay: "10d" });

@@ -1,4 +1,4 @@
-/** db.listen(): others reach an embedded database as they reach a server, until it is closed. */
+/** `db.listen()` lets other programs use an embedded database like a server, until it closes. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { createServer } from "node:net";
@@ -15,7 +15,7 @@ import { TemporaryDirectory, listenLocally } from "../resources.ts";
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? "").toString();
 
 suite("listen", () => {
-  test("one database by HTTP, its pages, RESP and the program itself", async () => {
+  test("listen serves the same database over HTTP, over RESP, in the console and in process", async () => {
     await using db = await open({ memory: true });
     const listening = await db.listen({ port: 0, clientPort: 0 });
     assert.equal(listening.url, `http://127.0.0.1:${listening.port}`);
@@ -29,7 +29,7 @@ suite("listen", () => {
     await using web = await connectHttp(listening.url);
     const task = await far.queue("default").pop();
     assert.equal(text(task?.value), "over HTTP");
-    // Whoever waits is woken by a push of the program, and its own answers come back.
+    // An in-process push wakes a remote pop, and still gets its own response.
     const waiting = web.queue("default").pop({ wait: "20s" });
     await db.queue("default").push("from inside");
     const second = await waiting;
@@ -45,7 +45,7 @@ suite("listen", () => {
     assert.equal(clientAddress, listening.clientAddress);
   });
 
-  test("the status reports the disk of a folder, and none for a database in memory", async () => {
+  test("the status reports disk space for a data directory, but not for an in-memory database", async () => {
     using directory = new TemporaryDirectory();
     await using stored = await open(directory.path);
     await using inMemory = await open({ memory: true });
@@ -59,7 +59,7 @@ suite("listen", () => {
     assert.equal(none, undefined);
   });
 
-  test("closing frees the ports, and leaves the database open; closing that ends all", async () => {
+  test("closing a listener frees its ports, and closing the database closes all listeners", async () => {
     await using db = await open({ memory: true });
     const first = await db.listen({ port: 0 });
     assert.equal(first.clientAddress, undefined);
@@ -74,7 +74,7 @@ suite("listen", () => {
     await assert.rejects(db.listen({ port: 0 }), { code: "CLOSED" });
   });
 
-  test("a port that is taken is refused by its number, and nothing stays open", async () => {
+  test("listen fails with EADDRINUSE and the port number, and leaves no port open", async () => {
     await using db = await open({ memory: true });
     const other = createServer();
     const port = await listenLocally(other);
@@ -86,14 +86,14 @@ suite("listen", () => {
     await (await db.listen({ port })).close();
   });
 
-  test("options are refused by name, value and range", async () => {
+  test("listen rejects an invalid option with its name, value and allowed range", async () => {
     await using db = await open({ memory: true });
     const token = { name: "a", role: "read", sha256: "0".repeat(64) };
     const refused: readonly [object, RegExp][] = [
       [{ port: 65_536 }, /port is 65536; .* 0 to 65535/],
       [{ port: "8080" }, /port is "8080"/],
       [{ clientPort: -1 }, /clientPort is -1/],
-      [{ ports: 1 }, /"ports" is no option of listen; did you mean port\?/],
+      [{ ports: 1 }, /"ports" is not an option of listen; did you mean port\?/],
       [{ host: 7 }, /host is 7; it must be/],
       [{ host: "" }, /host is ""; it must be/],
       [{ insecure: "no" }, /insecure is "no"; it must be true or false/],
@@ -102,7 +102,7 @@ suite("listen", () => {
       [{ httpOrigins: "https://app.example" }, /httpOrigins is ".*"; it must be a list/],
       [{ tokens: [{ ...token, role: "root" }] }, /token "a" has the role "root"/],
       [{ tokens: [{ ...token, sha256: "secret" }] }, /sha256 of the token "a" must be/],
-      [{ tokens: [token, token] }, /token "a" is there twice/],
+      [{ tokens: [token, token] }, /token "a" is listed twice/],
     ];
     for (const [options, expected] of refused) {
       const { code, message } = await refusal(db.listen({ port: 0, ...options }));
@@ -112,7 +112,7 @@ suite("listen", () => {
     }
   });
 
-  test("with tokens only they are let in, and origins are those that are named", async () => {
+  test("listen admits only the configured tokens and origins", async () => {
     await using db = await open({ memory: true });
     const sha256 = createHash("sha256").update("a-secret").digest("hex");
     const options: ListenOptions = {

@@ -1,4 +1,4 @@
-/** open(): its refusals and its fairness. The database itself is tested in test/client/. */
+/** Option checks and fairness of open(). The database itself is tested in test/client/. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ import { TemporaryDirectory } from "../resources.ts";
 const refuses = (options: object, message: RegExp) =>
   assert.rejects(open({ memory: true, clock: new VirtualClock(), ...options }), message);
 
-/** Its syncs are so slow that the log moves them to the thread pool. */
+/** A file system whose syncs are so slow that the log moves them to the thread pool. */
 class SlowFileSystem extends MemoryFileSystem {
   override openSync(path: string, mode: OpenMode): FileHandle {
     const file = super.openSync(path, mode);
@@ -33,15 +33,15 @@ class SlowFileSystem extends MemoryFileSystem {
 }
 
 suite("open", () => {
-  test("refuses options that are out of range, by name, value and range", async () => {
+  test("open rejects an out-of-range option with its name, value and allowed range", async () => {
     await refuses({ partitions: 0 }, /partitions is 0; it must be .* 1 to 1024/);
     await refuses({ partitions: 1.5 }, /partitions is 1.5/);
     await refuses({ segmentBytes: 1_000 }, /segmentBytes is 1000; .* 16777216/);
     const number = { sessions: [{ kind: "a", settings: { number: -1 } }] };
-    await refuses(number, /kinds of sessions/);
+    await refuses(number, /invalid session kinds/);
   });
 
-  test("opens in memory for { memory: true } only; a folder is a path or a file: URL, and all else is refused", async () => {
+  test("open accepts a path, a file: URL or { memory: true }, and rejects anything else", async () => {
     using root = new TemporaryDirectory();
     const folder = join(root.path, "my data");
     const task = await open(pathToFileURL(folder)).then(async (db) => {
@@ -50,17 +50,17 @@ suite("open", () => {
     });
     await using again = await open(` "${folder}"\r`);
     assert.equal((await again.queue("default").pop())?.task, task);
-    // As a program in JavaScript may call it.
+    // The signature that untyped JavaScript sees.
     const call = open as (...given: unknown[]) => Promise<unknown>;
     const wrong: unknown[][] = [[], [null], [""], [{}], [{ path: folder }], [{ memory: false }]];
     wrong.push([{ clock: new VirtualClock() }], [":memory:"], [new URL("http://a.example/b")]);
     wrong.push([join(root.path, "other"), { memory: true }]);
     for (const given of wrong) await assert.rejects(call(...given), { code: "BADCONFIG" });
-    await assert.rejects(call({ path: folder }), /folder to open is an object; it must be a path/);
+    await assert.rejects(call({ path: folder }), /data directory is an object; it must be a path/);
     assert.deepEqual(readdirSync(root.path), ["my data"]);
   });
 
-  test("begins on a disk whose syncs take long, whenever they end", async () => {
+  test("a node starts and stops on a disk with slow syncs", async () => {
     const world = { clock: new SystemClock(), random: new SystemRandom(), logger: silentLogger };
     const options = { dataDirectory: "data", walSegmentBytes: 16_777_216 };
     for (let round = 0; round < 10; round++) {
@@ -71,7 +71,7 @@ suite("open", () => {
     }
   });
 
-  test("what is called at once is done in the order of the calls, however much it is", async () => {
+  test("concurrent calls are applied in call order, however many there are", async () => {
     await using db = await open({ memory: true });
     const jobs = db.queue("default");
     const pushes = await Promise.all(Array.from({ length: 3_000 }, (_, i) => jobs.push(String(i))));
@@ -79,7 +79,7 @@ suite("open", () => {
     assertAscending(tasks);
   });
 
-  test("a loop of reads that are answered at once does not keep timers out", async () => {
+  test("a loop of reads that resolve immediately does not starve timers", async () => {
     await using db = await open({ memory: true, clock: new VirtualClock() });
     const alarm = { rang: false };
     setTimeout(() => (alarm.rang = true), 1);

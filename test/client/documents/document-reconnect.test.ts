@@ -1,4 +1,4 @@
-/** Documents over broken connections: subscriptions go on, and no change is made twice. */
+/** Documents over broken connections: subscriptions resume, and no change is applied twice. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -12,7 +12,7 @@ import { simulatedPair } from "../simulated-pair.ts";
 
 suite("documents over RESP, when connections break", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
-    test(`P3 no patch is made twice; of those whose answer was lost it is said that this is not known (P7) (seed ${seed})`, async () => {
+    test(`P3, P7: no patch is applied twice, and a lost response yields UNKNOWNOUTCOME (seed ${seed})`, async () => {
       await using pair = await simulatedPair(seed);
       const { db, clock, random, cut } = pair;
       const doc = db.document("default");
@@ -42,7 +42,7 @@ suite("documents over RESP, when connections break", () => {
       assert.ok(lost > 0 && lost < 150, `${lost} answers were lost`);
     });
 
-    test(`a subscription goes on after every break, and ends with what the node holds (seed ${seed})`, async () => {
+    test(`a subscription resumes after each disconnect and ends at the node's value (seed ${seed})`, async () => {
       await using pair = await simulatedPair(seed + 100);
       const { db, clock, random, cut } = pair;
       const doc = db.document("default");
@@ -71,7 +71,7 @@ suite("documents over RESP, when connections break", () => {
   }
 });
 
-test("a subscription goes on when the node was away and is back; what happened meanwhile comes as a snapshot", async () => {
+test("after an outage, a subscription gets the changes that it missed as a snapshot", async () => {
   await using world = await documentWorld("over RESP");
   const doc = world.db.document("default");
   const subscription = doc.subscribe();
@@ -86,7 +86,7 @@ test("a subscription goes on when the node was away and is back; what happened m
 });
 
 test(
-  "until final: what became final while the node was not reached is seen when it is",
+  "a put with until: final resolves after reconnecting if it became final in the outage",
   { timeout: 20_000 },
   async () => {
     await using world = await documentWorld("over RESP");

@@ -1,4 +1,4 @@
-/** A client by each way, with access to its node so that a test can play the peers. */
+/** A client on any transport, with access to its node so that a test can act as the peers. */
 import type { Documents } from "../../../src/documents/documents.ts";
 import { TestNode } from "../test-node.ts";
 import { type Way, clientOf } from "../ways.ts";
@@ -20,7 +20,7 @@ export async function documentWorld(way: Way) {
     };
   };
   const db = await clientOf(node, way);
-  // A database in process does not keep the process alive.
+  // An embedded database does not keep the process alive.
   const alive = setInterval(() => {}, 1_000);
   return {
     db,
@@ -36,7 +36,7 @@ export async function documentWorld(way: Way) {
   };
 }
 
-/** What a plain peer sends. */
+/** Delivers a transaction as if a plain peer had sent it. */
 export function fromPeer(documents: Documents, id: number, ...operations: readonly object[]) {
   const transaction = { source: "peer", id, payload: JSON.stringify(operations) };
   return documents.receive("default", [transaction], { source: null, kind: "plain" });

@@ -1,4 +1,4 @@
-/** Documents through the client, in each of the three ways to a node. */
+/** Documents through the client, on each of the three transports. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -37,11 +37,11 @@ for (const way of ways) {
     });
     afterEach(() => world[Symbol.asyncDispose]());
 
-    test("a patch as in RFC 6902 changes the document; what is read back is what was written, and what was", async () => {
+    test("an RFC 6902 patch changes the document, and get reads current and past versions", async () => {
       const made = await doc.patch([{ op: "add", path: "/a", value: 1 }]);
       assert.deepEqual(made.verdict, { kind: "ok" });
       assert.equal(made.id, 1);
-      // Times are told apart by milliseconds.
+      // Timestamps have millisecond resolution.
       await sleep(3);
       await doc.patch(`[{"op":"replace","path":"/a","value":[true,null,1.5,"é"]}]`);
       const now = await doc.get();
@@ -60,7 +60,7 @@ for (const way of ways) {
         assert.equal((await refusal(doc.get({ at }))).code, "BADVALUE", String(at));
     });
 
-    test("any JSON comes through exactly: member names of ours, of objects' own, nothing, numbers, other scripts", async () => {
+    test("any JSON round-trips exactly, including reserved member names, numbers and Unicode", async () => {
       doc = world.db.document("any");
       const text =
         '{"":0,"__proto__":{"value":"x"},"payload":[[],{}],"records":-0.5,"text":1e21,"verdict":null,"труба":"\\u0000\\r\\n\\ud83d\\ude00"}';
@@ -84,7 +84,7 @@ for (const way of ways) {
       await subscription.return();
     });
 
-    test("a patch that fails makes nothing, and says which operation, where and why", async () => {
+    test("a failed patch changes nothing, and reports the operation, path and reason", async () => {
       const failed = await refusal(
         doc.patch([
           { op: "add", path: "/a", value: 1 },
@@ -97,7 +97,7 @@ for (const way of ways) {
       assert.equal((await doc.get()).transactions, 0);
     });
 
-    test("conditions and dry runs: only this version, only if there is one, only if there is none", async () => {
+    test("ifHash makes a change conditional, and a dry run changes nothing", async () => {
       doc = world.db.document("conditions");
       assert.equal((await refusal(doc.put(1, { ifHash: "*" }))).code, "HASHCONFLICT");
       const { hash = "" } = await doc.put({ n: 1 }, { ifHash: "none" });
@@ -117,7 +117,7 @@ for (const way of ways) {
       assert.deepEqual(await db.documents({ after: "a", count: 2 }), ["b", "c"]);
     });
 
-    test("with a schema what is read and put fits it, and what is read is what it makes of it", async () => {
+    test("a document's schema validates puts, and validates and transforms reads", async () => {
       const schema = z.object({ n: z.number().transform((n) => n * 2) });
       const typed = world.db.document("typed", schema);
       await typed.put({ n: 4 });
@@ -132,7 +132,7 @@ for (const way of ways) {
       assert.equal((await subscription.next()).done, true);
     });
 
-    test("a subscription tells the document first, then each change, which leads from one to the next; leaving the loop ends it", async () => {
+    test("a subscription yields a snapshot, then each change, and ends when the loop exits", async () => {
       await doc.put({ list: [] });
       const seen: string[] = [];
       let tree: Tree | undefined;
@@ -152,7 +152,7 @@ for (const way of ways) {
       await until(() => world.watching() === 0, "nobody watches");
     });
 
-    test("a subscription ends with its signal and with the database", async () => {
+    test("a subscription ends when its signal aborts or the database closes", async () => {
       const abort = new AbortController();
       const first = doc.subscribe({ signal: abort.signal });
       await next(first);
@@ -167,7 +167,7 @@ for (const way of ways) {
       assert.equal((await last).done, true);
     });
 
-    test("another node's patches come too; when one comes before ours, the verdict that changed is told", async () => {
+    test("a subscription receives a peer's patch together with its verdict", async () => {
       const { documents } = world;
       // A second node is expected and still silent, so nothing is final.
       documents.expect(1);
@@ -188,7 +188,7 @@ for (const way of ways) {
       );
     });
 
-    test("until final: it resolves when nothing can come before it any more, and not earlier", async () => {
+    test("a patch with until: final resolves only when no transaction can precede it", async () => {
       world.documents.expect(1);
       const durable = await doc.patch([{ op: "add", path: "/a", value: 1 }]);
       assert.equal(durable.final, false);
@@ -206,7 +206,7 @@ for (const way of ways) {
       assert.equal((await doc.get()).final, 2);
     });
 
-    test("until final can be given up", async () => {
+    test("a wait with until: final ends when its signal aborts or the database closes", async () => {
       world.documents.expect(1);
       const abort = new AbortController();
       const waiting = doc.put(1, { until: "final", signal: abort.signal });
@@ -220,7 +220,7 @@ for (const way of ways) {
       assert.equal((await closed).code, "CLOSED");
     });
 
-    test("until final ends with CLOSED, also while it asks the node for the verdict", async () => {
+    test("a wait with until: final rejects with CLOSED, even while it fetches the verdict", async () => {
       world.documents.expect(1);
       let closing: Promise<void> | undefined;
       const undo = mutate(
@@ -239,11 +239,11 @@ for (const way of ways) {
       await closing;
     });
 
-    test("P8 a loop that is slower than what comes keeps little, and is told a snapshot", async () => {
+    test("P8: a slow subscriber buffers a bounded amount and then receives a snapshot", async () => {
       await doc.put({});
       const subscription = doc.subscribe();
       await next(subscription);
-      // Small changes never fill the socket, so the client's buffer overflows and not the node's.
+      // Small changes never fill the socket, so the client's buffer overflows before the node's.
       await withLimits({ clientDocumentPendingMaxBytes: 2_500 }, async () => {
         for (const letter of "abcd") await doc.put(letter.repeat(1_000));
         await until(() => world.watching() === 0, "the client has stopped its watch");
@@ -254,7 +254,7 @@ for (const way of ways) {
       await subscription.return();
     });
 
-    test("history by page, source and verdict; conflicts", async () => {
+    test("history can be paged and filtered by source and verdict; conflicts lists rejections", async () => {
       for (let i = 0; i < 5; i++) await doc.patch([{ op: "add", path: "/n", value: i }]);
       const page = await doc.history({ from: 2, count: 2 });
       assert.deepEqual(
@@ -279,7 +279,7 @@ for (const way of ways) {
       );
     });
 
-    test("a member that is gone for good is evicted; nobody else is", async () => {
+    test("evict removes a departed member and rejects an unknown one with NOMEMBER", async () => {
       await doc.put(1);
       assert.equal((await refusal(doc.evict("stranger"))).code, "NOMEMBER");
       world.documents.met("default", "gone");

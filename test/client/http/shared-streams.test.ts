@@ -6,12 +6,12 @@ import { HttpChannel } from "../../../src/client/http/http-channel.ts";
 import { until } from "../../checks.ts";
 import { HttpWorld } from "../../server/http/http-world.ts";
 
-suite("a page's streams of events", () => {
+suite("event streams of a browser page", () => {
   for (const isOlder of [false, true])
     test(
       isOlder
-        ? "a node without shared connections is asked for each"
-        : "ten subscriptions have one connection, which ends with the last",
+        ? "each subscription opens its own stream if the node lacks shared streams"
+        : "ten subscriptions share one connection, which closes with the last of them",
       async () => {
         await using world = await HttpWorld.start();
         const { host, port } = await world.listen();

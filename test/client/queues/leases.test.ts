@@ -18,7 +18,7 @@ const checkout = session("checkout", { delay: "1m", spread: 0, silence: "30s" })
 
 const isLost = (error: unknown) => error instanceof TrubaError && error.code === "LEASELOST";
 
-suite("the client and time: leases and silence", () => {
+suite("leases and silence timeouts in the client", () => {
   let clock: VirtualClock;
   let db: Truba;
   beforeEach(async () => {
@@ -27,7 +27,7 @@ suite("the client and time: leases and silence", () => {
   });
   afterEach(() => db.close());
 
-  test("a task that a slow loop holds is lost at the end of its lease, not before, and its signal says so", async () => {
+  test("a task held by a slow consumer is lost exactly when its lease expires, aborting its signal", async () => {
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     await jobs.push(1);
@@ -48,7 +48,7 @@ suite("the client and time: leases and silence", () => {
     await consumer.return();
   });
 
-  test("a worker keeps its lease although the channel's time is behind the queue's", async (t) => {
+  test("a worker keeps its lease although the channel's time lags the queue's", async (t) => {
     t.mock.method(LocalChannel.prototype, "serverNowMs", () => clock.wallMs() - 60_000);
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
@@ -60,7 +60,7 @@ suite("the client and time: leases and silence", () => {
     assert.deepEqual([status?.state, status?.deliveries], ["leased", 1]);
   });
 
-  test("what is fetched ahead and not handed out for long is never counted as delivered, nor dies of it (P4)", async () => {
+  test("Q10, P4: a task that stays prefetched for a long time is not counted as delivered", async () => {
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     for (let i = 0; i < 3; i++) await jobs.push(i);
@@ -79,7 +79,7 @@ suite("the client and time: leases and silence", () => {
     await consumer.return();
   });
 
-  test("a worker keeps the lease of what it works on, however long that takes", async () => {
+  test("a worker keeps the lease of a running task however long the task takes", async () => {
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     await jobs.push(1);
@@ -98,7 +98,7 @@ suite("the client and time: leases and silence", () => {
     assert.deepEqual(await jobs.count(), noTasks);
   });
 
-  test("back-off doubles from the first to the last, and half of it is random", async () => {
+  test("back-off doubles from first to max, with jitter of up to half the delay", async () => {
     const jobs = db.queue(queue("failing", { maxDeliveries: 0 }));
     await jobs.create();
     await jobs.push("x");
@@ -117,7 +117,7 @@ suite("the client and time: leases and silence", () => {
     await worker.stop();
   });
 
-  test("a handler keeps its session alive; without signs of life it is handed out again after the silence", async () => {
+  test("S13: an idle session is redelivered after its silence timeout, but a handler keeps it alive", async () => {
     const sessions = db.sessions(checkout);
     const own = await sessions.new("a");
     await clock.advance(31_000);
@@ -130,7 +130,8 @@ suite("the client and time: leases and silence", () => {
       assert.equal(signal.aborted, false);
       return { delete: true };
     });
-    // Put off by its silence, for the delay of its kind; then worked on for minutes.
+    // The silence timeout stores the session for its kind's delay; then the handler runs for
+    // minutes.
     for (let minute = 0; minute < 8; minute++) await clock.advance(60_000);
     assert.deepEqual(repeats, [1]);
     gate.open();

@@ -1,4 +1,4 @@
-/** Queues of the library, each promise in process, over RESP and over HTTP. */
+/** The library's queue guarantees, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,7 @@ for (const way of ways) {
   suite(`a queue, ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("is made once, with its settings; alter and delete say whether they did anything", async () => {
+    test("create applies a queue's settings once, alter changes them, and delete reports its effect", async () => {
       const jobs = here.db.queue(
         queue("jobs", {
           priorities: { min: -3, max: 3 },
@@ -44,7 +44,7 @@ for (const way of ways) {
       assert.equal(await jobs.delete(), false);
     });
 
-    test("hands tasks out in order, with what is known of them; ack takes them away", async () => {
+    test("pop returns tasks in priority order with their metadata, and ack removes them", async () => {
       const jobs = here.db.queue(queue("ordered", { schema: z.string(), priorities: "any" }));
       await jobs.create();
       const beforeMs = Date.now();
@@ -67,16 +67,16 @@ for (const way of ways) {
       assert.equal(await jobs.pop(), undefined);
     });
 
-    test("settling a task twice is refused with the reason", async () => {
+    test("settling a task twice fails with an error that names the first settlement", async () => {
       const jobs = here.db.queue("default");
       await jobs.push("x");
       const task = must(await jobs.pop());
       await task.ack();
-      await assert.rejects(task.nack(), /task \d+ of queue "default" was acknowledged before/);
+      await assert.rejects(task.nack(), /task \d+ of queue "default" was already acknowledged/);
       await assert.rejects(task.ack(), { code: "LEASELOST" });
     });
 
-    test("nack puts a task back, later if it says so; dispose gives it back uncounted", async () => {
+    test("nack returns a task after an optional delay, and dispose returns it uncounted", async () => {
       const jobs = await here.queue(numbers);
       await jobs.push(1);
       {
@@ -89,11 +89,11 @@ for (const way of ways) {
       assert.deepEqual(await jobs.count(), { waiting: 0, delayed: 1, leased: 0, dead: 0 });
     });
 
-    test("a pop that waits gets what is pushed meanwhile, and nothing after its time", async () => {
+    test("a waiting pop gets a task that is pushed meanwhile, or undefined after its wait time", async () => {
       const jobs = await here.queue(numbers);
       const waiting = jobs.pop({ wait: "5s" });
       const alsoWaiting = jobs.pop({ wait: "5s" });
-      // The client is not held up by those that wait.
+      // Waiting pops do not block the client's other requests.
       await jobs.push(1);
       await jobs.push(2);
       const values = [(await waiting)?.value, (await alsoWaiting)?.value];
@@ -105,7 +105,7 @@ for (const way of ways) {
       assert.deepEqual(await jobs.count(), { waiting: 0, delayed: 0, leased: 2, dead: 0 });
     });
 
-    test("a pop that is given up loses no task (P4)", async () => {
+    test("Q26, P4: an aborted pop loses no task", async () => {
       const jobs = await here.queue(numbers);
       const giveUp = new AbortController();
       const waiting = jobs.pop({ wait: "5s", signal: giveUp.signal });
@@ -117,7 +117,7 @@ for (const way of ways) {
       assert.deepEqual([task?.value, task?.deliveries], [1, 1]);
     });
 
-    test("consume brings all tasks, never more than prefetch unsettled; leaving the loop gives the rest back", async () => {
+    test("consume yields tasks in order within its prefetch limit, and returns the rest on exit", async () => {
       const jobs = await here.queue(numbers);
       for (let i = 0; i < 40; i++) await jobs.push(i);
       const seen: number[] = [];
@@ -137,7 +137,7 @@ for (const way of ways) {
       assert.deepEqual([next?.value, next?.deliveries], [30, 0]);
     });
 
-    test("consume ends quietly with its signal", async () => {
+    test("consume ends without an error when its signal aborts", async () => {
       const jobs = await here.queue(numbers);
       const stop = new AbortController();
       const ended = (async () => {
@@ -149,7 +149,7 @@ for (const way of ways) {
       await ended;
     });
 
-    test("dedup: the same id adds nothing; delay and expiry are kept; purge, pause, resume and revive", async () => {
+    test("dedup, delay, expiry, pause, resume, revive and purge work through the library", async () => {
       const jobs = await here.queue(numbers);
       const one = await jobs.push(1, { dedup: "a" });
       assert.deepEqual(await jobs.push(2, { dedup: "a" }), { task: one.task, duplicate: true });
@@ -167,7 +167,7 @@ for (const way of ways) {
       await until(async () => (await jobs.count()).waiting === 0, "it has expired");
     });
 
-    test("a moment that has just gone by is now", async () => {
+    test("a slightly negative delay is treated as zero", async () => {
       const jobs = await here.queue(numbers);
       await jobs.push(1, { delay: Date.now() - 5 - Date.now() });
       const task = await jobs.pop();
@@ -175,7 +175,7 @@ for (const way of ways) {
       assert.deepEqual([task?.value, (await jobs.count()).waiting], [1, 1]);
     });
 
-    test("create with alter brings a queue to its definition, what it does not name included", async () => {
+    test("create with alter resets a queue to its definition, including omitted settings", async () => {
       const first = { lease: "1m", maxDeliveries: 5, maxSize: 7, deadLetter: true } as const;
       const limited = {
         ...first,
@@ -198,7 +198,7 @@ for (const way of ways) {
       assert.deepEqual(await jobs.stats(), defined);
     });
 
-    test("what does not fit the schema is seen among the others, and only its value throws", async () => {
+    test("a task that fails the schema can be peeked and popped; only reading its value throws", async () => {
       const jobs = await here.queue(numbers);
       await here.db.queue(jobs.name).push("no number");
       await jobs.push(2);

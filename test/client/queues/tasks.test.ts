@@ -22,7 +22,7 @@ for (const way of ways) {
       return { jobs: here.db.queue(definition), other: (await here.other()).queue(definition) };
     }
 
-    test("a bulk push names its tasks, and is done once with its request id", async () => {
+    test("pushMany returns the task ids, and takes effect once for a request id", async () => {
       const { jobs } = await make();
       const values = ["a", "REQUEST", "ü"];
       const pushed = await jobs.pushMany(values, { requestId: "bulk" });
@@ -36,7 +36,7 @@ for (const way of ways) {
       assert.equal((await jobs.count()).waiting, 5_003);
     });
 
-    test("a traceparent comes with the delivery, and a repeat from another trace is the same push", async () => {
+    test("a traceparent is delivered with its task, and does not affect request deduplication", async () => {
       const { jobs } = await make();
       const first = await jobs.push("a", { traceparent: trace(1), group: "é", requestId: "t" });
       assert.deepEqual(await jobs.push("a", { group: "é", requestId: "t" }), first);
@@ -44,7 +44,7 @@ for (const way of ways) {
       assert.deepEqual([task.traceparent, task.group, task.value], [trace(1), "é", "a"]);
     });
 
-    test("a task is cancelled in any state, and its holder is told", async () => {
+    test("cancelling a leased task aborts its holder's signal and rejects its result", async () => {
       const { jobs, other } = await make({ keep: "1m" });
       const { task } = await jobs.push("a");
       const held = must(await jobs.pop());
@@ -59,7 +59,7 @@ for (const way of ways) {
       await failed;
     });
 
-    test("a task moves in time, in priority and to another queue", async () => {
+    test("move changes a task's due time, priority or queue", async () => {
       const { jobs } = await make({ priorities: "any", keep: "1m" });
       const { jobs: next } = await make();
       const at = new Date(Date.now() + 3_600_000);
@@ -74,7 +74,7 @@ for (const way of ways) {
       assert.equal((await jobs.pop({ wait: "5s" }))?.value, "past");
     });
 
-    test("a dead letter has the reasons of nacks and workers; a long one is cut", async () => {
+    test("a dead task keeps the failure reasons from nacks and workers, truncating long ones", async () => {
       const { jobs } = await make({ maxDeliveries: 2, deadLetter: "{t}.dead", keep: "1m" });
       const { task } = await jobs.push("a");
       await must(await jobs.pop()).nack({ reason: "ü".repeat(9_000) });
@@ -88,7 +88,7 @@ for (const way of ways) {
       assert.deepEqual((await here.db.queue("{t}.dead").peek())[0]?.failures, failures);
     });
 
-    test("results and progress reach another client, early or late, many at once", async () => {
+    test("results and progress reach another client that waits before or after completion", async () => {
       const { jobs, other } = await make({ result: z.number() });
       const { task } = await jobs.push("a");
       const held = must(await jobs.pop());
@@ -114,7 +114,7 @@ for (const way of ways) {
       assert.equal(await other.task(9e9), undefined);
     });
 
-    test("events come in order, go on behind a number, and end with the queue", async () => {
+    test("events arrive in order, resume after a given number, and end when the queue is deleted", async () => {
       const { jobs, other } = await make({ keep: "1m", maxDeliveries: 1 });
       const types: string[] = [];
       const read = async (): Promise<void> => {
@@ -132,7 +132,7 @@ for (const way of ways) {
       await ended;
     });
 
-    test("a waiting pop is served when a group, the concurrency or the rate lets a task out", async () => {
+    test("a waiting pop is served when a group, concurrency or rate limit releases a task", async () => {
       for (const limit of [{}, { concurrency: 1 }, { rate: { max: 1, per: 40 } }]) {
         const { jobs, other } = await make(limit);
         await jobs.pushMany(["a", "b"], Object.keys(limit).length === 0 ? { group: "g" } : {});
@@ -145,7 +145,7 @@ for (const way of ways) {
       }
     });
 
-    test("closing the database ends readers of events and rejects waiters for results", async () => {
+    test("closing the database ends event iterators and rejects pending results", async () => {
       const { jobs } = await make({ keep: "1m" });
       const { task } = await jobs.push("a");
       const next = jobs.events().next();

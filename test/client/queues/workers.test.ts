@@ -1,4 +1,4 @@
-/** Workers: a handler for each task, in process, over RESP and over HTTP. */
+/** Queue workers, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
@@ -16,7 +16,7 @@ for (const way of ways) {
   suite(`a worker, ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("acknowledges what its handler returns from, and never runs more than its concurrency", async () => {
+    test("a worker acknowledges a task when its handler returns, and respects its concurrency", async () => {
       const jobs = await here.queue(numbers);
       for (let i = 0; i < 50; i++) await jobs.push(i);
       const done = new Set<number>();
@@ -35,7 +35,7 @@ for (const way of ways) {
       assert.deepEqual(await jobs.count(), noTasks);
     });
 
-    test("gives back what its handler throws at, with back-off, until it succeeds or is dead", async () => {
+    test("a worker retries a failing task with back-off until it succeeds or is dead", async () => {
       const jobs = await here.queue(queue("failing", { schema: z.number(), maxDeliveries: 3 }));
       await jobs.push(1);
       await jobs.push(2);
@@ -55,7 +55,7 @@ for (const way of ways) {
       assert.deepEqual(errors.toSorted(), ["no 1", "no 1", "no 1", "no 2"]);
     });
 
-    test("a handler over its time has its signal aborted, and its task goes back", async () => {
+    test("a handler that times out has its signal aborted, and its task is redelivered", async () => {
       const jobs = await here.queue(numbers);
       await jobs.push(1);
       const reasons: unknown[] = [];
@@ -78,7 +78,7 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("stop finishes what is in hand and gives back what was fetched ahead", async () => {
+    test("stop finishes running tasks and returns prefetched ones uncounted", async () => {
       const jobs = await here.queue(numbers);
       for (let i = 0; i < 10; i++) await jobs.push(i);
       const begun: number[] = [];
@@ -103,7 +103,7 @@ for (const way of ways) {
       );
     });
 
-    test("a task that does not fit the schema never reaches the handler, and dies by its deliveries", async () => {
+    test("a task that fails the schema never reaches the handler, and dies after maxDeliveries", async () => {
       const jobs = await here.queue(queue("strict", { schema: z.number(), maxDeliveries: 2 }));
       await here.db.queue(jobs.name).push("no number");
       let calls = 0;
@@ -118,7 +118,7 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("a handler that settles its task itself is left to it", async () => {
+    test("a worker does not settle a task that its handler has already settled", async () => {
       const jobs = await here.queue(numbers);
       await jobs.push(1);
       await using worker = jobs.work({}, async (task) => task.nack({ delay: "1h" }));
@@ -126,13 +126,13 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("a handler whose lease was lost while it worked is told so, once for each delivery", async () => {
+    test("onError reports a lease lost during the handler, once for each delivery", async () => {
       const jobs = await here.queue(queue("blocked", { lease: "100ms", maxDeliveries: 2 }));
       await jobs.push("x");
       const told: string[] = [];
       const onError = (error: unknown): void => void told.push((error as TrubaError).code);
       await using worker = jobs.work({ onError }, async () => {
-        // It computes, so that the lease cannot be extended.
+        // Blocks the event loop, so that the lease cannot be extended.
         for (const endMs = performance.now() + 250; performance.now() < endMs;);
         await sleep(5);
       });
@@ -142,7 +142,7 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("a worker on a queue that is not there ends, with the reason", async () => {
+    test("a worker on a missing queue stops with an error that names the cause", async () => {
       const worker = here.db.queue("missing").work({}, () => {});
       await assert.rejects(worker.finished(), /NOQUEUE|there is no queue|missing/);
       await assert.rejects(worker.stop());

@@ -1,4 +1,4 @@
-/** Requests as words: what the client writes, the server's own decoder and parser read back. */
+/** The client's RESP encoding, checked against the server's own decoder, parser and writer. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -17,7 +17,7 @@ import { CallView } from "../../../src/server/call.ts";
 import { writeResponse } from "../../../src/server/resp/response-writer.ts";
 import { VerbParser } from "../../../src/server/verb-call.ts";
 
-/** The words of the one request in the buffer. */
+/** Decodes the arguments of the single request in the buffer. */
 function wordsIn(out: RequestBuffer): { words: string[]; decoder: RespDecoder } {
   const decoder = new RespDecoder();
   decoder.push(out.take());
@@ -28,14 +28,14 @@ function wordsIn(out: RequestBuffer): { words: string[]; decoder: RespDecoder } 
   return { words, decoder };
 }
 
-/** The words of a request. */
+/** Returns the RESP arguments of a request. */
 function write(request: AnyRequest, id?: string): string[] {
   const out = new RequestBuffer();
   writeRequest(out, request, id);
   return wordsIn(out).words;
 }
 
-/** What the client makes of an answer. */
+/** Writes a reply as the server does, and decodes it as the client does. */
 function readBack(answer: (writer: RespWriter) => void): unknown {
   const writer = new RespWriter();
   writer.resp3 = true;
@@ -106,7 +106,7 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
 
 suite("requests over RESP", () => {
   for (const verb of wordVerbNames) {
-    test(`${verb.toUpperCase()}: the server reads what the client wrote`, () => {
+    test(`the server parses ${verb.toUpperCase()} as the client wrote it`, () => {
       const fields: readonly VerbField[] = wordVerbs[verb].fields;
       const parser = new VerbParser(verb.toUpperCase(), fields);
       const required = fields
@@ -127,7 +127,7 @@ suite("requests over RESP", () => {
       fc.assert(
         fc.property(request, (asked) => {
           const out = new RequestBuffer();
-          // Those of documents are written by the same table.
+          // Document verbs are encoded from the same table.
           writeRequest(out, { verb, request: asked } as unknown as AnyRequest, undefined);
           const { words, decoder } = wordsIn(out);
           assert.equal(words[0], verb.toUpperCase());
@@ -147,7 +147,7 @@ suite("requests over RESP", () => {
     });
   }
 
-  test("a request id goes last; many requests stand behind one another, also across buffers", () => {
+  test("the request id is the last argument, and pipelined requests can span buffers", () => {
     const out = new RequestBuffer();
     const payload = new Uint8Array(40_000).fill(7);
     for (let i = 0; i < 5; i++)
@@ -165,7 +165,7 @@ suite("requests over RESP", () => {
     assert.equal(out.bytes, 0);
   });
 
-  test("records have the words of Redis", () => {
+  test("record requests use the Redis option names, such as NX and PX", () => {
     const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
     const value = Buffer.from("v");
     for (const [verb, fields, words, id] of [
@@ -185,7 +185,7 @@ suite("requests over RESP", () => {
     }
   });
 
-  test("seconds have no exponent and no more decimals than there are milliseconds", () => {
+  test("seconds are written without an exponent and with at most three decimals", () => {
     assert.deepEqual([0, 1, 10, 999, 1_000, 1_500, 315_576_000_000].map(secondsText), [
       "0",
       "0.001",
@@ -199,7 +199,7 @@ suite("requests over RESP", () => {
 });
 
 suite("responses over RESP", () => {
-  test("what the server writes, the client reads: bytes, text, 64-bit numbers, nothing, nested", () => {
+  test("the client decodes the server's bytes, text, 64-bit integers, nulls and nested values", () => {
     const response = {
       tasks: [
         {
@@ -222,7 +222,7 @@ suite("responses over RESP", () => {
     );
   });
 
-  test("errors have their code, when to come back, and of a group which operation", () => {
+  test("a decoded error has its code, its retry delay and, for a group, the failed operation", () => {
     const late = errorIn(new RespError("NOQUORUM no majority; retry after 250 ms"));
     assert.deepEqual(
       [late.code, late.message, late.retryAfterMs, late.retryable],

@@ -1,6 +1,4 @@
-/**
- * The connections of a routing client on real sockets: TLS, and the end of a connection attempt.
- */
+/** A routing client on real sockets: TLS, and cancelling a connection attempt. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
@@ -18,7 +16,7 @@ import { closedPort } from "../../resources.ts";
 import { type Member, nameOn, partitions, startMember } from "../spread-world.ts";
 
 suite("a routing client over TLS", { skip: noOpenssl }, () => {
-  test("it reaches a leader, and `close` ends an attempt whose handshake hangs", async (t) => {
+  test("a routing client reaches a leader over TLS, and close aborts a hanging handshake", async (t) => {
     using _ = keepAlive();
     using certificates = new Certificates();
     const addresses = [await closedPort(), await closedPort()].map((port) => ({
@@ -65,7 +63,7 @@ suite("a routing client over TLS", { skip: noOpenssl }, () => {
     await direct.close();
     assert.deepEqual(gotSet(), [false, true]);
 
-    // The node keeps its links, and its port passes to a server that never answers.
+    // The node keeps its peer links, but a server that never responds takes over its client port.
     await second.port.close();
     const silent = createServer().listen(must(addresses[1]));
     t.after(() => void silent.close());

@@ -7,8 +7,8 @@ import type { Truba } from "../../../src/client/truba.ts";
 import { clientPort, tokenOf } from "../../server/ports.ts";
 import { nameOn, partitions, SpreadWorld } from "../spread-world.ts";
 
-/** No heartbeat comes unless the test asks for one, so the table can be stale. */
-const byHand = { patience: { connectMs: 5_000, beatMs: 600_000, silentBeats: 1 } };
+/** Sends heartbeats only when the test asks for one, so that the placement table can be stale. */
+const manualHeartbeats = { patience: { connectMs: 5_000, beatMs: 600_000, silentBeats: 1 } };
 const kinds = [
   {
     name: "order",
@@ -23,7 +23,7 @@ const kinds = [
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
-/** A queue on each partition, with leases of a minute. */
+/** Creates a queue on each partition, with one-minute leases. */
 async function createQueues(db: Truba) {
   const names = partitions.map((partition) => nameOn(partition));
   for (const name of names) await db.queue(queue(name, { lease: "1m" })).create();
@@ -35,7 +35,7 @@ async function payloadsOf(db: Truba, name: string): Promise<string[]> {
 }
 
 suite("requests in a spread cluster", () => {
-  test("those with a key go to its leader, and the others to the first node", () =>
+  test("requests with a key go to the partition's leader, and others to the first node", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -86,9 +86,9 @@ suite("requests in a spread cluster", () => {
       { kinds },
     ));
 
-  test("a stale table changes no result, and the next heartbeat renews it", () =>
+  test("a stale placement table changes no result, and the next heartbeat refreshes it", () =>
     SpreadWorld.run("abc", async (world) => {
-      const { db, refresh } = await world.connect("b", byHand);
+      const { db, refresh } = await world.connect("b", manualHeartbeats);
       const keys = partitions.map((partition) => nameOn(partition));
       for (const key of keys) await db.records().set(key, "old");
       assert.equal(world.whoGot("RECORD.SET"), "aaaa");
@@ -103,9 +103,9 @@ suite("requests in a spread cluster", () => {
       assert.equal(world.whoGot("RECORD.GET"), "abcd");
     }));
 
-  test("they keep their order when the leader changes, also behind one that was given up", () =>
+  test("requests keep their order across a leader change, even after an aborted one", () =>
     SpreadWorld.run("abc", async (world) => {
-      const { db, refresh } = await world.connect("b", byHand);
+      const { db, refresh } = await world.connect("b", manualHeartbeats);
       const queues = await createQueues(db);
       await world.grow("d");
       const partition = world.ledElsewhere("a", "b");
@@ -126,7 +126,7 @@ suite("requests in a spread cluster", () => {
       assert.deepEqual(await payloadsOf(db, jobs.name), ["1", "2", "3"]);
     }));
 
-  test("lists and sessions wait for earlier writes to their partitions, and later ones for them", () =>
+  test("lists and session calls are ordered with writes to the same partitions", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -157,7 +157,7 @@ suite("requests in a spread cluster", () => {
       { kinds },
     ));
 
-  test("P3 when a leader dies, writes go to another node and take effect once", () =>
+  test("P3: when a leader dies, writes go to another node and take effect once", () =>
     SpreadWorld.run("abcd", async (world) => {
       const { db } = await world.connect("a");
       const queues = await createQueues(db);
@@ -166,7 +166,7 @@ suite("requests in a spread cluster", () => {
       world.network.partitionOneWay(leader, "client");
       const payloads = Array.from({ length: 40 }, (_, at) => `${at}`);
       const unanswered = payloads.map((payload) => jobs.push(payload));
-      // Answers from another leader must not let this partition forget its own.
+      // Responses from another leader must not make this partition forget its request ids.
       const other = must(queues[world.ledElsewhere(leader)]);
       for (const payload of payloads) await other.push(payload);
       unanswered.push(jobs.push("last"));
@@ -180,7 +180,7 @@ suite("requests in a spread cluster", () => {
       assert.equal(world.whoGot("QUEUE.POP"), world.leaderOf(partition));
     }));
 
-  test("a leader that the client cannot reach delays one request, and is tried again later", () =>
+  test("an unreachable leader delays only one request, and is tried again later", () =>
     SpreadWorld.run("abcd", async (world) => {
       const patience = { connectMs: 1_000, beatMs: 500, silentBeats: 2 };
       const { db } = await world.connect("a", { patience });
@@ -221,7 +221,7 @@ suite("requests in a spread cluster", () => {
 suite("leases in a spread cluster", () => {
   test("a worker keeps its tasks and its connection when the leader changes", () =>
     SpreadWorld.run("abc", async (world) => {
-      const { db, refresh } = await world.connect("b", byHand);
+      const { db, refresh } = await world.connect("b", manualHeartbeats);
       const queues = await createQueues(db);
       const finish = new AbortController();
       const ends: string[] = [];
@@ -244,7 +244,7 @@ suite("leases in a spread cluster", () => {
       assert.equal(world.whoGot("QUEUE.COUNT"), "abcd");
     }));
 
-  test("a lost connection loses its own tasks and sessions, and no others", () =>
+  test("a broken connection loses only the tasks and sessions held through it", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -278,11 +278,11 @@ suite("leases in a spread cluster", () => {
       { kinds },
     ));
 
-  test("routing begins and ends with the placement, and tasks stay where they were taken", () =>
+  test("routing follows the placement mode, and tasks are acknowledged where they were popped", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
-        const { db, refresh } = await world.connect("b", byHand);
+        const { db, refresh } = await world.connect("b", manualHeartbeats);
         const queues = await createQueues(db);
         for (const jobs of queues) await jobs.push("x");
         const tasks = await Promise.all(queues.map(async (jobs) => must(await jobs.pop())));
@@ -310,7 +310,7 @@ suite("leases in a spread cluster", () => {
 });
 
 suite("the nodes that a routing client trusts", () => {
-  test("none through a mapped port, or against the option", () =>
+  test("a client does not route through a mapped port or when discovery is off", () =>
     SpreadWorld.run("abcd", async (world) => {
       const mapped = { host: "a", port: 2 };
       await clientPort(world.member("a").context).listen(world.network.host("a"), mapped);
@@ -326,7 +326,7 @@ suite("the nodes that a routing client trusts", () => {
     SpreadWorld.run(
       "abcd",
       async (world) => {
-        const { db } = await world.connect("a", { ...byHand, token: "writer" });
+        const { db } = await world.connect("a", { ...manualHeartbeats, token: "writer" });
         const replaced = world.ledElsewhere("a");
         const kept = world.ledElsewhere("a", world.leaderOf(replaced));
         await db.records().set(nameOn(kept), "v");

@@ -1,4 +1,4 @@
-/** Sessions that begin with their handler, signals, and lists with filters, by every way. */
+/** Starting, signalling and listing sessions, on every transport. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
@@ -12,7 +12,7 @@ const listed = session("listed", { record: z.string(), repeats: 1 });
 const large = session("large");
 
 for (const way of ways) {
-  suite(`start, signal and list, ${way}`, () => {
+  suite(`starting, signalling and listing sessions, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [waiting, listed, large] });
 
     test("a group starts a session and signals another, or does neither", async () => {
@@ -37,7 +37,7 @@ for (const way of ways) {
       await assert.rejects(sessions.signal(parent), { code: "NOSESSION" });
     });
 
-    test("a signal says whether it woke the session, and takes a request id", async () => {
+    test("signal reports whether it woke the session, and accepts a request id", async () => {
       const sessions = here.db.sessions(waiting);
       const own = await sessions.new("a");
       for (let i = 0; i < 2; i++)
@@ -47,7 +47,7 @@ for (const way of ways) {
       assert.equal(await sessions.signal(own.id), true);
     });
 
-    test("a list filters by tag, failure and age; a long error is cut between characters", async () => {
+    test("list filters by tag, failure and age; a long error is truncated at a character boundary", async () => {
       const sessions = here.db.sessions(listed);
       const bad = await sessions.start("bad", { tag: "a" });
       await using _handling = sessions.handle({ onError() {} }, () => {
@@ -67,7 +67,7 @@ for (const way of ways) {
       assert.deepEqual([dead?.records, dead?.lastError], [["bad"], "€".repeat(341)]);
     });
 
-    test("P8: a page with steps ends at 4 MiB, and the next goes on", async () => {
+    test("P8: a page of sessions with steps is limited to 4 MiB, and the next page continues it", async () => {
       const sessions = here.db.sessions(large);
       for (let i = 0; i < 5; i++) await sessions.start("x".repeat(1_000_000));
       const first = await sessions.list({ steps: true });

@@ -1,4 +1,4 @@
-/** Sessions as their holders write them: parallel appends, signals, answers, removal and kinds. */
+/** Writes by session holders: parallel appends, signals, handler results, removal and kinds. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
@@ -16,7 +16,7 @@ import { openNode } from "../../node-builder.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 for (const way of ways) {
-  suite(`turns of sessions, ${way}`, () => {
+  suite(`session turns, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [session("configured", { repeats: 7 })] });
     let kinds = 0;
     const kind = async (record = json<string>()) => {
@@ -25,7 +25,7 @@ for (const way of ways) {
       return sessions;
     };
 
-    test("after parallel writes the holder has the records that are stored", async () => {
+    test("after parallel writes, the holder's records match the stored records", async () => {
       const trips = await kind(z.string().refine(async () => true));
       const own = await trips.new("start");
       await Promise.all([
@@ -39,7 +39,7 @@ for (const way of ways) {
       assert.deepEqual((await trips.get(own.id)).records, ["new", "next"]);
     });
 
-    test("the holder sees a signal while it runs, and so does get", async () => {
+    test("a signal to an active session is visible to its holder and to get", async () => {
       const orders = await kind();
       const seen: unknown[] = [];
       await using _handling = orders.handle(async (held) => {
@@ -56,7 +56,7 @@ for (const way of ways) {
       assert.deepEqual(seen, ["cancel", true, ["cancel"]]);
     });
 
-    test("a detached holder gets the signals with the answer to its next write", async () => {
+    test("a detached holder receives signals with the response to its next write", async () => {
       const orders = await kind();
       const own = await orders.new("a", { detached: true });
       for (const record of ["b", undefined, "c"]) await orders.signal(own.id, record);
@@ -65,7 +65,7 @@ for (const way of ways) {
       assert.deepEqual(pluck(own.signals, "record"), ["b", "c"]);
     });
 
-    test("an answer with a record and an end is done whole; other pairs are refused", async () => {
+    test("a handler may combine a record with delete, sleep or store, but not other pairs", async () => {
       const orders = await kind();
       let answer: object = {};
       let calls = 0;
@@ -106,7 +106,7 @@ for (const way of ways) {
       assert.deepEqual([state, repeats, records], ["stored", 0, ["step"]]);
     });
 
-    test("remove takes a session in any state, but neither it nor signal one of another kind", async () => {
+    test("remove deletes a session in any state; remove and signal reject the wrong kind", async () => {
       const [orders, others] = [await kind(), await kind()];
       const handling = orders.handle({ onError() {} }, () => Promise.reject(new Error("no")));
       const dead = await orders.start();
@@ -122,7 +122,7 @@ for (const way of ways) {
       assert.deepEqual(await orders.list(), []);
     });
 
-    test("create makes a kind once, alters it on request, and leaves a configured one", async () => {
+    test("create adds a kind once, alters it on request, and never alters a configured kind", async () => {
       const repeatsAfter = async (name: string, repeats: number, alter: boolean) => {
         const sessions = here.db.sessions(session(name, { repeats }));
         await sessions.create({ alter });
@@ -138,8 +138,8 @@ for (const way of ways) {
   });
 }
 
-suite("the back-off of sessions", () => {
-  test("counts failures in a row, to the millisecond", async () => {
+suite("session back-off", () => {
+  test("a session's back-off doubles with consecutive failures and resets after a success", async () => {
     const clock = new VirtualClock();
     await using db = await open({ memory: true, clock, sessions: [session("poll")] });
     const times: number[] = [];
@@ -158,7 +158,7 @@ suite("the back-off of sessions", () => {
 });
 
 suite("the library at feature level 1", () => {
-  test("does as version 0.4.0 did, and only new calls are refused", async () => {
+  test("at feature level 1 the library behaves like 0.4.0, and rejects only newer calls", async () => {
     const world = { clock: new VirtualClock(), random: new SystemRandom(), logger: silentLogger };
     const kinds = [{ ...kindDefaults, name: "job", number: 1, maxRepeats: 2 }];
     const node = await openNode({ ...world, kinds, maxLevel: 1 });

@@ -1,4 +1,4 @@
-/** Sessions of the library and their handlers, in process, over RESP and over HTTP. */
+/** The library's sessions and session handlers, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
@@ -21,12 +21,12 @@ const raw = session("raw", { delay: 0, spread: 0 });
 const kinds = [plain, abandoned, handled, failing, timed, silent, raw];
 const quick = { first: "1ms", max: "5ms" } as const;
 
-suite("the client: sessions", { concurrency: true }, () => {
+suite("sessions in the client", { concurrency: true }, () => {
   for (const way of ways) {
     const here = suiteWorld(way, { sessions: kinds });
 
     suite(`sessions, ${way}`, { concurrency: true }, () => {
-      test("records gather, are replaced, and go with the session", async () => {
+      test("a session's records can be appended and replaced, and are deleted with the session", async () => {
         const sessions = here.db.sessions(plain);
         const own = await sessions.new({ step: "a" }, { tag: "t1" });
         assert.match(own.id, /^\{t1\}[0-9a-f]{16}$/);
@@ -43,7 +43,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await own.delete();
         assert.equal(own.settled, true);
         await assert.rejects(sessions.get(own.id), { code: "NOSESSION" });
-        await assert.rejects(own.append({ step: "d" }), /was deleted before/);
+        await assert.rejects(own.append({ step: "d" }), /was already deleted/);
       });
 
       test("records without a schema are bytes", async () => {
@@ -59,7 +59,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await own.delete();
       });
 
-      test("P4 a session that leaves its scope unsettled is handled at once", async () => {
+      test("P4: a session that leaves its scope unsettled is handled immediately", async () => {
         const sessions = here.db.sessions(abandoned);
         let id = "";
         {
@@ -77,7 +77,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         assert.deepEqual(await got, [id, 1, [{ step: "a" }]]);
       });
 
-      test("a handler is asked until it deletes or stores, with the records so far", async () => {
+      test("a handler is called with the current records until it deletes or stores the session", async () => {
         const sessions = here.db.sessions(handled);
         const asked: string[][] = [];
         await using handling = sessions.handle({ concurrency: 2 }, (one) => {
@@ -94,7 +94,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await handling.stop();
       });
 
-      test("throwing, and answering nothing, puts a session off, until it is dead; revive gives it back", async () => {
+      test("a session whose handler throws or returns nothing is retried until dead, and can be revived", async () => {
         const sessions = here.db.sessions(failing);
         const errors: string[] = [];
         let heal = false;
@@ -123,7 +123,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await handling.stop();
       });
 
-      test("a handler over its time has its signal aborted; the session is stored and the late handler is fenced", async () => {
+      test("a session handler that times out is aborted and fenced, and its session is retried", async () => {
         const sessions = here.db.sessions(timed);
         const reasons: unknown[] = [];
         const late: unknown[] = [];
@@ -148,7 +148,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await handling.stop();
       });
 
-      test("the owner of a session that was silent too long is fenced, and its signal says so", async () => {
+      test("a session's owner is fenced after the silence timeout, and its signal aborts", async () => {
         const sessions = here.db.sessions(silent);
         const own = await sessions.new({ step: "a" });
         await until(async () => (await sessions.get(own.id)).state === "stored", "it is stored");

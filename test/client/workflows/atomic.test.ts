@@ -8,7 +8,7 @@ for (const [where, name] of [
   ["another partition", "{s}mails"],
 ] as const)
   describe(`ctx.atomic on ${where}`, () => {
-    test("is applied once over replays", async () => {
+    test("an atomic group is applied once across replays", async () => {
       await using w = await workshop();
       const places = await Promise.all([w.db.where("r"), w.db.where(name)]);
       assert.equal(places[0].partition === places[1].partition, name === "{r}mails");
@@ -27,7 +27,7 @@ for (const [where, name] of [
       );
     });
 
-    test("throws at once for a refused or invalid group, and applies nothing", async () => {
+    test("a rejected or invalid atomic group throws immediately and applies nothing", async () => {
       await using w = await workshop();
       await w.db.queue(name).create();
       const key = `${name}-key`;
@@ -51,7 +51,7 @@ for (const [where, name] of [
       assert.deepEqual(await w.db.queue(name).peek(), []);
     });
 
-    test("tries again while the queue is full", async () => {
+    test("an atomic group is retried while its queue is full", async () => {
       await using w = await workshop();
       const mails = w.db.queue(queue(name, { maxSize: 1 }));
       await mails.create();

@@ -4,13 +4,13 @@ import { Cancelled, type WorkflowContext } from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
-/** A step that notes itself and its undo. */
+/** Runs a step that records its execution and its undo in `ran`. */
 function undoable(ctx: WorkflowContext, ran: unknown[], name: string, work = async () => {}) {
   return ctx.step(name, () => (ran.push(name), work()), { undo: () => ran.push(`undo ${name}`) });
 }
 
 describe("rollback", () => {
-  test("undoes each finished step once, last first, and the run goes on", async () => {
+  test("rollback undoes each finished step once, in reverse order, and the run continues", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "a");
@@ -27,7 +27,7 @@ describe("rollback", () => {
 });
 
 describe("cancel", () => {
-  test("waits for a step that ignores its signal, and undoes it too", async () => {
+  test("cancel waits for a step that ignores its signal, and undoes that step too", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "slow", () => w.pause(5_000));
@@ -39,7 +39,7 @@ describe("cancel", () => {
     assert.deepEqual([(await w.after("1s")).state, w.ran], ["cancelled", ["slow", "undo slow"]]);
   });
 
-  test("makes open and later calls throw Cancelled, and drops code that never ends", async () => {
+  test("cancel makes pending and later calls throw Cancelled, and abandons an endless loop", async () => {
     await using w = await workshop();
     const thrown: unknown[] = [];
     await w.deploy(async (ctx) => {
@@ -52,7 +52,7 @@ describe("cancel", () => {
     assert.ok(thrown.length > 1 && thrown.every((error) => error instanceof Cancelled));
   });
 
-  test("runs no step of a run that no worker has had", async () => {
+  test("a run that is cancelled before a worker takes it runs no step", async () => {
     await using w = await workshop();
     await w.start();
     await w.runs.cancel("r");
@@ -60,7 +60,7 @@ describe("cancel", () => {
     assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", []]);
   });
 
-  test("takes effect although the code returns before the worker hears of it", async () => {
+  test("cancel takes effect even if the code returns before the worker is notified", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "a");
@@ -70,7 +70,7 @@ describe("cancel", () => {
     assert.deepEqual([(await w.start()).state, w.ran], ["cancelled", ["a", "undo a"]]);
   });
 
-  test("undoes a failed run without repeating its failed step", async () => {
+  test("cancel undoes a failed run without repeating its failed step", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "a");
@@ -81,7 +81,7 @@ describe("cancel", () => {
     assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["a", "b", "undo a"]]);
   });
 
-  test("fails at an undo that fails for good, and a retry goes on with that undo", async () => {
+  test("a cancelled run fails if an undo keeps failing, and retry resumes at that undo", async () => {
     await using w = await workshop();
     let isDown = true;
     await w.deploy(async (ctx) => {
@@ -102,7 +102,7 @@ describe("cancel", () => {
 });
 
 describe("remove", () => {
-  test("aborts the running step, and undoes and reports nothing", async () => {
+  test("remove aborts the running step, runs no undo and reports no error", async () => {
     await using w = await workshop();
     const worker = await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "a");

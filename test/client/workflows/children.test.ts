@@ -4,8 +4,8 @@ import { workflow } from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
-describe("a child", () => {
-  test("starts once, before its worker exists, and names its parent", async () => {
+describe("child workflows", () => {
+  test("a child starts once, even before its worker exists, and knows its parent", async () => {
     await using w = await workshop();
     const numbers = Array.from({ length: 1_100 }, (_, n) => n);
     await w.deploy((ctx) => Promise.all(numbers.map((n) => ctx.child("double", "kid", n))));
@@ -21,7 +21,7 @@ describe("a child", () => {
   });
 
   for (const retried of ["the parent", "the child first"])
-    test(`fails its parent, and goes on at its failed step after a retry of ${retried}`, async () => {
+    test(`a failed child fails its parent, and resumes at its failed step on retrying ${retried}`, async () => {
       await using w = await workshop();
       let isDown = true;
       const kids = w.db.workflows(workflow("kid", { keep: "1s" }));
@@ -40,7 +40,7 @@ describe("a child", () => {
     });
 
   for (const state of ["waiting", "failed"])
-    test(`that is ${state} is cancelled and undone before its parent`, async () => {
+    test(`a ${state} child is cancelled and undone before its parent`, async () => {
       await using w = await workshop();
       const kids = w.db.workflows("kid");
       kids.work({ onError: w.onError }, async (ctx) => {
@@ -61,7 +61,7 @@ describe("a child", () => {
     ["cancel", "RUNFAILED"],
     ["remove", "NORUN"],
   ] as const)
-    test(`throws ${code} after its ${method}, and starts anew with the parent's retry`, async () => {
+    test(`ctx.child throws ${code} after a ${method} of the child, and a retry starts it again`, async () => {
       await using w = await workshop();
       const kids = w.db.workflows("kid");
       kids.work((ctx) => ctx.sleep("1h"));
@@ -72,7 +72,7 @@ describe("a child", () => {
       assert.equal((await w.after("1h")).state, "done");
     });
 
-  test("goes on when its parent has returned without it", async () => {
+  test("a child continues after its parent has returned without awaiting it", async () => {
     await using w = await workshop();
     const kids = w.db.workflows("kid");
     kids.work((ctx) => ctx.sleep("1h"));

@@ -1,4 +1,4 @@
-/** The types of workflows, from the source. test/processes/package.test.ts has the built ones. */
+/** Checks workflow types in the source. test/processes/package.test.ts checks the built ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ExampleFolder } from "../../docs-examples.ts";

@@ -1,4 +1,4 @@
-/** Below feature level 2, each call of a workflow says what to do. */
+/** Below feature level 2, every workflow call fails with an error that names the remedy. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Truba } from "../../../src/client/truba.ts";
@@ -32,14 +32,14 @@ async function assertRefused(db: Truba): Promise<void> {
 
 suite("workflows at feature level 1", () => {
   for (const way of ways)
-    test(`are refused ${way}`, async () => {
+    test(`workflow calls fail with NOTSUPPORTED at feature level 1, ${way}`, async () => {
       await using node = await TestNode.start({ maxLevel: 1, gateway: false });
       await using db = await clientOf(node, way);
       await assertRefused(db);
       assert.deepEqual(await db.schedules(), []);
     });
 
-  test("are refused in the same words by a server that lacks their verbs", async () => {
+  test("workflow calls fail with the same message on a server that lacks the workflow verbs", async () => {
     await using node = await TestNode.start({ maxLevel: 1, gateway: false });
     await using db = await connect(await node.httpUrl(), {
       fetch: (url, init) =>

@@ -17,7 +17,7 @@ const large = "x".repeat(limits.runValueMaxBytes);
 const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
   ["an await outside a step", (_, pause) => pause(10), /awaits something outside a step/],
   [
-    "a call after such an await, beside a step",
+    "a ctx call after a stray await in a parallel branch",
     (ctx, pause) =>
       Promise.all([ctx.step("a", () => pause(50)), pause(10).then(() => ctx.sleep(1))]),
     /after an await outside a step/,
@@ -34,44 +34,48 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
   [
     "an unknown option",
     (ctx) => ctx.step("a", nothing, { retries: 3 } as never),
-    /"retries" is no option/,
+    /"retries" is not an option/,
   ],
   [
     "a Response as a result",
     (ctx) => ctx.step("a", () => new Response()),
     /Response\); return its data/,
   ],
-  ["no attempts", (ctx) => ctx.step("a", nothing, { attempts: 0 }), /attempts of step "a" is 0/],
-  ["a time without a unit", (ctx) => ctx.sleep("3 days" as never), /the time of sleep is "3 days"/],
-  ["a moment as a number", (ctx) => ctx.sleep(1_800_000_000_000), /For a moment, pass a Date/],
+  [
+    "a step with zero attempts",
+    (ctx) => ctx.step("a", nothing, { attempts: 0 }),
+    /attempts of step "a" is 0/,
+  ],
+  [
+    "a sleep with an invalid unit",
+    (ctx) => ctx.sleep("3 days" as never),
+    /the time of sleep is "3 days"/,
+  ],
+  [
+    "a sleep with a numeric timestamp",
+    (ctx) => ctx.sleep(1_800_000_000_000),
+    /For a moment, pass a Date/,
+  ],
   [
     "a result that is not JSON",
     (ctx) => ctx.step("a", () => new Map()),
     /result of step "a" is an object \(Map\)/,
   ],
+  ["an oversized step result", (ctx) => ctx.step("a", () => large), /step "a" is 1000002 bytes/],
+  ["an oversized child input", (ctx) => ctx.child("a", "kid", large), /child "a" is 1000002 bytes/],
+  ["an oversized restart input", (ctx) => ctx.restart(large), /restart is 1000002 bytes/],
   [
-    "an oversized result of a step",
-    (ctx) => ctx.step("a", () => large),
-    /step "a" is 1000002 bytes/,
-  ],
-  [
-    "an oversized input of a child",
-    (ctx) => ctx.child("a", "kid", large),
-    /child "a" is 1000002 bytes/,
-  ],
-  ["an oversized input of a restart", (ctx) => ctx.restart(large), /restart is 1000002 bytes/],
-  [
-    "a child that the node refuses",
+    "a child that the node rejects",
     (ctx) => ctx.child("a", "kid", nested),
     /input nests deeper than/,
   ],
-  ["a result that the node refuses", () => Promise.resolve(nested), /data nests deeper than/],
-  ["an oversized result of the run", () => Promise.resolve(large), /the run is 1000002 bytes/],
+  ["a result that the node rejects", () => Promise.resolve(nested), /data nests deeper than/],
+  ["an oversized run result", () => Promise.resolve(large), /the run is 1000002 bytes/],
 ];
 
-describe("a mistake fails the run past any catch, and a cancel still undoes it", () => {
+describe("misuse of the workflow context", () => {
   for (const [title, mistake, message] of mistakes)
-    test(title, async () => {
+    test(`${title} fails the run despite a catch, and cancel still undoes it`, async () => {
       await using w = await workshop();
       const worker = await w.deploy(async (ctx) => {
         await ctx.step("first", () => w.ran.push("first"), { undo: () => w.ran.push("undo") });
@@ -89,7 +93,7 @@ describe("a mistake fails the run past any catch, and a cancel still undoes it",
 });
 
 describe("a full history", () => {
-  test("fails the run at its bytes without repeating the step, after a warning at half", async () => {
+  test("a run warns at half of maxBytes, and fails at the limit without repeating the step", async () => {
     await using w = await workshop(workflow("w", { maxBytes: 200_000 }));
     await w.deploy(async (ctx) => {
       for (let n = 0; ; n++) await ctx.step("page", () => (w.ran.push(n), "x".repeat(50_000)));
@@ -105,7 +109,7 @@ describe("a full history", () => {
   });
 
   const recordsMax = byRound({ short: 128, long: 4_096 });
-  test("starts no step without a place for its record, and has capacity to undo all", () =>
+  test("a run starts no step once its history is full, but can still undo every step", () =>
     withLimits({ historyRecordsMaxCount: recordsMax }, async () => {
       await using w = await workshop();
       const counts = { done: 0, undone: 0 };
@@ -120,7 +124,7 @@ describe("a full history", () => {
       assert.deepEqual(counts, { done: recordsMax - 1, undone: recordsMax - 1 });
     }));
 
-  test("fails a parent whose children's results cannot fit", async () => {
+  test("a parent fails if its child's result does not fit into its history", async () => {
     await using w = await workshop(workflow("w", { maxBytes: 10_000 }));
     w.db.workflows("kid").work(async () => "x".repeat(20_000));
     await w.deploy((ctx) => ctx.child("kid", "kid"));
@@ -128,8 +132,8 @@ describe("a full history", () => {
   });
 });
 
-describe("values that do not fit their schemas", () => {
-  test("are refused by start, and fail a run that has got them otherwise", async () => {
+describe("values that fail their schemas", () => {
+  test("start rejects an invalid input, and a run fails on an invalid stored input or result", async () => {
     await using w = await workshop(workflow("w", { input: z.number(), result: z.string() }));
     await w.deploy(async (_, input) => input);
     assert.match((await refusal(w.runs.start("text"))).message, /schema of the input of/);

@@ -1,6 +1,6 @@
 /**
- * What a history implies: a program run over its events by the rules of the manual. It shares no
- * code with the replayer, and knows each call by its path, so it sees outcomes that were swapped.
+ * A reference model that runs a program over a history by the documented rules. It shares no code
+ * with the replayer, and identifies each call by its path, so it detects swapped outcomes.
  */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
@@ -20,9 +20,9 @@ export interface ModelCall {
 export class Model {
   readonly calls: ModelCall[] = [];
   readonly open = new Set<ModelCall>();
-  /** `data` is the result, or the message of the error. */
+  /** `data` is the result or the error message. */
   end: { readonly next: string; readonly data?: string } | undefined;
-  /** Finished steps that have an undo, last on top. */
+  /** A stack of the finished steps that have an undo. */
   readonly #undoable: ModelCall[] = [];
   #rollbacks: Promise<unknown> = Promise.resolve();
   #hasReturned = false;
@@ -112,7 +112,7 @@ export class Model {
     );
   }
 
-  /** Lets the program run. After a cancel, all its calls but undos throw. */
+  /** Runs the program until it blocks. After a cancel, all calls except undos throw. */
   async #rest(): Promise<void> {
     for (;;) {
       await new Promise((resolve) => {

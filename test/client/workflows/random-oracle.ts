@@ -1,4 +1,4 @@
-/** What a play has seen of its runs, and the checks of that against the model. */
+/** The observations of a play, and their checks against the model. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import type { CallEvent, HistoryEvent } from "../../../src/protocol/workflow-history.ts";
@@ -8,13 +8,15 @@ import type { Input } from "./random-program.ts";
 /** A run from its start or restart to its next restart or its finish. */
 export interface Life {
   readonly input: Input;
-  /** Those that the node has acknowledged. */
+  /** The events that the node has acknowledged. */
   readonly events: HistoryEvent[];
-  /** The log time at which each was written. */
+  /** The log time at which each event was written. */
   readonly writtenMs: number[];
-  /** `at`: the events before it. A failed run may end again. */
+  /** `at` is the number of preceding events. A failed run may end more than once. */
   readonly ends: { at: number; next: string; data?: string; wasCancelled: boolean }[];
-  /** Starts of steps and undos, with the count of events and of ends that were durable then. */
+  /**
+   * The starts of steps and undos, each with the number of durable events and ends at that time.
+   */
   readonly starts: Start[];
 }
 
@@ -115,7 +117,7 @@ async function checkPass(
   return model.calls;
 }
 
-/** `model` has got the events that were durable when the step started. */
+/** `model` has received the events that were durable when the step started. */
 function checkStart({ type, path, attempt, atMs }: Start, model: Model): void {
   const isIt = (call: ModelCall): boolean => call.type === type && call.path === path;
   const call = [...model.open].find(isIt);
@@ -145,7 +147,7 @@ function checkEvent(
     assert.ok(seen.writtenMs >= untilMs, `${type} ${path} ended early`);
   if (leaf.is === "waitFor") {
     const oldest = seen.unused.find(({ name }) => leaf.names.includes(name));
-    // In the millisecond of the deadline, the signal may have come before the worker or after it.
+    // A signal in the same millisecond as the deadline may arrive before or after the timeout.
     if (event.event !== "done")
       return assert.ok((oldest?.atMs ?? Infinity) >= untilMs, `${path} missed a timely signal`);
     assert.deepEqual(

@@ -1,4 +1,4 @@
-/** One run of a random program to its end, with its children, outside events and interruptions. */
+/** Plays a random program to its end, with its children, outside events and interruptions. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { delay } from "../../../src/base/time/clock.ts";
@@ -30,7 +30,7 @@ import {
   type Work,
 } from "./random-program.ts";
 
-/** What can happen at a write. None of these may change the result of a deterministic program. */
+/** Faults to inject at a write. None may change the result of a deterministic program. */
 export const workerFaults = [
   "dies before",
   "dies after",
@@ -47,11 +47,11 @@ export type Happening = (typeof workerFaults)[number] | (typeof outsideEvents)[n
 export interface Plan {
   readonly id: string;
   readonly program: Program;
-  /** By the milliseconds since the start. */
+  /** Events, each with its time in milliseconds since the start. */
   readonly script: readonly (readonly [number, Happening])[];
-  /** By the number of the write, from 0. */
+  /** Events by the index of the write at which they happen, starting at 0. */
   readonly atWrites: ReadonlyMap<number, Happening>;
-  /** From the loss of a worker to the start of the next. */
+  /** The time between the loss of a worker and the start of the next. */
   readonly gapMs: number;
 }
 
@@ -61,7 +61,7 @@ export interface Stage {
   readonly channel: Channel;
   readonly db: Truba;
   readonly random: Random;
-  /** The prefixes of histories that were replayed, without their times. */
+  /** The history prefixes that were already replayed, with timestamps removed. */
   readonly replayed: Set<string>;
 }
 
@@ -69,7 +69,7 @@ export const definition = workflow("random", { silence: "1s", keep: "1h" });
 const tickMs = 100;
 const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
-/** What a worker may report: the failures of a program, and the loss of a run. */
+/** The errors that a worker may report: a program's own failures, and the loss of a run. */
 const expectedReport = /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled/;
 
 export class Play {
@@ -82,7 +82,7 @@ export class Play {
   readonly #written = new Set<string | undefined>();
   readonly #problems: unknown[] = [];
   #worker: { readonly process: WorkerProcess; stop(): Promise<void> } | undefined;
-  /** How often the failed run was retried or cancelled. From then on no step fails for good. */
+  /** How often a failed run was retried or cancelled. After that, no step fails permanently. */
   #repairs = 0;
   #isOver = false;
 
@@ -91,7 +91,7 @@ export class Play {
     this.#plan = plan;
   }
 
-  /** Resolves when all its runs have finished. Workers that stall for hours are still there. */
+  /** Resolves when all runs have finished. Workers that stall for hours remain alive. */
   async play(): Promise<void> {
     const { clock, db } = this.#stage;
     const { id, program, script } = this.#plan;
@@ -133,7 +133,7 @@ export class Play {
       : `{${target === "near" ? "near" : "far"}}${target}`;
   }
 
-  /** Does what the runs wait for from outside. Returns whether all have finished. */
+  /** Supplies the outside actions that runs wait for. Returns whether all runs have finished. */
   async #attend(): Promise<boolean> {
     const runs = this.#stage.db.workflows(definition);
     const seen = await runs.list({ count: 1_000, state: "running" });
@@ -146,14 +146,14 @@ export class Play {
           type === "waitFor" && state === "waiting" && untilMs === undefined,
       );
       const name = wait?.name[0];
-      // A run that sleeps on although it has its signal must hang.
+      // Sends no second signal, so that a run which misses its signal hangs and fails the test.
       if (name !== undefined && !signals.some((each) => each.name === name))
         await this.#signal(id, name);
     }
     const { state } = await runs.get(this.#plan.id);
     for (const { id, cancelRequested } of await runs.list({ state: "failed" })) {
       isOver = false;
-      // A failed child is its parent's business.
+      // A failed child is left to its parent until the parent has finished.
       if (id !== this.#plan.id && !isFinished({ state })) continue;
       const cancels = ++this.#repairs > 2 && !cancelRequested;
       await (cancels ? this.#cancel(id) : runs.retry(id).catch(() => this.#cancel(id)));
@@ -241,7 +241,7 @@ export class Play {
     this.#run(id).lives[restarts] ??= { input, events: [], writtenMs: [], ends: [], starts: [] };
   }
 
-  /** The node has acknowledged these requests. */
+  /** Records requests that the node has acknowledged. */
   #note([first]: readonly AnyRequest[], requestId: string | undefined): void {
     if (first?.verb !== "workflow.turn" || this.#written.has(requestId)) return;
     this.#written.add(requestId);
@@ -254,7 +254,7 @@ export class Play {
     }
     if (next === "blocked") this.#problems.push(new Error(`run ${run.id} is blocked: ${data}`));
     else if (next !== "hold" && next !== "release" && next !== "waiting") {
-      // The record of a failure belongs to the next pass, which skips what it names.
+      // A failure record belongs to the next pass, which skips the events that it lists.
       const hasOwnRecord = records.length > 0 && life.events.at(-1)?.event === "failed";
       const outcome = JSON.parse(data ?? "0") as string & Error;
       life.ends.push({
@@ -267,7 +267,7 @@ export class Play {
     }
   }
 
-  /** Without a process it is only replayed. */
+  /** The workflow function. Without `process`, it may only replay. */
   #code(ctx: WorkflowContext, input: Input, process?: WorkerProcess): Promise<string> {
     const attempt = async (type: string, path: string, work: Work, step: StepContext) => {
       const { clock, isDead } = must(process, "a replay has run a step");
@@ -276,7 +276,7 @@ export class Play {
       const durable = { at: life.events.length, ends: life.ends.length, atMs: clock.wallMs() };
       life.starts.push({ type, path, key: step.key, attempt: step.attempt, ...durable });
       if (work.ms > 0) await delay(clock, work.ms);
-      // Some steps heed their signal, and others finish.
+      // Long steps honour their abort signal; short ones finish regardless.
       if (work.ms > 50) step.signal.throwIfAborted();
       const fails = work.fails === forGood && this.#repairs > 0 ? 0 : work.fails;
       if (step.attempt > fails) return path;

@@ -1,4 +1,4 @@
-/** A worker's process as a channel and a clock, which a test can kill or stall at any write. */
+/** Models a worker process as a channel and a clock. A test can kill or stall it at any write. */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import type { CallOptions, Channel, Subscription } from "../../../src/client/channel.ts";
 import { LocalChannel, type LocalNode } from "../../../src/node/local-channel.ts";
@@ -6,7 +6,7 @@ import type { AnyRequest, DeliveredSession } from "../../../src/protocol/request
 
 export interface Observer {
   delivered(session: DeliveredSession): void;
-  /** Each write of a run passes here. `send` does it, and gives the node's answer. */
+  /** Intercepts each write of a run. `send` performs the write and returns the node's response. */
   write<T>(requests: readonly AnyRequest[], send: () => Promise<T>, id?: string): Promise<T>;
 }
 
@@ -16,7 +16,7 @@ export class WorkerProcess {
   isDead = false;
   readonly #local: LocalChannel;
   readonly #subscriptions: Subscription[] = [];
-  /** While it is stalled: what it does when it goes on. */
+  /** The callbacks to run on resuming. Defined only while the process is stalled. */
   #overdue: (() => void)[] | undefined;
 
   constructor(node: LocalNode, clock: Clock, observer: Observer) {
@@ -42,7 +42,7 @@ export class WorkerProcess {
       return answer.finally(awake);
     };
 
-    // As a channel over a network: writes have request ids, and only the node ends a silence.
+    // Acts like a network channel: writes have request ids, and only the node detects silence.
     this.channel = {
       level: local.level,
       call: (verb, request, options) =>
@@ -67,13 +67,13 @@ export class WorkerProcess {
     };
   }
 
-  /** The node sees its connection end. */
+  /** Kills the process. The node sees the connection close. */
   kill(): void {
     this.isDead = true;
     void this.#local.close();
   }
 
-  /** It keeps its runs until the node ends their silence, and takes no more. */
+  /** Pauses the process. It takes no new runs, and keeps its own until their silence timeout. */
   stall(): void {
     this.#overdue ??= [];
     for (const subscription of this.#subscriptions) subscription.close();

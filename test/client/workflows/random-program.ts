@@ -2,18 +2,18 @@
 import { must } from "../../../src/base/assert.ts";
 import { chance, type Random, randomBelow } from "../../../src/base/random.ts";
 
-/** A failure count that outlasts all attempts, until somebody retries or cancels the run. */
+/** A failure count that outlasts all attempts, until the run is retried or cancelled. */
 export const forGood = 99;
 export const attemptsCount = 3;
 
 export interface Work {
   readonly ms: number;
-  /** So many attempts fail. */
+  /** The number of attempts that fail. */
   readonly fails: number;
 }
 
 export type Step = { is: "step"; name: string; undo?: Work } & Work;
-/** `near` is on the run's partition. `late` is not, and is created while the run goes on. */
+/** `near` is on the run's partition. `late` is on another, and is created during the run. */
 export type Atomic = { is: "atomic"; name: string; queue: "near" | "far" | "late" | "missing" };
 export type Wait = { is: "waitFor"; names: string[]; ms?: number };
 export type Child = { is: "child"; name: string; body: Program };
@@ -30,14 +30,14 @@ export interface Input {
   readonly restarts: number;
 }
 
-/** `path` tells a call from all others of its run, whatever their names and order. */
+/** `path` identifies a call within its run, regardless of names and order. */
 export interface Calls {
   call(leaf: Leaf, path: string): Promise<unknown>;
   rollback(): Promise<void>;
   restart(): Promise<unknown>;
 }
 
-/** The result shows every outcome that the code has got, and where it got it. */
+/** Runs the program. The result encodes every outcome and the call that received it. */
 export function runProgram({ body, restarts }: Input, calls: Calls): Promise<string> {
   const run = async (program: Program, path: string): Promise<string> => {
     const part = (at: number): Promise<string> =>
@@ -89,7 +89,9 @@ export function runProgram({ body, restarts }: Input, calls: Calls): Promise<str
   return run(body, "p");
 }
 
-/** If it `isDeterministic`, its result depends on neither the order nor the times of outcomes. */
+/**
+ * With `isDeterministic`, the program's result is independent of the order and timing of outcomes.
+ */
 export function randomProgram(random: Random, isDeterministic: boolean): Program {
   const pick = <T>(...choices: T[]): T => must(choices[randomBelow(random, choices.length)]);
   const ms = (): number => pick(0, 0, 10, 30, 70, 150);

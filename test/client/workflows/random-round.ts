@@ -1,4 +1,4 @@
-/** Plays on one node, and the checks that have to wait until all their workers are gone. */
+/** Runs plays on one node, then the checks that must wait until all their workers have stopped. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
@@ -8,7 +8,7 @@ import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
 import { checkRuns } from "./random-oracle.ts";
 import { type Plan, Play, type Stage } from "./random-play.ts";
 
-/** Of sessions with their records and notes, of runs with their ids and notes, and of receipts. */
+/** The tables of sessions, runs and receipts, including their records, ids and notes. */
 const tableIds = [7, 8, 20, 33, 34, 35, 37];
 
 /** Calls `playAll` with a function that plays one plan. Returns the number of plays. */
@@ -36,7 +36,7 @@ export async function playRound(
     return play;
   });
 
-  // The workers that still stall send their writes after the receipts have expired.
+  // Workers that are still stalled send their writes after the receipts have expired.
   await clock.advance("2h");
   const processes = [...plays.keys()].flatMap((play) => play.processes);
   for (const process of processes) process.resume();

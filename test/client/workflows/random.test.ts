@@ -1,6 +1,6 @@
 /**
- * Random workflows on a real node, interrupted at every write. A seed gives a program and a script
- * of outside events. `npm run test:long` plays more seeds.
+ * Random workflows on a real node, interrupted at every write. A seed determines a program and a
+ * script of outside events. `npm run test:long` plays more seeds.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -36,29 +36,34 @@ suite("workflows that are interrupted at a rare moment", () => {
   const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
   const far: Program = { is: "atomic", name: "a", queue: "far" };
   const late: Program = { is: "atomic", name: "a", queue: "late" };
-  // A group on another partition is refused in write 0, sent in write 1, and recorded in write 2.
+  // A group on another partition is rejected in write 0, sent in write 1, and recorded in write 2.
   const cases: [title: string, Program, Plan["script"], Record<number, Happening>][] = [
-    ["a group is not applied again after a crash before its record", far, [], { 1: "dies after" }],
     [
-      "a group that is sent after its receipt has expired is refused",
+      "a group is not applied again if its worker crashes before recording it",
+      far,
+      [],
+      { 1: "dies after" },
+    ],
+    [
+      "a group that is sent after its receipt has expired is rejected",
       far,
       [],
       { 1: "stalls for hours" },
     ],
     [
-      "a signal that comes just before a run is stored wakes it",
+      "a signal that arrives just before a run is stored wakes it",
       { is: "waitFor", names: ["x"] },
       [],
       { 0: "signal x" },
     ],
     [
-      "a group that is recorded as refused is not applied when a former worker sends it",
+      "a group recorded as rejected is not applied when a former worker sends it",
       { is: "catch", of: [late, { is: "sleep", ms: 3_000 }] },
       [[1_050, "create the queue"]],
       { 1: "stalls past its silence" },
     ],
     [
-      "a cancel after a group and before its record leaves no receipt",
+      "a cancel between applying a group and recording it leaves no receipt",
       far,
       [[100, "cancel"]],
       { 2: "dies before" },
@@ -111,7 +116,7 @@ async function playSeed(
   }
 }
 
-/** The ends of the first run, which is the parent of the others. */
+/** Returns the outcomes of the first run, which is the ancestor of all others. */
 function endsOf({ runs }: Play): unknown[] {
   const { lives } = must([...runs.values()][0]);
   return lives.flatMap(({ ends }) => ends.map(({ next, data }) => [next, data]));

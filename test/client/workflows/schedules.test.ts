@@ -1,4 +1,4 @@
-/** Schedules that start runs, by every way to a node. Due times: test/node/schedules.test.ts. */
+/** Schedules that start runs, on every transport. test/node/schedules.test.ts covers due times. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as z from "zod";
@@ -11,10 +11,10 @@ const past = "2020-02-29T12:00:00.000Z";
 const never = { at: "2999-01-01" };
 
 for (const way of ways)
-  suite(`a schedule of a workflow ${way}`, () => {
+  suite(`workflow schedules, ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("starts a run at its due time, before any worker has run", async () => {
+    test("a schedule starts a run at its due time, even before any worker exists", async () => {
       const input = z.object({ due: z.string() });
       const reports = here.db.workflows(workflow("report", { input, version: 3 }));
       await reports.schedules.create("s", { due: "?" }, { at: past, placeholder: "?" });
@@ -28,7 +28,7 @@ for (const way of ways)
       await assert.rejects(reports.schedules.create("s", {} as never, never), /due: Invalid/);
     });
 
-    test("needs no input, and run answers the id of a run of the worker's version", async () => {
+    test("a schedule needs no input, and run() starts a run with the worker's version", async () => {
       const { schedules } = here.db.workflows("sweep");
       const sweeps = here.db.workflows(workflow("sweep", { version: 2 }));
       await using _ = sweeps.work((ctx, input) => Promise.resolve([ctx.version, typeof input]));

@@ -9,7 +9,7 @@ const waitAnHour: WorkflowFunction = async (ctx) =>
   (await ctx.waitFor("ok", { timeout: "1h" })) ?? "timeout";
 
 describe("a sleep", () => {
-  test("holds no worker, and keeps its deadline when the code's time changes", async () => {
+  test("a sleep occupies no worker, and keeps its deadline when a deploy changes its duration", async () => {
     await using w = await workshop();
     const worker = await w.deploy((ctx) => ctx.sleep("3d"));
     assert.deepEqual([(await w.start()).state, worker?.inHand], ["waiting", 0]);
@@ -19,7 +19,7 @@ describe("a sleep", () => {
     assert.equal((await w.after(1)).state, "done");
   });
 
-  test("ends at a date, and at once if that has passed", async () => {
+  test("a sleep until a date ends at that date, or immediately if the date has passed", async () => {
     await using w = await workshop();
     const date = new Date(w.clock.wallMs() + 60_000);
     await w.deploy((ctx) => ctx.sleep(new Date(0)).then(() => ctx.sleep(date)));
@@ -29,7 +29,7 @@ describe("a sleep", () => {
 });
 
 describe("waitFor", () => {
-  test("gives the oldest unused signal of its name, also one that came before", async () => {
+  test("waitFor returns the oldest unused signal of that name, even one sent earlier", async () => {
     await using w = await workshop();
     await w.start();
     await w.runs.signal("r", "other", 0);
@@ -47,7 +47,7 @@ describe("waitFor", () => {
     ["59m", "yes"],
     ["61m", "timeout"],
   ] as const)
-    test(`gives ${expected} for a signal after ${sent} of an hour, however late the worker is`, async () => {
+    test(`a one-hour waitFor returns "${expected}" for a signal after ${sent}, even if the worker is late`, async () => {
       await using w = await workshop();
       await w.deploy(waitAnHour);
       await w.start();
@@ -59,7 +59,7 @@ describe("waitFor", () => {
       assert.equal((await w.after()).result, expected);
     });
 
-  test("gets a timely signal beside a slow step, at once", async () => {
+  test("waitFor receives a signal immediately while a slow step runs in parallel", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       const slow = ctx.step("slow", () => w.pause(5_000));
@@ -73,7 +73,7 @@ describe("waitFor", () => {
     assert.deepEqual(w.ran, ["yes"]);
   });
 
-  test("with a list gives the first signal, and leaves the others", async () => {
+  test("waitFor with a list returns the earliest signal and leaves the others unused", async () => {
     await using w = await workshop();
     await w.start();
     for (const name of ["b", "a"]) await w.runs.signal("r", name, name.toUpperCase());
@@ -82,7 +82,7 @@ describe("waitFor", () => {
     assert.equal((await refusal(w.runs.signal("r", "a"))).code, "RUNSTATE");
   });
 
-  test("ignores and reports a signal that does not fit its schema", async () => {
+  test("waitFor ignores and reports a signal that fails its schema", async () => {
     await using w = await workshop(workflow("w", { signals: { ok: z.number() } }));
     await w.deploy((ctx) => ctx.waitFor("ok"));
     await w.start();
@@ -104,7 +104,7 @@ describe("waitFor", () => {
 });
 
 describe("restart", () => {
-  test("keeps the id and unused signals, with an empty history and the present version", async () => {
+  test("restart keeps the id and unused signals, clears the history and uses the current version", async () => {
     await using w = await workshop();
     await w.start(0);
     for (const value of [1, 2]) await w.runs.signal("r", "add", value);

@@ -9,7 +9,9 @@ import { nameOn, SpreadWorld } from "../spread-world.ts";
 const id = nameOn(0, "run");
 const quiet = { onError() {} };
 
-/** A client that reaches only a node without partition 0, so that node forwards everything. */
+/**
+ * Connects a client that can reach only a node without partition 0, which must forward requests.
+ */
 async function gatewayClient(world: SpreadWorld) {
   const lacks = (host: string): boolean => must(world.member(host).node.partitions[0]).isAbsent;
   const gateway = must(world.hosts.find(lacks));
@@ -18,7 +20,7 @@ async function gatewayClient(world: SpreadWorld) {
 }
 
 suite("a workflow in a spread cluster", () => {
-  test("has signals, a child and a group on another partition, while its leader is lost", () =>
+  test("a run with a signal, a child and a cross-partition group survives the loss of its leader", () =>
     SpreadWorld.run("abcd", async (world) => {
       const db = await gatewayClient(world);
       const mails = db.queue(nameOn(1));
@@ -45,7 +47,7 @@ suite("a workflow in a spread cluster", () => {
       assert.deepEqual(pluck(await orders.list(), "state"), ["done"]);
     }));
 
-  test("aborts a running step at a cancel, also under a new leader", () =>
+  test("cancel aborts a running step after a leader change", () =>
     SpreadWorld.run("abcd", async (world) => {
       const runs = (await gatewayClient(world)).workflows("w");
       const seen: string[] = [];
@@ -62,7 +64,8 @@ suite("a workflow in a spread cluster", () => {
       world.kill(world.leaderOf(0));
       await world.until(() => world.leaderOf(0) !== "");
       await runs.cancel(id);
-      // Far less than the period of the worker's own checks, so the notice has arrived.
+      // This is far shorter than the worker's polling interval, so only a notice can abort the
+      // step.
       await world.pass(500);
       assert.deepEqual(seen, ["began", "undone"]);
       const { node } = world.member(world.whoGot("WORKFLOW.CANCEL"));

@@ -5,7 +5,7 @@ import { pluck, refusal } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 describe("a step", () => {
-  test("counts its attempts across workers, with one key, and throws the last error", async () => {
+  test("a step keeps its attempt count and key across workers, and throws its last error", async () => {
     await using w = await workshop();
     const seen: StepContext[] = [];
     const code: WorkflowFunction = (ctx) =>
@@ -30,7 +30,7 @@ describe("a step", () => {
     assert.deepEqual(pluck(run.steps?.[0]?.errors ?? [], "message"), ["no 1", "no 2", "no 3"]);
   });
 
-  test("has ten attempts by default, and one after a FatalError", async () => {
+  test("a step gets ten attempts by default, and no retry after a FatalError", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       const fatal = ctx.step("fatal", () => Promise.reject(new FatalError("declined")));
@@ -43,7 +43,7 @@ describe("a step", () => {
     );
   });
 
-  test("that times out is aborted and tried again", async () => {
+  test("a step that times out is aborted and retried", async () => {
     await using w = await workshop();
     const slowAtFirst = async ({ attempt, signal }: StepContext) => {
       signal.addEventListener("abort", () => w.ran.push((signal.reason as Error).name));
@@ -56,7 +56,7 @@ describe("a step", () => {
     assert.deepEqual(w.errors, ['step "slow" took longer than its timeout of 1000 ms']);
   });
 
-  test("has another key for each occurrence, undo, restart and reuse of the id", async () => {
+  test("a step's key differs for each occurrence, undo, restart and reuse of the run id", async () => {
     await using w = await workshop();
     const note = ({ key }: StepContext) => void w.ran.push(key);
     await w.deploy(async (ctx, again) => {
@@ -72,14 +72,14 @@ describe("a step", () => {
     assert.match(w.ran.join(""), /^[!-~]+$/);
   });
 
-  test("keeps its run while it takes longer than the silence", async () => {
+  test("a worker keeps its run during a step that outlasts the silence timeout", async () => {
     await using w = await workshop();
     await w.deploy((ctx) => ctx.step("long", () => (w.ran.push(1), w.pause(100_000))));
     await w.start();
     assert.deepEqual([(await w.after("101s")).state, w.ran], ["done", [1]]);
   });
 
-  test("finishes when its worker stops, and the next one does not start", async () => {
+  test("a stopping worker finishes the running step and does not start the next", async () => {
     await using w = await workshop();
     const code: WorkflowFunction = async (ctx) => {
       for (const name of ["a", "b"]) await ctx.step(name, () => (w.ran.push(name), w.pause(500)));
@@ -96,7 +96,7 @@ describe("a step", () => {
 });
 
 describe("parallel calls", () => {
-  test("have the same winner in a replay", async () => {
+  test("a race between steps has the same winner in a replay", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       const after = (ms: number) => ctx.step("same", () => w.pause(ms).then(() => ms));
@@ -110,7 +110,7 @@ describe("parallel calls", () => {
     assert.deepEqual(w.ran, [100, 100]);
   });
 
-  test("at the return, running steps finish and open waits are dropped", async () => {
+  test("when the code returns, running steps finish and pending waits are dropped", async () => {
     await using w = await workshop();
     await w.deploy((ctx) =>
       Promise.race([ctx.sleep("1s"), ctx.sleep("1d"), ctx.step("slow", () => w.pause(3_000))]),
@@ -121,7 +121,7 @@ describe("parallel calls", () => {
     assert.deepEqual([state, pluck(steps, "state")], ["done", ["done", "dropped", "done"]]);
   });
 
-  test("may fail before the code awaits them", async () => {
+  test("a step may fail before the code awaits it", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       const early = ctx.step("early", failing("no"), { attempts: 1 });
@@ -134,7 +134,7 @@ describe("parallel calls", () => {
 });
 
 describe("a failed run", () => {
-  test("undoes nothing, and a retry gives all failed steps fresh attempts", async () => {
+  test("a failed run undoes nothing, and retry gives all failed steps new attempts", async () => {
     await using w = await workshop();
     let isDown = true;
     const flaky = ({ attempt }: StepContext) => (isDown ? failing("down")() : attempt);
@@ -157,7 +157,7 @@ describe("a failed run", () => {
     ["again", (error: unknown) => error],
     ["as a cause", (cause: unknown) => new Error("gave up", { cause })],
   ] as const)
-    test(`cannot be retried if its code made further calls and threw the error ${how}`, async () => {
+    test(`a run cannot be retried if it made further calls and then threw the error ${how}`, async () => {
       await using w = await workshop();
       await w.deploy((ctx) =>
         ctx.step("a", failing("no"), { attempts: 1 }).catch(async (error: unknown) => {
@@ -169,7 +169,7 @@ describe("a failed run", () => {
       assert.match((await refusal(w.runs.retry("r"))).message, /caught the error and made further/);
     });
 
-  test("cannot be retried after a rollback, whatever its code then threw", async () => {
+  test("a run cannot be retried after a rollback, even if it then threw another error", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => {
       await ctx.step("a", () => {}, { undo() {} });
@@ -180,7 +180,7 @@ describe("a failed run", () => {
     assert.equal((await refusal(w.runs.retry("r"))).code, "RUNSTATE");
   });
 
-  test("goes on after a bug in its code is corrected, without repeating a caught failure", async () => {
+  test("a retry after a bug fix resumes the run without repeating a caught failure", async () => {
     await using w = await workshop();
     const codeWith =
       (last: () => string): WorkflowFunction =>

@@ -12,13 +12,13 @@ export const sample = workflow("sample", { signals: { approved: z.string(), neve
 export interface StoredRun {
   readonly id: string;
   readonly records: readonly unknown[];
-  /** What `get` showed. */
+  /** The state that `get` returned. */
   readonly state: string;
   readonly result?: unknown;
   readonly steps: unknown;
 }
 
-/** `ran` gets the name of each step, undo and group that runs. */
+/** Returns the workflow function, which appends the name of each step, undo and group to `ran`. */
 export function sampleCode(ran: string[]): WorkflowFunction {
   const work =
     (name: string, failures = 0) =>

@@ -1,6 +1,7 @@
 /**
- * A program that only has to compile: the types that workflows infer, and uses that they refuse.
- * It is text, so that it can be checked against the source and against the built declarations.
+ * A program that only has to compile. It checks the types that workflows infer and the uses that
+ * they reject. It is a string, so that it can be checked against both the source and the built
+ * declarations.
  */
 export const typedUsage = `
 import { type Json, json, open, workflow, type WorkflowContext } from "truba";

@@ -4,7 +4,7 @@ import * as z from "zod";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { failing, workshop } from "./workshop.ts";
 
-/** Steps of these names; "wait" waits for a signal. */
+/** Returns code that runs a step for each name. The name "wait" waits for a signal instead. */
 function calling(ran: unknown[], ...names: string[]): WorkflowFunction {
   return async (ctx) => {
     for (const name of names)
@@ -19,7 +19,7 @@ describe("changed code", () => {
     ["removes", ["wait"], 'history has step "charge", code asks for waitFor "go"'],
     ["ends before", ["charge"], 'history has waitFor "go", code ends before it'],
   ] as const)
-    test(`that ${change} a past call blocks a run before any effect, until it is corrected`, async () => {
+    test(`code that ${change} a past call blocks the run without side effects until it is fixed`, async () => {
       await using w = await workshop();
       await w.deploy(calling(w.ran, "charge", "wait"));
       await w.start();
@@ -36,7 +36,7 @@ describe("changed code", () => {
       assert.deepEqual([(await w.after("1h")).state, w.ran], ["done", ["charge", "ship"]]);
     });
 
-  test("blocks a run if it throws in the past, or its schema refuses a recorded value", async () => {
+  test("check reports code that throws during replay, or whose schema rejects a recorded value", async () => {
     await using w = await workshop();
     const code = calling([], "wait", "wait");
     await w.deploy(code);
@@ -50,7 +50,7 @@ describe("changed code", () => {
     assert.match(await reasonOf({ signals: { go: z.number() } }), /schema of signal "go"/);
   });
 
-  test("behind ctx.version lets old runs go on, and old workers give new runs back", async () => {
+  test("a change guarded by ctx.version lets old runs continue; old workers skip new runs", async () => {
     await using w = await workshop();
     const second = workflow("w", { version: 2 });
     await w.deploy(calling(w.ran, "a", "wait"));

@@ -1,4 +1,4 @@
-/** A workflow of 30 days, tested as its author would: with the package's public names only. */
+/** A 30-day workflow, tested as a user would test it: with the public API only. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { json, open, VirtualClock, workflow } from "../../../src/index.ts";
@@ -6,7 +6,7 @@ import { json, open, VirtualClock, workflow } from "../../../src/index.ts";
 const dayMs = 86_400_000;
 const trial = workflow("trial", { signals: { paid: json<{ plan: string }>() }, keep: "60d" });
 
-/** Reminds on days 7, 23 and 29 of a trial, and closes the account on day 30. */
+/** Starts a trial that sends reminders on days 7, 23 and 29, and closes the account on day 30. */
 async function startTrial(send: (mail: string) => void = () => {}) {
   const clock = new VirtualClock();
   const db = await open({ memory: true, clock });
@@ -40,8 +40,8 @@ const allMails = [
   "closed on day 30",
 ];
 
-suite("a trial of 30 days on a virtual clock", () => {
-  test("sends each reminder on its day, and holds no worker between them", async () => {
+suite("a 30-day trial workflow on a virtual clock", () => {
+  test("the trial sends each reminder on its day, and occupies no worker in between", async () => {
     await using world = await startTrial();
     await world.clock.advance(30 * dayMs - 1);
     assert.deepEqual([(await world.trials.get("ann")).state, world.worker.inHand], ["waiting", 0]);
@@ -50,14 +50,14 @@ suite("a trial of 30 days on a virtual clock", () => {
     assert.equal(await world.trials.result("ann"), "expired");
   });
 
-  test("gives the result to a caller who has waited all 30 days", async () => {
+  test("the trial's result reaches a caller that has waited all 30 days", async () => {
     await using world = await startTrial();
     const result = world.trials.result("ann");
     await world.clock.advance("30d");
     assert.equal(await result, "expired");
   });
 
-  test("sends no reminder after the payment", async () => {
+  test("the trial sends no reminder after a payment", async () => {
     await using world = await startTrial();
     await world.clock.advance("10d");
     await world.trials.signal("ann", "paid", { plan: "yearly" });
@@ -66,7 +66,7 @@ suite("a trial of 30 days on a virtual clock", () => {
     assert.equal(await world.trials.result("ann"), "yearly");
   });
 
-  test("tries a failed mail again after its back-off", async () => {
+  test("the trial retries a failed mail after a back-off", async () => {
     let failures = 3;
     await using world = await startTrial(() => {
       if (failures-- > 0) throw new Error("the mail server is down");

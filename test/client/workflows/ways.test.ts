@@ -1,4 +1,4 @@
-/** The main paths of a workflow, by every way to a node. */
+/** The main code paths of a workflow, on every transport. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
@@ -13,7 +13,7 @@ for (const way of ways)
   describe(`a workflow ${way}`, () => {
     const here = suiteWorld(way);
 
-    test("runs steps, a sleep, a signal, a child and an atomic group, each once", async () => {
+    test("a run executes its steps, sleep, signal wait, child and atomic group once each", async () => {
       const order = workflow("order", {
         input: z.object({ sku: z.string() }),
         signals: { approved: z.object({ by: z.string() }) },
@@ -48,7 +48,7 @@ for (const way of ways)
       assert.deepEqual(pluck(steps, "name"), ["charge", "sleep", "approved", "ship", "mail"]);
     });
 
-    test("keeps one run for an id, and refuses another input", async () => {
+    test("start is idempotent for a run id, and rejects a different input", async () => {
       const runs = here.db.workflows("ids");
       await runs.start({ a: 1, b: 2 }, { id: "x" });
       assert.deepEqual(await runs.start({ b: 2, a: 1 }, { id: "x" }), { id: "x", created: false });
@@ -59,7 +59,7 @@ for (const way of ways)
       assert.equal((await waiting).code, "NORUN");
     });
 
-    test("aborts a running step on cancel, and undoes finished steps, last first", async () => {
+    test("cancel aborts the running step and undoes finished steps in reverse order", async () => {
       const seen: string[] = [];
       const running = new Gate();
       const runs = here.db.workflows("cancelled");
@@ -80,7 +80,7 @@ for (const way of ways)
       assert.deepEqual(seen, ["undo b", "undo a"]);
     });
 
-    test("fails at an uncaught error, and a retry goes on at the failed step", async () => {
+    test("a run fails on an uncaught error, and retry resumes at the failed step", async () => {
       const ran: string[] = [];
       const runs = here.db.workflows("retried");
       await using _worker = runs.work(quiet, async (ctx) => {
@@ -97,7 +97,7 @@ for (const way of ways)
       assert.deepEqual(ran, ["first", "second", "second"]);
     });
 
-    test("passes values of the greatest size through every call", async () => {
+    test("values of the maximum size pass through inputs, steps, children, signals and results", async () => {
       const large = '"'.repeat(limits.runValueMaxBytes / 2 - 1);
       const runs = here.db.workflows(workflow("large", { maxBytes: limits.historyMaxBytes }));
       await using _echo = here.db.workflows("echo").work(async (_, input) => input);
@@ -111,7 +111,7 @@ for (const way of ways)
       assert.ok((await runs.result(id)) === large);
     });
 
-    test("starts and signals in an atomic group", async () => {
+    test("an atomic group can start and signal runs", async () => {
       const runs = here.db.workflows("grouped");
       await using _worker = runs.work((ctx) => ctx.waitFor("go"));
       const started = await here.db.atomic((group) => {

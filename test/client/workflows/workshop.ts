@@ -1,4 +1,4 @@
-/** A database in memory on a virtual clock, with one workflow, for the tests of its rules. */
+/** An in-memory database on a virtual clock with one workflow, for testing workflow rules. */
 import { silentLogger } from "../../../src/base/logger.ts";
 import {
   open,
@@ -28,7 +28,7 @@ export async function workshop(definition: WorkflowDefinition = workflow("w")) {
     onError,
     /** The effects of steps, in order. */
     ran: [] as unknown[],
-    /** Replaces the worker; without code there is none. */
+    /** Stops the current worker, and starts a new one if `code` is given. */
     async deploy(
       code?: WorkflowFunction,
       how: WorkflowWorkOptions & { as?: WorkflowDefinition } = {},
@@ -39,17 +39,17 @@ export async function workshop(definition: WorkflowDefinition = workflow("w")) {
       await clock.advance(0);
       return worker;
     },
-    /** Lets the time pass, and shows the run "r". */
+    /** Advances the clock and returns the run "r". */
     async after(time: string | number = 0) {
       await clock.advance(time);
       return runs.get("r");
     },
-    /** Starts the run "r", and shows it when it rests. */
+    /** Starts the run "r", and returns it once it can make no more progress. */
     async start(input?: unknown) {
       await runs.start(input, { id: "r" });
       return this.after();
     },
-    /** A step that takes virtual time. */
+    /** Waits for `ms` of virtual time, to simulate a slow step. */
     pause: (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve)),
     [Symbol.asyncDispose]: () => db.close(),
   };

@@ -1,4 +1,4 @@
-/** What workers and handlers say when nobody listens. */
+/** How workers and session handlers report failures when there is no `onError`, or it fails. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { queue, session } from "../../src/client/definitions.ts";
@@ -8,8 +8,8 @@ import { until } from "../checks.ts";
 
 const backoff = { first: "1ms", max: "1ms" } as const;
 
-/** A log that keeps what it is warned of. */
-function kept(): { lines: string[]; logger: typeof silentLogger } {
+/** Returns a logger that records its warnings. */
+function recordingLogger(): { lines: string[]; logger: typeof silentLogger } {
   const lines: string[] = [];
   const warn = (fields: object, message: string): void =>
     void lines.push(`${message} ${Object.keys(fields).join()}`);
@@ -17,8 +17,8 @@ function kept(): { lines: string[]; logger: typeof silentLogger } {
 }
 
 suite("failures without onError", () => {
-  test("a handler that fails again and again is one line in the log, not one for each time", async () => {
-    const { lines, logger } = kept();
+  test("repeated failures of a handler are logged once", async () => {
+    const { lines, logger } = recordingLogger();
     await using db = await open({ memory: true, logger });
     const jobs = db.queue(queue("jobs", { maxDeliveries: 5 }));
     await jobs.create();
@@ -34,23 +34,23 @@ suite("failures without onError", () => {
     ]);
   });
 
-  test("the end of a worker and of a handling is told always", async () => {
-    const { lines, logger } = kept();
+  test("a worker or session handler that stops with an error is always logged", async () => {
+    const { lines, logger } = recordingLogger();
     await using db = await open({ memory: true, logger });
     const worker = db.queue("jbos").work({}, () => {});
     await assert.rejects(worker.finished());
     const handling = db.sessions("chekout").handle(() => {});
     await assert.rejects(handling.finished());
-    const ended = lines.filter((line) => line.includes("has ended"));
+    const ended = lines.filter((line) => line.includes("has stopped"));
     assert.match(
       ended[0] ?? "",
-      /^the handler of queue "jbos" has ended: there is no queue "jbos"/,
+      /^the handler of queue "jbos" has stopped: there is no queue "jbos"/,
     );
-    assert.match(ended[1] ?? "", /^the handler of sessions of kind "chekout" has ended: /);
+    assert.match(ended[1] ?? "", /^the handler of sessions of kind "chekout" has stopped: /);
   });
 
-  test("an onError that fails itself, at once or later, does not end the worker", async () => {
-    const { lines, logger } = kept();
+  test("an onError that throws or rejects does not stop the worker", async () => {
+    const { lines, logger } = recordingLogger();
     const steps = session("steps", { repeats: 1 });
     await using db = await open({ memory: true, logger, sessions: [steps] });
     const jobs = db.queue("default");
