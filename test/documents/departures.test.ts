@@ -7,15 +7,15 @@ import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
 import { byRound } from "../round.ts";
 
-/** A message without the transactions of `c`. */
+/** Strips the transactions of `c` from a message. */
 function withoutC(text: string): readonly string[] {
   if (!text.startsWith("[")) return [text];
   const transactions = JSON.parse(text) as { Source: string }[];
   return [JSON.stringify(transactions.filter(({ Source }) => Source !== "c"))];
 }
 
-suite("a removed member (D16)", () => {
-  test("holds back neither present nor future documents, and is not dialed, also after restarts", async () => {
+suite("removing a member (D16)", () => {
+  test("a removed member blocks finality in no document and is not dialed, even after restarts", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.writeFinal("old", "ofC");
@@ -36,7 +36,7 @@ suite("a removed member (D16)", () => {
     assert.ok(a.links.status().every(({ address }) => address !== "c"));
   });
 
-  test("loses no transaction that only one remaining member holds", async () => {
+  test("D16: removing a member loses no transaction that only one remaining member holds", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.writeFinal("notes", "shared");
@@ -55,12 +55,12 @@ suite("a removed member (D16)", () => {
     await assertSettled([a, b], "unknownToA", ["onlyAtB", "ofA"]);
   });
 
-  test("does not hold finality back when the only holder of its last transaction is lost too", async () => {
+  test("finality resumes when the only holder of a removed member's last transaction is lost too", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.writeFinal("notes", "shared");
     world.network.cut("a", "c");
-    // The answer of b reaches a, but nothing that c has written.
+    // The response of b reaches a, but the transactions of c do not.
     for (const { near, far } of world.network.between("a", "b"))
       near.tamper = far.tamper = withoutC;
     await c.write("notes", "onlyAtB");
@@ -70,7 +70,7 @@ suite("a removed member (D16)", () => {
     await world.pass(5_000);
     const { members, view } = await a.status("notes");
     assert.equal(members.find(({ source }) => source === "c")?.cut, 2);
-    assert.deepEqual([view.final, a.warnings], [1, []], "it waits while b has the transaction");
+    assert.deepEqual([view.final, a.warnings], [1, []], "a waits while b has the transaction");
     await b.stop();
     world.roster.remove(b);
     await a.writeFinal("notes", "later");
@@ -78,7 +78,7 @@ suite("a removed member (D16)", () => {
     assert.match(a.warnings.join(), /no member holds the last transactions of an evicted source/);
   });
 
-  test("costs a document at rest nothing until it is used", async () => {
+  test("removing a member leaves an idle document untouched until its next use", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.writeFinal("idle", "ofC");
@@ -92,7 +92,7 @@ suite("a removed member (D16)", () => {
     await assertSettled([a, b], "idle", ["ofB", "ofC"]);
   });
 
-  test("is evicted with the names that it took, but its successor is not", async () => {
+  test("evicts a removed member under all its source names, but not its successor", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.writeFinal("notes", "first");
@@ -108,7 +108,7 @@ suite("a removed member (D16)", () => {
     await assertSettled([a, b, successor], "notes", ["first", "renamed", "ofA", "last"]);
   });
 
-  test("is evicted together with another one, whose answer would be needed", async () => {
+  test("evicts two removed members although each eviction would need the other's response", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await b.writeFinal("notes", "ofB");
@@ -122,7 +122,7 @@ suite("a removed member (D16)", () => {
     await assertSettled([a], "notes", ["ofA", "ofB", "ofC"]);
   });
 
-  test("loses its links, and gets no new one", async () => {
+  test("a removed member loses its links and cannot open new ones", async () => {
     await using world = new MemberWorld();
     const [a, , c] = await world.three();
     world.roster.remove(c);
@@ -132,7 +132,7 @@ suite("a removed member (D16)", () => {
     assert.equal(a.documents.head("late"), undefined);
   });
 
-  test("is not awaited by the document peers of its cluster either", async () => {
+  test("document peers outside the cluster stop waiting for a removed member", async () => {
     await using world = new MemberWorld();
     const [, , c] = await world.three();
     const edge = await world.join("edge", { roster: new Roster("edge"), peers: ["a"] });
@@ -144,17 +144,8 @@ suite("a removed member (D16)", () => {
     await edge.writeFinal("new", "one");
   });
 
-  const { turnsCount, title } = byRound({
-    short: {
-      turnsCount: 6,
-      title: "all three machines are replaced twice over, and the final order only grows",
-    },
-    long: {
-      turnsCount: 36,
-      title: "all three machines are replaced twelve times over, and the final order only grows",
-    },
-  });
-  test(title, async () => {
+  test("D16: the final order only grows while all three machines are replaced repeatedly", async () => {
+    const turnsCount = byRound({ short: 6, long: 36 });
     await using world = new MemberWorld();
     const machines: Machine[] = await world.three();
     await must(machines[0]).writeFinal("idle", "first");
@@ -169,12 +160,12 @@ suite("a removed member (D16)", () => {
       old.isLeaving = true;
       const fresh = await world.join(freshSource(world.random(), old.source));
       machines.push(fresh);
-      // The removal completes before the documents have caught up, or after.
+      // The removal completes either before or after the documents have caught up.
       if (turn % 2 === 0) await world.until(() => fresh.links.isCaughtUp(), 4_000);
       world.roster.remove(old);
       await world.until(() => fresh.links.isCaughtUp(), 4_000);
       await fresh.write("notes", `first${turn}`);
-      // Most turns begin while the last eviction is still under way.
+      // Most replacements begin while the previous eviction is still in progress.
       if (turn % 3 !== 0) continue;
       keys.push(`final${turn}`);
       await fresh.writeFinal("notes", `final${turn}`);

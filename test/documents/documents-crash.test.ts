@@ -1,6 +1,6 @@
 /**
- * One story with several documents, a peer, checkpoints and log rotation, cut off by power loss at
- * sampled disk operations. `TRUBA_TEST_WHOLE=1` tries every operation.
+ * A workload with several documents, a peer, checkpoints and log rotation, interrupted by power
+ * loss at sampled disk operations. `TRUBA_TEST_WHOLE=1` tries every operation.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -17,7 +17,7 @@ import { openWorld, bareReplica } from "./documents-world.ts";
 import { byRound } from "../round.ts";
 
 const names = ["one", "two", "default"];
-/** The step between the disk operations that are tried. */
+/** Every `stride`-th disk operation is tried as a crash point. */
 const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : byRound({ short: 37, long: 7 });
 
 class CrashWorld {
@@ -25,7 +25,7 @@ class CrashWorld {
   readonly files = new SimulatedFileSystem({ clock: this.clock, directories: ["/srv"] });
   /** Payloads that peers may have seen, by document, source and Id. They must never change. */
   readonly seen = new Map<string, string>();
-  /** Acknowledged, by document and source: the highest Id. */
+  /** The highest acknowledged Id, by document and source. */
   readonly acknowledged = new Map<string, number>();
   readonly #peers = new Map<string, Replica>();
   #sent = new Map<string, number>();
@@ -35,7 +35,7 @@ class CrashWorld {
     return this.#world.open({ dataDirectory: "/srv/data", walSegmentBytes: 16_384 });
   }
 
-  /** The next transaction of the peer `b`. */
+  /** Creates the next transaction of the peer `b`. */
   written(name: string, n: number): WireTransaction {
     let peer = this.#peers.get(name);
     if (peer === undefined) {
@@ -65,16 +65,16 @@ class CrashWorld {
       this.#acknowledge(name, "a", own.id);
       this.#sent.set(name, (this.#sent.get(name) ?? 0) + 1);
       this.#acknowledge(name, "b", this.#sent.get(name) ?? 0);
-      await this.#look(node, name);
-      // Some while it goes on writing.
+      await this.#recordVisible(node, name);
+      // Some checkpoints run concurrently with the following writes.
       if (n % 5 === 3) rounds.push(node.checkpoint());
       if (n % 10 === 8) await Promise.all(rounds);
     }
     await Promise.all(rounds);
   }
 
-  /** Notes the transactions that links can read. */
-  async #look(node: Node, name: string): Promise<void> {
+  /** Records the transactions that links can read. */
+  async #recordVisible(node: Node, name: string): Promise<void> {
     for (const source of ["a", "b"]) {
       for (const { id, payload } of await allOf(node, name, source))
         this.seen.set(`${name} ${source} ${id}`, payload);
@@ -100,7 +100,7 @@ class CrashWorld {
         for (const { id, payload } of found) {
           const seen = this.seen.get(`${name} ${source} ${id}`);
           if (seen !== undefined)
-            assert.equal(payload, seen, `${name}: ${id} of ${source} is another`);
+            assert.equal(payload, seen, `${name}: ${id} of ${source} has a different payload`);
         }
         reference.receive(found, "truba");
       }
@@ -123,7 +123,7 @@ class CrashWorld {
   }
 }
 
-/** All durable transactions of a source, as a link asks for them. */
+/** Reads all durable transactions of a source, as a link would. */
 async function allOf(node: Node, name: string, source: string): Promise<WireTransaction[]> {
   const found: WireTransaction[] = [];
   for (;;) {
@@ -133,7 +133,10 @@ async function allOf(node: Node, name: string, source: string): Promise<WireTran
   }
 }
 
-/** Cuts the story off by power loss, or by a kill with power loss after the next checkpoints. */
+/**
+ * Interrupts the workload by a power loss, or by a kill followed by a restart, a checkpoint and a
+ * power loss. Returns false if the workload finished before `point`.
+ */
 async function crashAt(
   point: number,
   choose: CrashChooser,
@@ -157,7 +160,7 @@ async function crashAt(
     const second = await clock.drive(world.open());
     assert(await clock.drive(second.checkpoint()));
     files.crash(choose);
-    // It sees that its disk is gone.
+    // The stop fails because the disk is gone.
     await clock.drive(second.stop().catch(() => {}));
   } else files.crash(choose);
   files.restart();
@@ -177,29 +180,25 @@ async function crashAt(
 
 suite("documents and power loss (P1, P7)", () => {
   for (const [title, first, crash] of [
-    ["nothing unsynced is left", 0, (at) => crashAt(at, loseAll)],
+    ["a power loss drops all unsynced data", 0, (at) => crashAt(at, loseAll)],
     [
-      "some of what was unsynced is left",
+      "a power loss drops some unsynced data",
       5,
       (at) => crashAt(at, randomChooser(new SeededRandom(at), 100)),
     ],
-    [
-      "a kill leaves unsynced files, and the power goes after the next checkpoint",
-      3,
-      (at) => crashAt(at, loseAll, "kill"),
-    ],
+    ["a kill leaves unsynced files before a power loss", 3, (at) => crashAt(at, loseAll, "kill")],
   ] satisfies [string, number, (at: number) => Promise<boolean>][])
-    test(`everything acknowledged is there and no Id is used twice, wherever the story is cut off: ${title}`, async () => {
+    test(`D2: keeps acknowledged transactions and reuses no Id: ${title}`, async () => {
       let points = 0;
       try {
         while (await crash(first + points * stride)) points++;
       } catch (error) {
-        throw new Error(`cut off at operation ${first + points * stride}`, { cause: error });
+        throw new Error(`crashed at operation ${first + points * stride}`, { cause: error });
       }
       assert(points > byRound({ short: 3, long: 20 }), `${points} points`);
     });
 
-  test("history that a killed process left unsynced makes up for a damaged checkpoint, and lasts", async () => {
+  test("unsynced history from a killed process replaces a damaged checkpoint and becomes durable", async () => {
     let cut = true;
     for (let point = 0; cut; point += byRound({ short: 5, long: 1 })) {
       const world = new CrashWorld();
@@ -239,7 +238,7 @@ suite("documents and power loss (P1, P7)", () => {
     }
   });
 
-  test("a document that was given up stays so, also when the power goes before its directory was synced", async () => {
+  test("an abandoned document stays abandoned if power fails before its directory is synced", async () => {
     const world = new CrashWorld();
     const { clock, files } = world;
     const node = await clock.drive(world.open());
@@ -264,7 +263,7 @@ suite("documents and power loss (P1, P7)", () => {
     await clock.drive(fourth.stop());
   });
 
-  test("a checkpoint that fails loses nothing, and the next one has it all (P7)", async () => {
+  test("a failed checkpoint loses nothing, and the next one includes all changes (P7)", async () => {
     for (const on of ["create", "write", "sync", "rename", "syncDirectory"] as const) {
       for (let skip = 0; skip < byRound({ short: 2, long: 4 }); skip++) {
         const world = new CrashWorld();
@@ -292,7 +291,7 @@ suite("documents and power loss (P1, P7)", () => {
     }
   });
 
-  test("what was promised of the clock holds after a crash, also when the wall clock has gone back meanwhile", async () => {
+  test("stamps stay above the promised clock after a crash, even if the wall clock went back", async () => {
     const world = new CrashWorld();
     const { clock, files } = world;
     const before = await clock.drive(world.open());

@@ -1,10 +1,10 @@
-/** Eviction over whole nodes: the cut, the returning member, and its status afterwards. */
+/** Eviction on complete nodes: the cut, the member's return, and its status afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { openWorld, add, exchange } from "./documents-world.ts";
 
 suite("evicting a member", () => {
-  test("who comes back issues again what the cut refuses, under a new name; all agree on clocks and documents, also after restarts (P6)", async () => {
+  test("an evicted member reissues changes above the cut under a new name, and all converge (P6)", async () => {
     const worlds = [openWorld(undefined, "a"), openWorld(undefined, "b")] as const;
     let [a, b] = [await worlds[0].open(), await worlds[1].open()];
     a.documents.met("notes", "b");
@@ -12,7 +12,7 @@ suite("evicting a member", () => {
     await a.documents.patch("notes", add("/a", 1));
     await b.documents.patch("notes", add("/b", 1));
     await exchange(a, b, 4);
-    // Cut off, b goes on writing.
+    // b continues to write while it is disconnected.
     for (let n = 0; n < 3; n++) await b.documents.patch("notes", add(`/lost${n}`, n));
     const held = a.documents.head("notes")?.vclock["b"];
     assert.equal(await a.documents.evict("notes", "b"), held);
@@ -24,7 +24,7 @@ suite("evicting a member", () => {
     for (const checkpointed of [false, true]) {
       const [ofA, ofB] = [a.documents.head("notes"), b.documents.head("notes")];
       assert.deepEqual({ ...ofA?.vclock }, { ...ofB?.vclock });
-      assert.equal(ofB?.vclock["b"], held, "what is above the cut does not count");
+      assert.equal(ofB?.vclock["b"], held, "transactions above the cut do not count");
       assert.deepEqual(await b.documents.after("notes", "b", held ?? 0, 1_000), []);
       const [viewA, viewB] = [await a.documents.read("notes"), await b.documents.read("notes")];
       assert.equal(viewA.text, viewB.text);
@@ -44,7 +44,7 @@ suite("evicting a member", () => {
     await Promise.all([a.stop(), b.stop()]);
   });
 
-  test("a node does not evict itself, nor one that nobody knows", async () => {
+  test("rejects an eviction of the node itself or of an unknown source", async () => {
     await using node = await openWorld().open();
     await node.documents.patch("notes", add("/a", 1));
     for (const [source, wanted] of [
@@ -55,13 +55,13 @@ suite("evicting a member", () => {
     }
   });
 
-  test("who waits for a cut is let go by a signal, and the eviction goes on", async () => {
+  test("an abort signal ends the wait for an eviction's cut", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     await documents.patch("notes", add("/a", 1));
     documents.met("notes", "b");
     documents.met("notes", "c");
-    // Of c an answer is needed, which never comes.
+    // The eviction needs a response from c, which never arrives.
     const controller = new AbortController();
     const given = documents.evict("notes", "b", controller.signal);
     setTimeout(() => controller.abort(new Error("enough")), 20);

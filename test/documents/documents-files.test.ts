@@ -9,14 +9,14 @@ import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until, add } from "./documents-world.ts";
 import { pluck, oneTo } from "../lists.ts";
 
-/** Entries of the journal that are still in the log. */
+/** Counts the journal entries that are still in the log. */
 function journalOf(node: Node): number {
   const { firstIndex, lastIndex } = node.wal.group(documentsGroup);
   return lastIndex - firstIndex + 1;
 }
 
 suite("checkpoints of documents (P1)", () => {
-  test("a start reads files, and the journal behind them is short", async () => {
+  test("a checkpoint trims the journal, and a restart recovers from the files and the journal", async () => {
     const world = openWorld();
     const first = await world.open();
     for (let n = 0; n < 30; n++) await first.documents.patch("notes", add(`/k${n % 7}`, n));
@@ -34,7 +34,7 @@ suite("checkpoints of documents (P1)", () => {
     assert.equal((await second.documents.patch("notes", add("/more", 1))).id, 32);
   });
 
-  test("many checkpoints and restarts later all is there, place by place", async () => {
+  test("every position in the history is readable after many checkpoints and restarts", async () => {
     const world = openWorld();
     const texts: string[] = [];
     for (let run = 0; run < 6; run++) {
@@ -65,7 +65,7 @@ suite("checkpoints of documents (P1)", () => {
     );
   });
 
-  test("links get what they lack from memory and from files alike", async () => {
+  test("links read missing transactions from both memory and history files", async () => {
     const world = openWorld();
     await using first = await world.open();
     for (let n = 0; n < 200; n++) await first.documents.patch("notes", add(`/k${n}`, n));
@@ -92,8 +92,8 @@ suite("checkpoints of documents (P1)", () => {
     assert.deepEqual(await first.documents.after("notes", "nobody", 0, 10), []);
   });
 
-  test("the log is trimmed under endless writes of documents (P8)", async () => {
-    // As on the slowest machine: each look at the clock ends a slice of the checkpoint's work.
+  test("the log is trimmed during continuous document writes (P8)", async () => {
+    // Imitates a very slow machine: every clock reading ends a time slice of the checkpoint.
     const clock = new SystemClock();
     let nowMs = 0;
     clock.monotonicMs = () => (nowMs += limits.backgroundSliceMs);
@@ -113,7 +113,7 @@ suite("checkpoints of documents (P1)", () => {
       assert.equal((await again.documents.read(name)).transactions, 200);
   });
 
-  test("two nodes that checkpoint while they are apart hold equal history when they have met (P6)", async () => {
+  test("two nodes that checkpoint while disconnected have equal histories after syncing (P6)", async () => {
     const worlds = [openWorld(undefined, "a"), openWorld(undefined, "b")] as const;
     let [a, b] = [await worlds[0].open(), await worlds[1].open()];
     a.documents.met("notes", "b");
@@ -154,8 +154,8 @@ suite("checkpoints of documents (P1)", () => {
   });
 });
 
-suite("damaged files of a document (P7)", () => {
-  test("a bit flipped anywhere is healed or refused by name and offset; other documents work, and nothing is changed", async () => {
+suite("damaged document files (P7)", () => {
+  test("a flipped bit is repaired or reported with file and offset, and other documents still work", async () => {
     const files = new MemoryFileSystem();
     const world = openWorld(files);
     const first = await world.open();
@@ -199,6 +199,10 @@ suite("damaged files of a document (P7)", () => {
     }
     assert(refused > 10, `${refused} refusals`);
     await using node = await world.open();
-    assert.equal((await node.documents.read("notes")).text, text, "it was only the flipped bit");
+    assert.equal(
+      (await node.documents.read("notes")).text,
+      text,
+      "only the flipped bit was damaged",
+    );
   });
 });

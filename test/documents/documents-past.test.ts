@@ -9,7 +9,7 @@ import { Follower, openWorld, until, add, bareReplica } from "./documents-world.
 import { oneTo } from "../lists.ts";
 import { byRound } from "../round.ts";
 
-/** A node elsewhere that writes by itself. */
+/** A remote writer that issues transactions without contacting the node. */
 class Elsewhere {
   readonly replica: Replica;
   readonly sent: WireTransaction[] = [];
@@ -30,11 +30,11 @@ class Elsewhere {
   }
 }
 
-/** Later writes get a later stamp. */
+/** Waits so that later writes get a later stamp. */
 const nextMillisecond = () => sleep(3);
 
-suite("history of a document", () => {
-  test("comes in pages, from either end, by source and by verdict, from files and memory alike", async () => {
+suite("document history", () => {
+  test("pages through history in files and memory, from either end, by source and by verdict", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     const other = new Elsewhere("b", "notes");
@@ -42,7 +42,7 @@ suite("history of a document", () => {
       await documents.patch("notes", add(`/k${n}`, n));
       if (n === 14) await node.checkpoint();
       if (n % 10 !== 0) continue;
-      // The tested value was overwritten here meanwhile.
+      // The node overwrites the value that the remote writer then tests.
       other.issue([{ op: "add", path: "/c", value: n }]);
       await documents.receive("notes", other.sent.splice(0), { source: "b", kind: "truba" });
       await documents.patch("notes", add("/c", "mine"));
@@ -76,7 +76,7 @@ suite("history of a document", () => {
       assert(!JSON.stringify(operations).includes('"~"'), "Truba's own member is hidden");
   });
 
-  test("time travel gives what folding up to there gives, by place and by time, far back and near", async () => {
+  test("a read at a past position or time returns the fold up to that point", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     const reference = bareReplica("notes", "reference");
@@ -105,8 +105,8 @@ suite("history of a document", () => {
   });
 });
 
-suite("what comes from before all that can be undone", () => {
-  test("makes the document be folded anew from history; watchers and pages agree afterwards (P6)", async () => {
+suite("a transaction that arrives too late for undo", () => {
+  test("a late transaction rebuilds the document, and watchers and history pages agree (P6)", async () => {
     const world = openWorld();
     const node = await world.open();
     const { documents } = node;
@@ -116,7 +116,7 @@ suite("what comes from before all that can be undone", () => {
     for (let n = 0; n < 20; n++) await documents.patch("notes", add(`/k${n}`, n));
     const follower = new Follower();
     documents.watch("notes", follower);
-    // Alone, all is final: no other writer was known.
+    // No other writer is known, so all transactions are final.
     assert.equal((await documents.read("notes")).final, 20);
     await node.checkpoint();
     await documents.patch("notes", add("/k20", 20));
@@ -130,7 +130,7 @@ suite("what comes from before all that can be undone", () => {
     reference.receive(await documents.after("notes", "a", 20, 1_000_000), "truba");
     const view = await documents.read("notes");
     assert.equal(view.text, reference.text());
-    await until(() => follower.text === view.text, "the watcher is told");
+    await until(() => follower.text === view.text, "the watcher is notified");
     const check = async (of: typeof documents): Promise<void> => {
       const { transactions } = await of.history("notes", { count: 1_000 });
       assert.deepEqual(
@@ -149,7 +149,7 @@ suite("what comes from before all that can be undone", () => {
     await check(again.documents);
   });
 
-  test("a checkpoint under way does not lose its places, whenever it begins", async () => {
+  test("a rebuild during a checkpoint loses no transaction, whenever the rebuild begins", async () => {
     for (let turns = 0; turns < 16; turns += byRound({ short: 6, long: 1 })) {
       const world = openWorld();
       const node = await world.open();
@@ -178,7 +178,7 @@ suite("what comes from before all that can be undone", () => {
     }
   });
 
-  test("patches that come meanwhile wait for it", async () => {
+  test("patches that arrive during a rebuild wait for it", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     const late = new Elsewhere("b", "notes");
@@ -197,7 +197,7 @@ suite("what comes from before all that can be undone", () => {
     assert.equal((await documents.read("notes")).transactions, 31);
   });
 
-  test("nodes that are met meanwhile are members afterwards (D10)", async () => {
+  test("nodes that become known during a rebuild are members afterwards (D10)", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     const late = new Elsewhere("b", "notes");

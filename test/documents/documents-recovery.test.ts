@@ -14,8 +14,8 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, until, add } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
 
-suite("documents when the node refuses", () => {
-  test("a full disk refuses patches with DISKFULL; reads go on, and patches when there is space", async () => {
+suite("documents on a node that is full or stopping", () => {
+  test("a full disk rejects patches with DISKFULL until space is freed, and still serves reads", async () => {
     await using node = await openWorld().open();
     await node.documents.patch("notes", add("/a", 1));
     node.setDiskSpace(short);
@@ -27,40 +27,40 @@ suite("documents when the node refuses", () => {
     await node.documents.patch("notes", add("/b", 1));
   });
 
-  test("a node that drains answers what it has, and takes nothing new", async () => {
+  test("a draining node completes pending patches and rejects new ones", async () => {
     const node = await openWorld().open();
     await node.documents.patch("notes", add("/a", 1));
-    const inHand = Array.from({ length: 20 }, (_, n) =>
+    const pending = Array.from({ length: 20 }, (_, n) =>
       node.documents.patch("notes", add(`/k${n}`, n)),
     );
     await Promise.resolve();
     const drained = node.drain();
     await assert.rejects(node.documents.patch("notes", add("/late", 1)), { code: "SHUTTINGDOWN" });
     await drained;
-    assert.equal((await Promise.all(inHand)).length, 20);
+    assert.equal((await Promise.all(pending)).length, 20);
     await node.stop();
     await assert.rejects(node.documents.read("notes"), { code: "STOPPED" });
   });
 
-  test("a node that stops without draining says of what it has in hand that nobody knows, and the next start tells", async () => {
+  test("after a stop without draining, a pending patch is durable or fails with UNKNOWNOUTCOME", async () => {
     const world = openWorld();
     const node = await world.open();
     await node.documents.patch("notes", add("/a", 1));
-    const inHand = node.documents.patch("notes", add("/b", 1));
-    const answer = inHand.then(
+    const pending = node.documents.patch("notes", add("/b", 1));
+    const answer = pending.then(
       () => "durable",
       (error: unknown) => (error instanceof TrubaError ? error.code : "?"),
     );
     await Promise.resolve();
     await node.stop();
-    const told = await answer;
-    assert(["durable", "UNKNOWNOUTCOME"].includes(told), told);
+    const outcome = await answer;
+    assert(["durable", "UNKNOWNOUTCOME"].includes(outcome), outcome);
     await using again = await world.open();
     const { text } = await again.documents.read("notes");
-    if (told === "durable") assert.equal(text, '{"a":1,"b":1}');
+    if (outcome === "durable") assert.equal(text, '{"a":1,"b":1}');
   });
 
-  test("a checkpoint under way does not keep a node from stopping", async () => {
+  test("a running checkpoint does not prevent the node from stopping", async () => {
     const node = await openWorld().open();
     for (let n = 0; n < 5; n++) await node.documents.patch(`d${n}`, add("/a", n));
     const round = node.checkpoint();
@@ -83,7 +83,7 @@ function damageJournal(files: MemoryFileSystem, text: string): void {
   handle.closeSync();
 }
 
-/** The node's links are never started, so it dials nobody. */
+/** The node's links are never started, so it dials no peer. */
 const cluster = {
   version: "1",
   secret: undefined,
@@ -93,7 +93,7 @@ const cluster = {
   network: new NodeNetwork(),
 };
 
-/** Marks the node's directory as that of a member whose replicas the others can replace. */
+/** Marks the data directory as belonging to a cluster member whose replicas can be replaced. */
 function makeMember({ identity }: Node): void {
   const facts = { node: identity.nodeId, name: identity.name, address: noAddress, http: noAddress };
   const roster = { ...standaloneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
@@ -101,7 +101,7 @@ function makeMember({ identity }: Node): void {
 }
 
 suite("a lost journal (P7)", () => {
-  test("alone the node refuses to start on it; among others it goes on from its files under a new name", async () => {
+  test("with a damaged journal, a standalone node fails to start and a member takes a new name", async () => {
     const files = new MemoryFileSystem();
     const world = openWorld(files);
     const first = await world.open();
@@ -130,8 +130,8 @@ suite("a lost journal (P7)", () => {
   });
 });
 
-suite("a lost journal of documents without files (P7)", () => {
-  test("begins anew under a new name, with nothing", async () => {
+suite("a lost journal without checkpoint files (P7)", () => {
+  test("a member that lost its journal and has no checkpoint restarts empty under a new name", async () => {
     const files = new MemoryFileSystem();
     const world = openWorld(files);
     const first = await world.open();
@@ -149,7 +149,10 @@ suite("a lost journal of documents without files (P7)", () => {
   });
 });
 
-/** A document with three checkpoints, whose newest has a damaged head, or the two that are kept. */
+/**
+ * Checkpoints a document three times, then damages the head of the newest checkpoint, or of both
+ * retained checkpoints.
+ */
 async function damagedWorld(alsoOlder: boolean): Promise<ReturnType<typeof openWorld>> {
   const files = new MemoryFileSystem();
   const world = openWorld(files);
@@ -171,8 +174,8 @@ async function damagedWorld(alsoOlder: boolean): Promise<ReturnType<typeof openW
   return world;
 }
 
-suite("damaged heads of checkpoints (P7)", () => {
-  test("the checkpoint before it and history make up for the newest one", async () => {
+suite("damaged checkpoint heads (P7)", () => {
+  test("recovers from the previous checkpoint and history if the newest checkpoint is damaged", async () => {
     const world = await damagedWorld(false);
     const node = await world.open();
     const view = await node.documents.read("notes");
@@ -187,7 +190,7 @@ suite("damaged heads of checkpoints (P7)", () => {
     assert.equal((await again.documents.read("notes")).transactions, 32);
   });
 
-  test("where both are damaged the document is refused, what the journal has of it is rescued, and the log does not grow", async () => {
+  test("with both checkpoints damaged, rejects the document, rescues its journal and trims the log", async () => {
     const world = await damagedWorld(true);
     await using node = await world.open();
     await assert.rejects(node.documents.read("notes"), { code: "DOCUMENTDAMAGED" });
@@ -210,7 +213,7 @@ suite("damaged heads of checkpoints (P7)", () => {
     assert(bytes.includes('"/last"'));
   });
 
-  test("what was rescued is not forgotten: the document is refused, also when its files can be read again", async () => {
+  test("rejects a document that has a rescue file, even if its other files are readable", async () => {
     const world = openWorld();
     const node = await world.open();
     await node.documents.patch("notes", add("/a", 1));
@@ -222,14 +225,14 @@ suite("damaged heads of checkpoints (P7)", () => {
     await using again = await world.open();
     await assert.rejects(again.documents.read("notes"), {
       code: "DOCUMENTDAMAGED",
-      message: /rescued-1; move the directory away/,
+      message: /rescued-1; to fetch it from peers, replace the directory/,
     });
     assert.equal((await again.documents.read("other")).text, '{"a":1}');
   });
 });
 
 suite("documents and memory (P8)", () => {
-  test("a document that nobody uses leaves memory, and comes back as it was", async () => {
+  test("an idle document is unloaded from memory and reloaded unchanged", async () => {
     const clock = new SimulatedClock();
     const world = openWorld(undefined, "a", clock);
     const node = await clock.drive(world.open());
@@ -241,7 +244,7 @@ suite("documents and memory (P8)", () => {
     assert.equal(
       world.files.listSync("data/documents").length,
       50,
-      "each has put what it had into files",
+      "every document has been written to files",
     );
     assert.deepEqual({ ...documents.head("d7")?.vclock }, { ...head?.vclock });
     const view = await clock.drive(documents.read("d7"));
@@ -250,7 +253,7 @@ suite("documents and memory (P8)", () => {
     await clock.drive(node.stop());
   });
 
-  test("a read of history may take longer than the idle time", async (t) => {
+  test("a history read succeeds even if it takes longer than the idle timeout", async (t) => {
     const clock = new SimulatedClock();
     const world = openWorld(undefined, "a", clock);
     const node = await clock.drive(world.open());
@@ -280,7 +283,7 @@ suite("documents and memory (P8)", () => {
     assert.equal((await after.documents.read("d")).text, "null");
   });
 
-  test("watchers that a failure has ended count no more", async () => {
+  test("watchers that end when the node stops are removed from the watcher count", async () => {
     const node = await openWorld().open();
     node.documents.watch("d", { event() {}, ready: () => true, ended() {} });
     await node.documents.put("d", "1");
@@ -289,7 +292,7 @@ suite("documents and memory (P8)", () => {
     assert.equal(node.documents.watchers, 0);
   });
 
-  test("names that are only looked at or watched do not add up to documents", async () => {
+  test("reading an unknown name does not create a document", async () => {
     await using node = await openWorld().open();
     for (let n = 0; n < 20; n++)
       await assert.rejects(node.documents.read(`none-${n}`), { code: "NODOCUMENT" });

@@ -6,9 +6,9 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { Follower, openWorld, until, add, exchange } from "./documents-world.ts";
 import { pluck } from "../lists.ts";
 
-suite("what was final stays final (D10)", () => {
-  for (const way of ["stopped", "killed", "stopped behind a checkpoint"] as const)
-    test(`over a restart while the other member is down; the node was ${way}`, async () => {
+suite("finality across restarts (D10)", () => {
+  for (const way of ["stopped", "killed", "stopped after a checkpoint"] as const)
+    test(`final transactions stay final while the other member is down, after the node was ${way}`, async () => {
       const worlds = [openWorld(undefined, "a"), openWorld(undefined, "b")] as const;
       let [a, b] = [await worlds[0].open(), await worlds[1].open()];
       a.documents.knows(["b"]);
@@ -21,7 +21,7 @@ suite("what was final stays final (D10)", () => {
       assert.equal((await a.documents.status("notes")).agreement, "converged");
       await b.stop();
       await a.documents.patch("notes", add("/later", 1));
-      if (way === "stopped behind a checkpoint") await a.checkpoint();
+      if (way === "stopped after a checkpoint") await a.checkpoint();
       // A killed process leaves only synced data, so this must not depend on an orderly stop.
       if (way === "killed") a.documents.fail(new Error("killed"));
       await a.stop();
@@ -35,12 +35,12 @@ suite("what was final stays final (D10)", () => {
       assert.deepEqual(pluck(transactions, "final"), [true, true, true, false]);
       const follower = new Follower();
       a.documents.watch("notes", follower);
-      await until(() => follower.events.length > 0, "a snapshot comes");
+      await until(() => follower.events.length > 0, "a snapshot arrives");
       assert.equal(follower.events[0]?.final, 3);
       await a.stop();
     });
 
-  test("a node that was alone, restarted with a peer that it has never met", async () => {
+  test("final transactions stay final when a standalone node restarts with an unknown peer", async () => {
     const world = openWorld();
     const node = await world.open();
     await node.documents.patch("notes", add("/a", 1));
@@ -60,21 +60,21 @@ suite("what was final stays final (D10)", () => {
   });
 });
 
-suite("converged", () => {
-  test("is said when every member was heard since the start: itself, by a link, or by a peer that is linked with it", async () => {
+suite("agreement status", () => {
+  test('reports "converged" only once every member has been heard, directly or through a peer', async () => {
     const world = openWorld();
     await using node = await world.open();
     const { documents } = node;
     const agreement = async (name: string): Promise<string> =>
       (await documents.status(name)).agreement;
-    assert.equal(await agreement("default"), "converged", "there is nobody else");
+    assert.equal(await agreement("default"), "converged", "there is no other member");
     documents.knows(["b", "c"]);
     assert.equal(await agreement("default"), "not heard");
     await documents.patch("notes", add("/a", 1));
-    assert.equal(await agreement("notes"), "not heard", "b has not spoken of it");
+    assert.equal(await agreement("notes"), "not heard", "b has not reported on this document");
     const old = { clock: { ms: Date.now() - 60_000, counter: 0 }, count: 0 };
     documents.heard("notes", new Map([["b", old]]));
-    assert.equal(await agreement("notes"), "not heard", "somebody passed on an old word");
+    assert.equal(await agreement("notes"), "not heard", "the relayed clock is outdated");
     documents.memberSaid("default", "b", { vclock: {}, hash: null, alike: [] });
     assert.equal(await agreement("default"), "not heard", "c may hold something else");
     documents.memberSaid("default", "b", { vclock: {}, hash: null, alike: ["c"] });
@@ -83,20 +83,20 @@ suite("converged", () => {
     assert.equal(await agreement("default"), "converged");
     const said = (count: number, alike: readonly string[]): readonly string[] =>
       documents.memberSaid("notes", "b", { vclock: { a: count }, hash: null, alike });
-    assert.deepEqual(said(1, []), ["b"], "news for those who can hear it only from here");
-    assert.equal(await agreement("notes"), "not heard", "nobody knows what c holds");
+    assert.deepEqual(said(1, []), ["b"], "the new report must be relayed");
+    assert.equal(await agreement("notes"), "not heard", "the state of c is unknown");
     assert.deepEqual(said(1, ["a", "c"]), ["c"]);
     assert.equal(await agreement("notes"), "converged");
     assert.deepEqual(documents.head("notes")?.alike, ["b", "c"]);
     await documents.patch("notes", add("/a", 2));
     assert.equal(await agreement("notes"), "catching up");
     assert.deepEqual(said(2, []), ["b"]);
-    assert.equal(await agreement("notes"), "catching up", "c lacks what it was never said to have");
-    assert.deepEqual(said(1, ["c"]), [], "an old word that comes late");
+    assert.equal(await agreement("notes"), "catching up", "c has not reported the new transaction");
+    assert.deepEqual(said(1, ["c"]), [], "an outdated report is not relayed");
     assert.deepEqual(documents.head("notes")?.alike, []);
   });
 
-  test("is not said where one vector clock has two documents: that raises the alarm", async () => {
+  test("reports DIVERGED when equal vector clocks have different hashes", async () => {
     await using node = await openWorld().open();
     const { documents } = node;
     await documents.patch("notes", add("/a", 1));
@@ -109,8 +109,8 @@ suite("converged", () => {
   });
 });
 
-suite("the document as it was at a time", () => {
-  test("is the same in memory, after idle minutes, and after a restart", async () => {
+suite("reading a document at a past time", () => {
+  test("a read at a past time is the same in memory, after unloading and after a restart", async () => {
     const clock = new SimulatedClock();
     const world = openWorld(undefined, "a", clock);
     let node = await clock.drive(world.open());

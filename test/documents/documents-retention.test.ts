@@ -1,4 +1,4 @@
-/** Retention: when history is trimmed, the answers afterwards, and the start of a new peer. */
+/** Retention: when history is trimmed, how later reads respond, and how a new peer starts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
@@ -19,7 +19,7 @@ class RetentionWorld {
     return this.clock.drive(world.open({ dataDirectory: name, documents: { historyDays: 8 } }));
   }
 
-  /** Twenty days, each with some patches and a checkpoint. */
+  /** Simulates `days` days, each with five patches and a checkpoint. */
   async live(node: Node, days: number): Promise<void> {
     const { clock } = this;
     for (let day = 0; day < days; day++) {
@@ -37,8 +37,8 @@ class RetentionWorld {
   }
 }
 
-suite("retention of history", () => {
-  test("what is older than asked for goes, the document stays, and what was given up is said (P7)", async () => {
+suite("history retention", () => {
+  test("trims old history, keeps the document, and rejects older reads with HISTORYTRIMMED (P7)", async () => {
     const world = new RetentionWorld();
     const { clock } = world;
     const first = await world.open("a");
@@ -65,7 +65,7 @@ suite("retention of history", () => {
     await clock.drive(second.stop());
   });
 
-  test("without a file of the order the document goes on; without its newest checkpoint that one is named", async () => {
+  test("a missing checkpoint prevents the start; a missing order file affects only its history", async () => {
     const world = new RetentionWorld();
     const { clock, files } = world;
     let node = await world.open("a");
@@ -96,7 +96,7 @@ suite("retention of history", () => {
     await clock.drive(node.stop());
   });
 
-  test("nothing goes that a member may still need, or that a plain peer was ever seen with", async () => {
+  test("keeps all history if a member may need it or a plain peer has ever written", async () => {
     for (const kind of ["member", "plain"] as const) {
       const world = new RetentionWorld();
       const { clock } = world;
@@ -114,7 +114,7 @@ suite("retention of history", () => {
     }
   });
 
-  test("a peer without anything begins with the base, and goes on as all others (P6)", async () => {
+  test("an empty peer starts from the base of a trimmed document and then syncs normally (P6)", async () => {
     const world = new RetentionWorld();
     const { clock } = world;
     const a = await world.open("a");

@@ -1,4 +1,4 @@
-/** A node for tests of documents: by default on a disk in memory, with the system clock. */
+/** A node for document tests. By default it uses an in-memory disk and the system clock. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "../../src/base/time/clock.ts";
@@ -20,7 +20,7 @@ import { type NodeSetup, openNode } from "../node-builder.ts";
 
 export interface World {
   readonly files: FileSystem;
-  /** `await using` stops the node; that needs a clock that runs by itself. */
+  /** `await using` stops the node, which requires a clock that advances automatically. */
   open(options?: NodeSetup): Promise<Node & AsyncDisposable>;
 }
 
@@ -40,7 +40,7 @@ export function openWorld(
   };
 }
 
-/** Carries missing transactions and clocks to `to`, as a link would. */
+/** Copies missing transactions and clocks to `to`, as a link would. */
 export async function carry(from: Documents, to: Documents, name: string): Promise<void> {
   const head = from.head(name);
   if (head === undefined) return;
@@ -58,7 +58,7 @@ export async function carry(from: Documents, to: Documents, name: string): Promi
   to.memberSaid(name, sender.source, { ...head, hash: head.hash ?? null });
 }
 
-/** Carries the document `notes` both ways, with time for the clocks to move on. */
+/** Syncs the document `notes` in both directions, pausing so that the clocks advance. */
 export async function exchange(a: Node, b: Node, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {
     await carry(a.documents, b.documents, "notes");
@@ -72,7 +72,7 @@ export function add(path: string, value: unknown): string {
   return JSON.stringify([{ op: "add", path, value }]);
 }
 
-/** A replica without a node, as a peer or as the reference for a node's answers. */
+/** A replica without a node, used as a peer or as the reference for a node's results. */
 export function bareReplica(name: string, source: string, clock: Clock = new SystemClock()) {
   const lenient = name === "default";
   const replica = new Replica({ name, source, lenient, clock: new HybridClock(clock) });
@@ -83,7 +83,7 @@ export function bareReplica(name: string, source: string, clock: Clock = new Sys
 /** A listener that records its events and applies them to its copy of the document. */
 export class Follower implements DocumentListener {
   readonly events: DocumentEvent[] = [];
-  /** Says so of itself when it is asked. */
+  /** The value that `ready()` returns. */
   isReady = true;
   error: Error | undefined;
   #tree = new Tree({});
@@ -101,7 +101,7 @@ export class Follower implements DocumentListener {
     assert.equal(
       failure,
       undefined,
-      `a change that a watcher is told never fails: ${JSON.stringify(event)}`,
+      `a change sent to a watcher must apply: ${JSON.stringify(event)}`,
     );
   }
 
@@ -118,7 +118,7 @@ export class Follower implements DocumentListener {
   }
 }
 
-/** Waits until the condition holds; fails when it does not within two seconds. */
+/** Waits until the condition holds, and fails after about two seconds. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
   for (let turns = 0; turns < 2_000; turns++) {
     if (condition()) return;

@@ -12,7 +12,7 @@ async function openDocuments() {
   return Object.assign(node.documents, { [Symbol.asyncDispose]: () => node.stop() });
 }
 
-/** A watcher that has got its first snapshot. */
+/** Starts a watcher and waits for its first snapshot. */
 async function follow(documents: Documents, name = "notes") {
   const follower = new Follower();
   const watch = documents.watch(name, follower);
@@ -20,8 +20,8 @@ async function follow(documents: Documents, name = "notes") {
   return { follower, watch };
 }
 
-suite("documents of one node", () => {
-  test("a patch is durable when it is acknowledged, and a restart has it (P1)", async () => {
+suite("documents on a single node", () => {
+  test("D3: an acknowledged patch is durable and survives a restart (P1)", async () => {
     const world = openWorld();
     const first = await world.open();
     const done = await first.documents.patch("notes", add("/a", [1]));
@@ -35,10 +35,10 @@ suite("documents of one node", () => {
     assert.equal(view.text, '{"a":[1]}');
     assert.equal(view.hash, done.hash);
     assert.deepEqual({ ...view.vclock }, { ...done.vclock });
-    assert.equal((await second.documents.patch("notes", add("/b", 2))).id, 2, "Ids go on");
+    assert.equal((await second.documents.patch("notes", add("/b", 2))).id, 2, "Ids continue");
   });
 
-  test("a patch that fails changes nothing, makes no transaction, and says why", async () => {
+  test("a failing patch changes nothing, creates no transaction, and reports the cause", async () => {
     await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const patch = '[{"op":"add","path":"/b","value":1},{"op":"test","path":"/a","value":2}]';
@@ -59,7 +59,7 @@ suite("documents of one node", () => {
     assert.equal(view.transactions, 1);
   });
 
-  test("what is not a patch is refused with the cause in words", async () => {
+  test("rejects a malformed patch or document name with a specific error", async () => {
     await using documents = await openDocuments();
     const refusals: [string, string][] = [
       ["{", "BADJSON"],
@@ -78,11 +78,11 @@ suite("documents of one node", () => {
     );
     await assert.rejects(documents.patch("no/slash", "[]"), { code: "BADDOCUMENTNAME" });
     await assert.rejects(documents.patch("..", "[]"), { code: "BADDOCUMENTNAME" });
-    await assert.rejects(documents.read("notes"), { code: "NODOCUMENT" }, "nothing was made");
+    await assert.rejects(documents.read("notes"), { code: "NODOCUMENT" }, "nothing was created");
     assert.deepEqual(documents.list(), ["default"]);
   });
 
-  test("an empty patch makes no transaction, and says how the document is", async () => {
+  test("an empty patch creates no transaction and returns the current hash and vector clock", async () => {
     await using documents = await openDocuments();
     const before = await documents.patch("notes", add("/a", 1));
     const empty = await documents.patch("notes", "[]");
@@ -91,7 +91,7 @@ suite("documents of one node", () => {
     assert.deepEqual({ ...empty.vclock }, { a: 1 });
   });
 
-  test("only the document default is lenient; any other makes an add of a replace when it is asked to", async () => {
+  test("replacing a missing path succeeds only in the default document or with the lenient option", async () => {
     await using documents = await openDocuments();
     const replace = '[{"op":"replace","path":"/0","value":["Hello"]}]';
     await assert.rejects(documents.patch("notes", replace), { code: "PATCHFAILED" });
@@ -113,7 +113,7 @@ suite("documents of one node", () => {
     assert.equal((await documents.read("notes")).rejected, 1);
   });
 
-  test("put makes the document a value by one transaction, and none when it is that already", async () => {
+  test("put sets the value in one transaction, and creates none if the value is unchanged", async () => {
     await using documents = await openDocuments();
     const made = await documents.put("notes", '{"b":[1,2],"a":null}');
     assert.equal(made.id, 1);
@@ -126,7 +126,7 @@ suite("documents of one node", () => {
     assert.equal((await documents.read("notes")).text, "[]");
   });
 
-  test("a hash is a condition: of two who saw the same, one writes", async () => {
+  test("ifHash makes a write conditional: only one of two writers with the same hash succeeds", async () => {
     await using documents = await openDocuments();
     await documents.put("notes", "{}", { ifHash: "none" });
     await assert.rejects(documents.put("notes", "[]", { ifHash: "none" }), {
@@ -143,7 +143,7 @@ suite("documents of one node", () => {
     assert.equal((await documents.read("notes")).text, '{"n":0,"x":1}');
   });
 
-  test("a dry run says what would be, and nothing is made", async () => {
+  test("a dry run returns the resulting document and changes nothing", async () => {
     await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const dry = await documents.patch("notes", add("/b", 2), { dryRun: true });
@@ -157,7 +157,7 @@ suite("documents of one node", () => {
     assert.equal((await documents.patch("notes", add("/c", 3))).id, 2);
   });
 
-  test("what was final is final after a restart, in the first read", async () => {
+  test("the first read after a restart reports the same transactions as final", async () => {
     const world = openWorld();
     const first = await world.open();
     for (let n = 0; n < 4; n++)
@@ -171,7 +171,7 @@ suite("documents of one node", () => {
     }
   });
 
-  test("reads see what was gathered before them, and only when it is durable (P1)", async () => {
+  test("concurrent patches get consecutive Ids, and a later read sees all of them (P1)", async () => {
     await using documents = await openDocuments();
     const writes = Array.from({ length: 100 }, (_, n) =>
       documents.patch("notes", add(`/k${n}`, n)),
@@ -185,8 +185,8 @@ suite("documents of one node", () => {
   });
 });
 
-suite("what is gathered and not durable (P1)", () => {
-  test("is in no answer: not to who wrote it, not to readers, links or watchers", async () => {
+suite("patches that are not yet durable (P1)", () => {
+  test("D3: writers, readers, links and watchers see a patch only once it is durable", async () => {
     await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const { follower } = await follow(documents);
@@ -196,11 +196,13 @@ suite("what is gathered and not durable (P1)", () => {
     });
     const told: string[] = [];
     const note = (what: string) => (): void => {
-      assert(durable, `${what} was told before the journal was durable`);
+      assert(durable, `${what} was answered before the journal was durable`);
       told.push(what);
     };
     const writing = documents.patch("notes", add("/b", 2)).then(note("the writer"));
-    const failing = documents.patch("notes", add("/b/c", 2)).catch(note("who failed at it"));
+    const failing = documents
+      .patch("notes", add("/b/c", 2))
+      .catch(note("a writer whose patch failed"));
     for (let turn = 0; turn < 20; turn++) await Promise.resolve();
     const reading = documents.read("notes").then(note("a reader"));
     const late = documents.patch("notes", "[]").then(note("an empty patch"));
@@ -218,8 +220,8 @@ suite("what is gathered and not durable (P1)", () => {
   });
 });
 
-suite("watchers of documents", () => {
-  test("are told a snapshot first, then one change per batch that leads from what was told to what is", async () => {
+suite("document watchers", () => {
+  test("a watcher receives a snapshot, then one change event per batch", async () => {
     await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const { follower, watch } = await follow(documents);
@@ -234,10 +236,10 @@ suite("watchers of documents", () => {
     assert.equal(last.transactions, 21);
     watch.close();
     await documents.patch("notes", add("/z", 1));
-    assert.equal(follower.events.at(-1), last, "one that is closed is told nothing");
+    assert.equal(follower.events.at(-1), last, "a closed watcher receives no events");
   });
 
-  test("of a document that does not exist see it as {} and then as it is made", async () => {
+  test("a watcher of a missing document sees {} and then the document's creation", async () => {
     await using documents = await openDocuments();
     const { follower } = await follow(documents, "new");
     assert.equal(follower.text, "{}");
@@ -246,7 +248,7 @@ suite("watchers of documents", () => {
     assert.equal(follower.text, '{"a":1}');
   });
 
-  test("that are slow get one fresh snapshot instead of what they missed (P8)", async () => {
+  test("a slow watcher receives one fresh snapshot instead of the changes it missed (P8)", async () => {
     await using documents = await openDocuments();
     const { follower, watch } = await follow(documents);
     follower.isReady = false;
@@ -262,7 +264,7 @@ suite("watchers of documents", () => {
     assert.equal(follower.text, '{"m":1,"n":9}');
   });
 
-  test("are told the end when the node stops", async () => {
+  test("a watcher ends with STOPPED when the node stops", async () => {
     const node = await openWorld().open();
     const { follower } = await follow(node.documents);
     await node.stop();
@@ -271,7 +273,7 @@ suite("watchers of documents", () => {
 });
 
 suite("two nodes", () => {
-  test("that have exchanged all hold equal documents and verdicts, and know that it is final (P6)", async () => {
+  test("two fully synced nodes hold equal documents and report them as final (P6)", async () => {
     await using a = await openWorld(undefined, "a").open();
     await using b = await openWorld(undefined, "b").open();
     a.documents.met("notes", "b");
@@ -302,6 +304,6 @@ suite("two nodes", () => {
     );
     const verdicts = () =>
       follower.events.flatMap((event) => (event.kind === "change" ? event.verdicts : []));
-    await until(() => verdicts().some(({ final }) => final), "watchers hear of a final verdict");
+    await until(() => verdicts().some(({ final }) => final), "watchers receive a final verdict");
   });
 });

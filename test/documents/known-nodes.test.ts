@@ -1,11 +1,11 @@
-/** Nodes that were met are members of every document, durably, and without taking an Id. */
+/** A known node is a member of every document. That is stored durably and consumes no Id. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import { openWorld, until, add } from "./documents-world.ts";
 
-suite("nodes that were met (D10)", () => {
-  test("are members of every document, also after a restart and of documents that they have not written", async () => {
+suite("known nodes (D10)", () => {
+  test("a known node is a member of every document, even after a restart and without writing", async () => {
     const world = openWorld();
     const first = await world.open();
     assert.equal(first.documents.knows(["b", "a"]), true, "b is new, and a is the node itself");
@@ -26,14 +26,14 @@ suite("nodes that were met (D10)", () => {
     );
   });
 
-  test("take no Id for that: the first patch of two nodes that have met is their first transaction (D2)", async () => {
+  test("D2: recording a known node consumes no Id, so the first patch has Id 1", async () => {
     await using node = await openWorld().open();
     node.documents.knows(["b"]);
     const { id, vclock } = await node.documents.patch("notes", add("/a", 1));
     assert.deepEqual([id, vclock], [1, { a: 1 }]);
   });
 
-  test("are not waited for in new documents once they were evicted from one and cannot be reached", async () => {
+  test("new documents do not wait for an unreachable node that was evicted from another one", async () => {
     await using node = await openWorld().open();
     node.documents.knows(["b"]);
     await node.documents.patch("notes", add("/a", 1));
@@ -45,25 +45,25 @@ suite("nodes that were met (D10)", () => {
     );
   });
 
-  test("are not forgotten again when others go on telling of them: two nodes would tell each other for ever", async () => {
+  test("an evicted node that peers report again stays known, which prevents endless gossip", async () => {
     await using node = await openWorld().open();
     node.documents.knows(["b"]);
     await node.documents.patch("notes", add("/a", 1));
     await node.documents.evict("notes", "b");
     await until(() => node.documents.knownNodes.size === 0, "b is forgotten");
-    assert.equal(node.documents.knows(["b"]), true, "it lives, somebody says");
+    assert.equal(node.documents.knows(["b"]), true, "a peer reports that b is alive");
     await node.documents.patch("notes", add("/a", 2));
     await node.documents.patch("notes", add("/a", 3), { untilFinal: true });
-    assert.equal(node.documents.knows(["b"]), false, "that is nothing new");
+    assert.equal(node.documents.knows(["b"]), false, "b is still known");
   });
 
-  test("whoever waits for finality when the node stops hears that the change may be there: it is not to be made again (P7)", async () => {
+  test("a patch that awaits finality during a stop fails with a non-retryable UNKNOWNOUTCOME (P7)", async () => {
     const node = await openWorld().open();
     node.documents.knows(["b"]);
     await node.documents.patch("notes", add("/a", 0));
     const change = (value: number, options = {}): Promise<unknown> =>
       node.documents.patch("notes", add("/a", value), { untilFinal: true, ...options });
-    const expected = { code: "UNKNOWNOUTCOME", retryable: false, message: /is written/ };
+    const expected = { code: "UNKNOWNOUTCOME", retryable: false, message: /was written/ };
     const ending = new AbortController();
     const ended = assert.rejects(change(1, { signal: ending.signal }), expected);
     const stopped = assert.rejects(change(2), expected);

@@ -1,4 +1,4 @@
-/** Random histories of a cluster's documents: restarts, old copies, replacements and cut links. */
+/** Random histories of a cluster's documents: restarts, restores, replacements and cut links. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -65,6 +65,6 @@ async function play(seed: number): Promise<void> {
 
 suite("random histories of members (D16, D18)", () => {
   for (let seed = firstSeed; seed <= lastSeed; seed++)
-    test(`end in one final history, with every change whose disk survived: seed ${seed}`, () =>
+    test(`members reach one final history with every change whose disk survived: seed ${seed}`, () =>
       play(seed));
 });

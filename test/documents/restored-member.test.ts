@@ -1,10 +1,10 @@
-/** A member whose folder is put back from an old copy uses no Id twice. */
+/** A member whose data directory is restored from an old copy never reuses an Id. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { assertSettled, MemberWorld } from "./links/member-world.ts";
 
-/** Member `a` is stopped, and its folder lacks its changes `lost1`, `lost2` and `lost`. */
+/** Stops member `a` and restores a copy that lacks its changes `lost1`, `lost2` and `lost`. */
 async function restored(world: MemberWorld) {
   const [a, b, c] = await world.three();
   await a.writeFinal("notes", "copied");
@@ -22,7 +22,7 @@ async function restored(world: MemberWorld) {
 const all = ["copied", "lost1", "lost2", "again"];
 
 suite("a member restored from an old copy (D18)", () => {
-  test("keeps the changes that it makes before any link is up, beside those that it forgot", async () => {
+  test("D18: a restored member keeps both its forgotten changes and those made before linking", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await restored(world);
     for (const other of ["b", "c"]) world.network.cut("a", other);
@@ -35,7 +35,7 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b, c], "later", ["lost", "again"]);
   });
 
-  test("does so too when its links are up, and its past is still on the way", async () => {
+  test("a restored member keeps changes made while its forgotten ones are still in transit", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await restored(world);
     await a.start();
@@ -46,7 +46,7 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b, c], "later", ["lost", "again"]);
   });
 
-  test("does so too when only a member that is down has its past", async () => {
+  test("a restored member loses no change if only a stopped member holds its forgotten ones", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await a.writeFinal("notes", "copied");
@@ -67,7 +67,7 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b, c], "notes", all);
   });
 
-  test("keeps its name if its past has returned before it writes", async () => {
+  test("a restored member keeps its name if it recovers its transactions before it writes", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await restored(world);
     await a.start();
@@ -78,7 +78,7 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b, c], "notes", all);
   });
 
-  test("answers an eviction only when its past has returned", async () => {
+  test("a restored member responds to an eviction only after recovering its transactions", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await restored(world);
     await c.stop();
@@ -91,7 +91,7 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b], "notes", all);
   });
 
-  test("evicts a name that it took after the copy was made", async () => {
+  test("a restored member evicts a name that it took after the copy was made", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await a.writeFinal("notes", "copied");
@@ -109,8 +109,8 @@ suite("a member restored from an old copy (D18)", () => {
   });
 });
 
-suite("a member that merely restarts (D18)", () => {
-  test("keeps its name, also for a change that comes before its links", async () => {
+suite("a member that restarts with its data intact (D18)", () => {
+  test("a restarted member keeps its name, even if it writes before its links are up", async () => {
     await using world = new MemberWorld();
     const [a] = await world.three();
     await a.writeFinal("notes", "one");
@@ -120,7 +120,7 @@ suite("a member that merely restarts (D18)", () => {
     assert.deepEqual([source, id], ["a", 2]);
   });
 
-  test("sends a new member what it wrote under its old name at once, while it goes on writing", async () => {
+  test("a renamed member sends its old transactions to a new member without delay while writing", async () => {
     await using world = new MemberWorld();
     const a = await world.join("a");
     const b = await world.join("b");
@@ -138,7 +138,7 @@ suite("a member that merely restarts (D18)", () => {
     assert.ok((await c.keys("notes")).includes("old"));
   });
 
-  test("takes no new name for a patch that is refused", async () => {
+  test("a rejected patch does not make a restarted member take a new name", async () => {
     await using world = new MemberWorld();
     const [a, , c] = await world.three();
     await c.stop();
@@ -148,7 +148,7 @@ suite("a member that merely restarts (D18)", () => {
     assert.equal(a.documents.sourceOf("notes"), "a");
   });
 
-  test("together with another while the third is down: all is final once that is back", async () => {
+  test("changes of two members that restart without the third become final when it returns", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await a.writeFinal("notes", "one");

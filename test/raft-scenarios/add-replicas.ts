@@ -1,10 +1,10 @@
-/** `add-nodes`: so many replicas alike, from one bootstrap state. */
+/** The `add-nodes` command: adds identical replicas that start from one bootstrap state. */
 import type { Arguments } from "./arguments.ts";
 import type { CoreOptions, Environment } from "./environment.ts";
 import type { SnapshotMeta } from "../../src/raft/vocabulary.ts";
 import { ScenarioError } from "./transcript.ts";
 
-/** What a replica is unless `add-nodes` says otherwise; the published defaults. */
+/** The published defaults, which apply unless `add-nodes` overrides them. */
 const defaults: CoreOptions = {
   electionTicks: 3,
   heartbeatTicks: 1,
@@ -31,7 +31,7 @@ export function addReplicas(world: Environment, args: Arguments): void {
     checkQuorum: args.flag("checkquorum"),
     maxMessageBytes: args.countOf("max-message-bytes", defaults.maxMessageBytes),
     maxInflightMessages: args.countOf("inflight", defaults.maxInflightMessages),
-    // 0 = no limit of its own.
+    // 0 means no limit.
     maxApplyingBytes: args.countOf("max-committed-size-per-ready", 0) || defaults.maxApplyingBytes,
     readMode: toReadMode(args.value("read-only") ?? "safe"),
     stepDownOnRemoval: args.flag("step-down-on-removal"),
@@ -43,7 +43,7 @@ export function addReplicas(world: Environment, args: Arguments): void {
   for (let i = 0; i < args.count(0); i++) world.addReplica({ core, async, bootstrap });
 }
 
-/** Index 0 when nothing is said about it: such a replica does not even know the configuration. */
+/** Without arguments the index is 0, and the replica does not even know the configuration. */
 function bootstrapOf(args: Arguments): SnapshotMeta {
   const voters = sorted(args.counts("voters"));
   const learners = sorted(args.counts("learners"));

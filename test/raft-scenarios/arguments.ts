@@ -4,24 +4,24 @@ import type { Argument } from "./datadriven.ts";
 import { ScenarioError } from "./transcript.ts";
 
 export class Arguments {
-  /** As they stand. */
+  /** All arguments, in the order written. */
   readonly all: readonly Argument[];
 
   constructor(all: readonly Argument[]) {
     this.all = all;
   }
 
-  /** The words that stand alone. */
+  /** The positional arguments. */
   get words(): readonly string[] {
     return this.all.filter(({ values }) => values.length === 0).map(({ key }) => key);
   }
 
-  /** The words that stand alone, as numbers of replicas. */
+  /** The positional arguments, parsed as replica ids. */
   get ids(): readonly ReplicaId[] {
     return this.words.map((word) => toCount(word));
   }
 
-  /** The word at `position` among those that stand alone, from 0. */
+  /** The positional argument at `position`, counted from 0. */
   word(position: number): string {
     const word = this.words[position];
     if (word === undefined) throw new ScenarioError(`argument ${position + 1} is missing`);
@@ -44,7 +44,7 @@ export class Arguments {
     return this.values(key).map(toCount);
   }
 
-  /** `fallback` when the key is not there; an error when neither is. */
+  /** The number given for `key`, or `fallback` if it is absent. Throws if there is no fallback. */
   countOf(key: string, fallback?: number): number {
     const value = this.value(key);
     if (value !== undefined) return toCount(value);

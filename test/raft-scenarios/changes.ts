@@ -1,10 +1,10 @@
-/** Changes of the members as the published files write them: `v1 l2 r3 u4`, and ours `w5`. */
+/** Parses membership changes in the notation of the published files: `v1 l2 r3 u4`. */
 import type { MemberChange } from "../../src/raft/membership-change.ts";
 import { toCount } from "./arguments.ts";
 import { changeLetters } from "./describe.ts";
 import { ScenarioError } from "./transcript.ts";
 
-/** Throws ScenarioError. */
+/** @throws ScenarioError if a word is not a change. */
 export function changesOf(text: string): MemberChange[] {
   const words = text.split(/\s+/).filter((word) => word !== "");
   return words.map((word) => {

@@ -1,6 +1,6 @@
 /**
- * The commands of the published scenarios. We add `read-index`, `restart`, changes that begin with
- * `w`, and `max-message-bytes=` of `add-nodes`.
+ * The commands of the published scenarios. Truba adds `read-index`, `restart`, and the argument
+ * `max-message-bytes=` of `add-nodes`.
  *
  * Input lines below a command are more commands; below `propose-conf-change` they are the changes.
  */
@@ -37,7 +37,7 @@ export function isQuery(name: string): boolean {
   return queries.has(name);
 }
 
-/** Commands that only look. What they print is the state that a scenario ends in. */
+/** Read-only commands, which print the state that a scenario has reached. */
 const queries: ReadonlySet<string> = new Set(["raft-log", "raft-state", "status"]);
 
 const handlers: ReadonlyMap<string, Handler> = new Map<string, Handler>([
@@ -89,7 +89,7 @@ function raftOf(world: Environment, args: Arguments): Raft {
   return world.replica(args.count(0)).raft;
 }
 
-/** One replica: its output alone. Several: each below a heading. */
+/** Runs `work` on each named replica. If there are several, each output gets a heading. */
 function forEach(
   heading: string,
   work: "processReady" | "processAppendThread" | "processApplyThread",
@@ -190,7 +190,7 @@ function compact(world: Environment, args: Arguments): void {
   printLog(world, id);
 }
 
-/** The newest state of the first replica goes to the second, whether it is needed or not. */
+/** Sends the first replica's latest snapshot to the second, whether it is needed or not. */
 function sendSnapshot(world: Environment, args: Arguments): void {
   const [from, to] = [args.count(0), args.count(1)];
   const { raft, storage } = world.replica(from);

@@ -1,6 +1,6 @@
 /**
  * Runs the published tables of configuration changes (etcd-io/raft, confchange/testdata) against
- * src/raft/members.ts. Cases of one file follow each other:
+ * src/raft/members.ts. Each case builds on the previous one in its file:
  *
  *     simple                          changes that alter one voter at most
  *     enter-joint [autoleave=true]    any changes

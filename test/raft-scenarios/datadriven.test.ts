@@ -6,7 +6,7 @@ import { parseCases, parseDirective, runCases, valuesOf } from "./datadriven.ts"
 const file = "some/file.txt";
 
 suite("the datadriven format", () => {
-  test("a case has its line, command, arguments, input and output", () => {
+  test("parses a case into its line number, command, arguments, input and output", () => {
     const text = [
       "# a comment",
       "",
@@ -52,7 +52,7 @@ suite("the datadriven format", () => {
     ]);
   });
 
-  test("output between double separators may have blank lines and single separators", () => {
+  test("output between double separators may contain blank lines and single separators", () => {
     const text = "a\n----\n----\none\n\n----\ntwo\n----\n----\n\nb\n----\nc\n";
     const cases = parseCases(text, file);
     assert.deepEqual(
@@ -64,7 +64,7 @@ suite("the datadriven format", () => {
     );
   });
 
-  test("no output, carriage returns, continued lines and subtests are fine", () => {
+  test("accepts empty output, carriage returns, continuation lines and subtests", () => {
     const text = "subtest x\r\n\r\na \\\r\n  b=1\r\n----\r\n\r\nc\r\n----\r\n";
     const [first, second] = parseCases(text, file);
     assert.deepEqual(first?.args, [{ key: "b", values: ["1"] }]);
@@ -73,7 +73,7 @@ suite("the datadriven format", () => {
     assert.deepEqual(parseCases("", file), []);
   });
 
-  test("parentheses may hold spaces, and parentheses", () => {
+  test("parentheses may contain spaces and nested parentheses", () => {
     assert.deepEqual(parseDirective("x a=(1 2, f(3, 4)) (b c)", file), [
       { key: "x", values: [] },
       { key: "a", values: ["1 2", "f(3, 4)"] },
@@ -91,19 +91,19 @@ suite("the datadriven format", () => {
     ["a b=(1)2\n----\n", "some/file.txt:1: text after ) in b=(1)2"],
     ["a=1\n----\n", "some/file.txt:1: command a has a value"],
   ] as const) {
-    test(`refused: ${message}`, () => {
+    test(`rejects malformed input with ${message}`, () => {
       assert.throws(() => parseCases(text, file), { message });
     });
   }
 
-  test("an argument given twice is refused where it is looked up", () => {
+  test("looking up an argument that is given twice throws", () => {
     const [one] = parseCases("a b=1 b=2\n----\n", file);
     assert.ok(one);
     assert.equal(valuesOf(one, "c"), undefined);
     assert.throws(() => valuesOf(one, "b"), { message: "some/file.txt:1: b is given twice" });
   });
 
-  test("a file that is not there is named", () => {
+  test("the error for a missing file names the file", () => {
     assert.throws(() => runCases("no/such/file.txt", () => ""), /no\/such\/file\.txt/);
   });
 });

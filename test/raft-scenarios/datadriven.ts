@@ -7,26 +7,26 @@
  *     ----
  *     expected output, up to a blank line
  *
- * Output that has blank lines itself stands between two pairs of `----`. A directive that ends with
- * `\` goes on in the next line.
+ * Output that contains blank lines is enclosed in two pairs of `----`. A directive that ends with
+ * `\` continues on the next line.
  */
 import { readFileSync } from "node:fs";
 
 export interface Argument {
   readonly key: string;
-  /** None for a bare key, one for `key=value`, any number for `key=(…)`. */
+  /** Empty for a bare key, one value for `key=value`, any number for `key=(…)`. */
   readonly values: readonly string[];
 }
 
 export interface DatadrivenCase {
   readonly file: string;
-  /** Of the directive, from 1. */
+  /** The directive's line number, from 1. */
   readonly line: number;
   readonly command: string;
   readonly args: readonly Argument[];
-  /** Without blank space around it. */
+  /** The input lines, without surrounding whitespace. */
   readonly input: string;
-  /** Lines separated by newlines, none at the end. */
+  /** The expected output, without a trailing newline. */
   readonly expected: string;
 }
 
@@ -43,12 +43,12 @@ export interface FileResult {
 
 const separator = "----";
 
-/** Throws Error, which names file and line, on what is not of the format or cannot be read. */
+/** Reads a file's cases. Throws if it is unreadable or malformed, naming the file and line. */
 export function readCases(file: string): DatadrivenCase[] {
   return parseCases(readFileSync(file, "utf8"), file);
 }
 
-/** As {@link readCases}; `file` is for the messages. */
+/** Like {@link readCases}, but parses `text`. `file` is used only in error messages. */
 export function parseCases(text: string, file: string): DatadrivenCase[] {
   const lines = new Lines(text.split(/\r?\n/), file);
   const cases: DatadrivenCase[] = [];
@@ -59,7 +59,7 @@ export function parseCases(text: string, file: string): DatadrivenCase[] {
     if (command.values.length > 0) {
       throw new Error(`${file}:${line}: command ${command.key} has a value`);
     }
-    // A heading, which has no body.
+    // A subtest line is a heading without a body.
     if (command.key === "subtest") continue;
     const input = lines.takeInput(command.key, line);
     const expected = lines.takeExpected(line);
@@ -101,12 +101,12 @@ class Lines {
     this.#file = file;
   }
 
-  /** Of the next line, from 1. */
+  /** The number of the next line, from 1. */
   get number(): number {
     return this.#at + 1;
   }
 
-  /** Goes to the next line that is neither blank nor a comment; false at the end. */
+  /** Skips blank lines and comments. Returns false at the end of the file. */
   skipBlank(): boolean {
     for (; this.#at < this.#lines.length; this.#at++) {
       const line = this.#lines[this.#at]?.trim() ?? "";
@@ -142,7 +142,7 @@ class Lines {
     return expected.join("\n");
   }
 
-  /** Up to a pair of separators, which a blank line or the end must follow. */
+  /** Reads up to a pair of separators, which must be followed by a blank line or the end. */
   #takeFenced(start: number): string {
     const expected: string[] = [];
     for (let line = this.#take(); line !== undefined; line = this.#take()) {
@@ -165,7 +165,10 @@ class Lines {
   }
 }
 
-/** A directive's words. Parentheses may nest and contain spaces. `where` is for errors. */
+/**
+ * Splits a directive into arguments. Parentheses may nest and contain spaces. `where` prefixes
+ * error messages.
+ */
 export function parseDirective(text: string, where: string): Argument[] {
   const args: Argument[] = [];
   let at = 0;
@@ -206,7 +209,7 @@ function argumentOf(word: string, where: string): Argument {
   return { key, values: splitList(value.slice(1, -1)) };
 }
 
-/** At the commas that are in no parentheses. */
+/** Splits at commas outside parentheses. */
 function splitList(text: string): string[] {
   if (text.trim() === "") return [];
   const values: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * The scenarios' text forms of messages, entries, Ready and storage work. They are all here, so a
- * different transcript means different behaviour.
+ * Formats messages, entries, Ready and storage work as the scenarios print them. All formatting is
+ * in this file, so any other change to a transcript is a change in behaviour.
  */
 import { unreachable } from "../../src/base/assert.ts";
 import {
@@ -27,7 +27,7 @@ import {
   type SoftState,
 } from "../../src/raft/vocabulary.ts";
 
-/** A message between replicas, or what a storage thread says to its own replica when it is done. */
+/** A message between replicas, or a storage thread's completion notice to its own replica. */
 export type Letter =
   | { readonly kind: "peer"; readonly message: Message }
   | {
@@ -38,7 +38,7 @@ export type Letter =
     }
   | { readonly kind: "applied"; readonly to: ReplicaId; readonly entries: readonly Entry[] };
 
-/** What the append thread of a replica is to make durable, and what it sends when it is. */
+/** The writes for a replica's append thread, and the messages to send once they are durable. */
 export interface AppendWork {
   readonly by: ReplicaId;
   readonly hard: HardState | undefined;
@@ -47,7 +47,7 @@ export interface AppendWork {
   readonly responses: readonly Letter[];
 }
 
-/** What the apply thread of a replica is to apply. */
+/** The entries for a replica's apply thread. */
 export interface ApplyWork {
   readonly by: ReplicaId;
   readonly entries: readonly Entry[];
@@ -74,7 +74,7 @@ const typeNames: Readonly<Record<MessageType, string>> = {
 const appended = "MsgStorageAppendResp";
 const applied = "MsgStorageApplyResp";
 
-/** Every name that `deliver-msgs type=` takes, those among them that never travel here. */
+/** All names that `deliver-msgs type=` accepts, including types that this core never sends. */
 export const letterTypes: ReadonlySet<string> = new Set([
   ...Object.values(typeNames),
   appended,
@@ -109,7 +109,7 @@ export function describeLetter(letter: Letter, indent = ""): string {
     case "peer": {
       const { message } = letter;
       const line = { ...message, type, from: idText(message.from), to: idText(message.to) };
-      // The snapshot says where it ends; the published form leaves the message's own place empty.
+      // The published format prints the position in the snapshot, and 0/0 for the message itself.
       if (message.type !== messageTypes.snapshot) return describeLine(line, indent);
       return describeLine({ ...line, index: 0, logTerm: 0 }, indent);
     }
@@ -131,7 +131,7 @@ export function describeLetter(letter: Letter, indent = ""): string {
   }
 }
 
-/** With `responses`, as a Ready shows it; without, as the thread does. */
+/** A Ready prints the work with its `responses`; the append thread passes an empty list. */
 export function describeAppendWork(work: AppendWork, responses: readonly Letter[]): string {
   const { by, hard, entries, snapshot } = work;
   return describeLine({
@@ -147,14 +147,14 @@ export function describeAppendWork(work: AppendWork, responses: readonly Letter[
   });
 }
 
-/** With `responses`, as a Ready shows it; without, as the thread does. */
+/** A Ready prints the work with its `responses`; the apply thread passes an empty list. */
 export function describeApplyWork(work: ApplyWork, responses: readonly Letter[]): string {
   const { by, entries } = work;
   const from = idText(by);
   return describeLine({ from, to: "ApplyThread", type: "MsgStorageApply", entries, responses });
 }
 
-/** The parts of a message line; what is absent is 0 or empty. */
+/** The parts of a message line. Absent fields count as 0 or empty. */
 interface Line {
   readonly from: string;
   readonly to: string;
@@ -207,7 +207,7 @@ export function describeReady(ready: Ready, messages: readonly string[]): string
   if (ready.committed.length > 0) {
     lines.push("CommittedEntries:", ...ready.committed.map(describeEntry));
   }
-  // Ours alone: the published core reads its log itself.
+  // Fetches are specific to Truba: the published core reads its log directly.
   for (const { from, to } of ready.fetches) lines.push(`Fetch entries ${from} to ${to - 1}`);
   if (messages.length > 0) lines.push("Messages:", ...messages);
   if (lines.length === 0) return "<empty Ready>\n";
@@ -258,7 +258,7 @@ function describeConfiguration(configuration: Configuration): string {
   return parts.join(" ");
 }
 
-/** The letters of a change; `w` is ours. */
+/** The letter for each kind of membership change. */
 export const changeLetters: ReadonlyMap<string, ChangeKind> = new Map([
   ["v", changeKinds.addVoter],
   ["l", changeKinds.addLearner],
@@ -277,7 +277,7 @@ function idText(id: ReplicaId): string {
   return id.toString(16);
 }
 
-/** Text in double quotes; what is not printable ASCII is escaped byte by byte. */
+/** Quotes the data, and escapes unprintable characters byte by byte. */
 function quoted(data: Buffer): string {
   const decoded = data.toString("utf8");
   if (!Buffer.from(decoded).equals(data)) return quotedBytes(data);
@@ -290,7 +290,7 @@ function quoted(data: Buffer): string {
   return `"${text}"`;
 }
 
-/** What is no UTF-8. */
+/** Quotes data that is not valid UTF-8. */
 function quotedBytes(data: Buffer): string {
   const text = data.toString("latin1").replaceAll(/[\\"]/g, "\\$&");
   return `"${text.replaceAll(/[^ -~]/g, (character) => escapedBytes(Buffer.from(character, "latin1")))}"`;

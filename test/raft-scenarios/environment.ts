@@ -1,6 +1,6 @@
 /**
- * A scenario's replicas, messages and pending storage work. Only commands move them, in the order
- * that the format defines.
+ * A scenario's replicas, messages and pending storage work. They advance only through commands, in
+ * the order that the format defines.
  *
  * The core always stores asynchronously. A replica with `async` shows this as an append thread and
  * an apply thread. Other replicas do all that work when the Ready is handled.
@@ -37,16 +37,16 @@ import {
 import { ScenarioStorage } from "./storage.ts";
 import { ScenarioError, Transcript } from "./transcript.ts";
 
-/** More rounds than any scenario needs; one that goes on for ever must fail and not hang. */
+/** More rounds than any scenario needs, so that a livelock fails instead of hanging. */
 const roundsMaxCount = 10_000;
 
 export type CoreOptions = Omit<RaftOptions, "id" | "random" | "start" | "applyUnstable">;
 
 export interface ReplicaOptions {
   readonly core: CoreOptions;
-  /** Storage work waits until it is asked for. */
+  /** Whether storage work waits for an explicit command. */
   readonly async: boolean;
-  /** What the replica begins from; index 0 = nothing. */
+  /** The replica's initial snapshot. Index 0 means that it starts empty. */
   readonly bootstrap: SnapshotMeta;
 }
 
@@ -60,7 +60,7 @@ export interface RaftReplica {
   readonly applyWork: ApplyWork[];
 }
 
-/** Whose messages are to be handled, and how. */
+/** A replica whose pending messages are to be delivered or dropped. */
 export interface Recipient {
   readonly id: ReplicaId;
   readonly drop: boolean;
@@ -79,7 +79,7 @@ export class Environment {
 
   replica(id: ReplicaId): RaftReplica {
     const found = this.#replicas[id - 1];
-    if (found === undefined) throw new ScenarioError(`there is no copy ${id}`);
+    if (found === undefined) throw new ScenarioError(`replica ${id} does not exist`);
     return found;
   }
 
@@ -96,7 +96,7 @@ export class Environment {
     this.#replicas[id - 1] = startReplica(id, options, storage);
   }
 
-  /** Puts a message on its way. */
+  /** Queues a message for delivery. */
   post(message: Message): void {
     this.#letters.push({ kind: "peer", message });
   }
@@ -133,7 +133,7 @@ export class Environment {
       }
       if (quiet) return;
     }
-    throw new Error(`the copies do not come to rest within ${roundsMaxCount} rounds`);
+    throw new Error(`the replicas did not stabilize within ${roundsMaxCount} rounds`);
   }
 
   /** Delivers each recipient's messages in order, or only those of `type`. Returns their count. */
@@ -148,7 +148,7 @@ export class Environment {
       this.#letters = this.#letters.filter((letter) => !taken(letter));
       for (const letter of letters) {
         this.transcript.write(`${drop ? "dropped: " : ""}${describeLetter(letter)}\n`);
-        if (!drop) this.#hand(letter);
+        if (!drop) this.#deliverOne(letter);
       }
       handled += letters.length;
     }
@@ -159,7 +159,7 @@ export class Environment {
     const replica = this.replica(id);
     const ready = replica.raft.ready();
     if (replica.options.async) this.#startStorageWork(replica, ready);
-    else this.#storeAtOnce(replica, ready);
+    else this.#storeSynchronously(replica, ready);
     for (const fetch of ready.fetches) {
       const { from, to, maxBytes } = fetch;
       replica.raft.entriesFetched(fetch, replica.storage.read(from, to, maxBytes));
@@ -194,8 +194,8 @@ export class Environment {
     this.#letters.push(response);
   }
 
-  /** All of it is durable and applied before anything else happens to this replica. */
-  #storeAtOnce(replica: RaftReplica, ready: Ready): void {
+  /** Stores and applies the Ready synchronously, before the replica handles anything else. */
+  #storeSynchronously(replica: RaftReplica, ready: Ready): void {
     const { id, raft, storage } = replica;
     const own = ready.afterAppend.filter(({ to }) => to === id);
     const others = ready.afterAppend.filter(({ to }) => to !== id);
@@ -242,7 +242,7 @@ export class Environment {
 
   #apply({ id, raft, storage }: RaftReplica, entries: readonly Entry[]): void {
     for (const entry of entries) {
-      // A snapshot that was installed while they waited has these in it.
+      // A snapshot that was installed while the entry was queued already covers it.
       if (entry.index <= storage.snapshot.index) continue;
       this.#agree(id, entry);
       if (entry.kind === entryKinds.configuration) {
@@ -267,7 +267,7 @@ export class Environment {
     raft.applyDone(last.index);
   }
 
-  #hand(letter: Letter): void {
+  #deliverOne(letter: Letter): void {
     const replica = this.replica(addressee(letter));
     switch (letter.kind) {
       case "peer": {
@@ -298,7 +298,7 @@ function startReplica(
   return { id, raft, storage, options, appendWork: [], applyWork: [] };
 }
 
-/** What the published core answers to a proposal that it does not take. */
+/** The published core's error for a dropped proposal. */
 export const proposalDropped = "raft proposal dropped";
 
 const peerResponses: ReadonlySet<MessageType> = new Set([
@@ -309,12 +309,16 @@ const peerResponses: ReadonlySet<MessageType> = new Set([
   messageTypes.readIndexResponse,
 ]);
 
-/** Returns the published core's refusal, if any. Ours gets the message and refuses silently. */
+/**
+ * Delivers a message, and returns the error that the published core would report. Truba's core
+ * ignores such messages silently.
+ */
 function step(raft: Raft, message: Message): string | undefined {
-  const stranger = !isMember(raft.configuration, message.from);
+  const isUnknownPeer = !isMember(raft.configuration, message.from);
   const { leader, lastIndex } = raft;
   raft.step(message);
-  if (peerResponses.has(message.type) && stranger) return "raft: cannot step as peer not found";
+  if (peerResponses.has(message.type) && isUnknownPeer)
+    return "raft: cannot step as peer not found";
   if (message.type !== messageTypes.propose) return undefined;
   const taken = raft.role === roles.leader ? raft.lastIndex > lastIndex : leader !== noReplicaId;
   return taken ? undefined : proposalDropped;
@@ -337,7 +341,7 @@ function addressee(letter: Letter): ReplicaId {
   return letter.kind === "peer" ? letter.message.to : letter.to;
 }
 
-/** What a replica says to itself is never lost. */
+/** Whether the message is from a replica to itself. Such messages are never dropped. */
 function isLocal(letter: Letter): boolean {
   return letter.kind !== "peer" || letter.message.from === letter.message.to;
 }

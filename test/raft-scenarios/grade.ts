@@ -12,7 +12,7 @@ export interface Difference {
   readonly command: string;
   readonly expected: string;
   readonly actual: string;
-  /** A command that only looks. */
+  /** Whether the command is read-only. */
   readonly query: boolean;
 }
 
@@ -20,13 +20,13 @@ export interface ScenarioGrade {
   readonly commands: number;
   readonly queries: number;
   readonly differences: readonly Difference[];
-  /** What was thrown, and by which command; nothing was done after it. */
+  /** The error that stopped the scenario, with the command that threw it. */
   readonly failure: string | undefined;
   readonly tierB: boolean;
   readonly tierC: boolean;
 }
 
-/** Runs all commands of a file in one world. An error becomes the file's failure. */
+/** Runs all commands of a file in one environment. An error becomes the file's failure. */
 export function gradeScenario(cases: readonly DatadrivenCase[]): ScenarioGrade {
   const world = new Environment();
   const differences: Difference[] = [];
@@ -57,7 +57,7 @@ export function gradeScenario(cases: readonly DatadrivenCase[]): ScenarioGrade {
   };
 }
 
-/** As it stands in the file, but for its spaces. */
+/** Formats a command as written in the file, with normalized spaces. */
 function commandText({ command, args }: DatadrivenCase): string {
   const words = args.map(({ key, values }) => {
     if (values.length === 0) return key;

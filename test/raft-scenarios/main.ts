@@ -1,14 +1,14 @@
 /**
- * Grades our core against the published scenarios of etcd-io/raft, and against our own.
+ * Grades the Raft core against the published scenarios of etcd-io/raft and against Truba's own.
  *
- *   npm run raft-scenarios                     one line for each file
- *   npm run raft-scenarios -- --diff prevote   what differs in the files whose name has the word
- *   npm run raft-scenarios -- --rewrite        writes the current output into our files
+ *     npm run raft-scenarios                     print one line for each file
+ *     npm run raft-scenarios -- --diff prevote   show differences in matching files
+ *     npm run raft-scenarios -- --rewrite        write the current output into Truba's own files
  *
- * The published files are in the folder that RAFT_SCENARIOS names, by default
- * ../shared/raft-scenarios; without them only ours are run. Tier B: every command prints what is
- * expected, log lines apart; tier C: those that only look do. Exit code 1 when a published scenario
- * fails C, an own one fails B, or a table fails.
+ * RAFT_SCENARIOS names the directory of the published files. If it is not set, only Truba's own
+ * scenarios run. In tier B every command prints the expected output, apart from log lines; in tier
+ * C the read-only commands do. Exits with code 1 if a published scenario fails tier C, one of
+ * Truba's fails tier B, or a table fails.
  */
 import { differencesText, own, published, rewriteOwn, type FileReport } from "./report.ts";
 

@@ -6,7 +6,7 @@
  *     vote      cfg=(1,2,3) [cfgj=(2,3,4) | cfgj=zero] votes=(y,n,_,…)
  *
  * Indexes and votes are in the order in which the ids first appear in cfg and cfgj; `_` is unknown.
- * With cfgj the quorum is a joint one. Each case also checks what must hold of any quorum.
+ * With cfgj the quorum is a joint one. Each case also checks the properties of every quorum.
  */
 import assert from "node:assert/strict";
 import { committedIndex, voteResult } from "../../src/raft/quorum.ts";
@@ -39,7 +39,7 @@ function run(one: DatadrivenCase): string {
 interface Sets {
   readonly voters: readonly ReplicaId[];
   readonly outgoing: readonly ReplicaId[];
-  /** Both, without repetition, as they first appear. */
+  /** The ids of both sets, without duplicates, in order of first appearance. */
   readonly ids: readonly ReplicaId[];
 }
 
@@ -55,7 +55,7 @@ function runCommitted(one: DatadrivenCase): string {
 function runVote(one: DatadrivenCase): string {
   const sets = setsOf(one);
   const votes = known(one, "votes", sets.ids, (text) => {
-    if (text !== "y" && text !== "n") throw new Error(`no vote: ${text}`);
+    if (text !== "y" && text !== "n") throw new Error(`not a vote: ${text}`);
     return text === "y";
   });
   const names = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };
@@ -70,7 +70,7 @@ function setsOf(one: DatadrivenCase): Sets {
 }
 
 function idOf(text: string): number {
-  if (!/^\d+$/.test(text)) throw new Error(`no number: ${text}`);
+  if (!/^\d+$/.test(text)) throw new Error(`not a number: ${text}`);
   return Number(text);
 }
 
@@ -102,12 +102,16 @@ function checkedCommitted(sets: Sets, matches: ReadonlyMap<ReplicaId, number>): 
   const zeroFilled = (id: ReplicaId): number => matches.get(id) ?? 0;
   const committed = committedIndex(voters, outgoing, matchOf);
   assert.equal(committedIndex(voters, outgoing, zeroFilled), committed, "unknown counts as 0");
-  assert.equal(committedIndex(outgoing, voters, matchOf), committed, "the sets are equals");
+  assert.equal(
+    committedIndex(outgoing, voters, matchOf),
+    committed,
+    "swapping the sets changes nothing",
+  );
   for (const one of [voters, outgoing, ids]) {
     const alone = committedIndex(one, [], matchOf);
-    assert.equal(committedIndex(one, one, matchOf), alone, "joint with itself is no joint one");
+    assert.equal(committedIndex(one, one, matchOf), alone, "a set joined with itself is that set");
     assert.equal(committedIndex([], one, matchOf), alone, "an empty set does not count");
-    assert.equal(committedIndex(one.toReversed(), [], matchOf), alone, "order does not count");
+    assert.equal(committedIndex(one.toReversed(), [], matchOf), alone, "order does not matter");
     if (one !== ids) assert.ok(committed <= alone, "a joint quorum needs both sets");
   }
   return committed;
@@ -120,10 +124,10 @@ function checkedVote(
   const { voters, outgoing } = sets;
   const voteOf = (id: ReplicaId): boolean | undefined => votes.get(id);
   const result = voteResult(voters, outgoing, voteOf);
-  assert.equal(voteResult(outgoing, voters, voteOf), result, "the sets are equals");
+  assert.equal(voteResult(outgoing, voters, voteOf), result, "swapping the sets changes nothing");
   for (const one of [voters, outgoing]) {
     const alone = voteResult(one, [], voteOf);
-    assert.equal(voteResult(one, one, voteOf), alone, "joint with itself is no joint one");
+    assert.equal(voteResult(one, one, voteOf), alone, "a set joined with itself is that set");
     assert.equal(voteResult([], one, voteOf), alone, "an empty set does not count");
     if (alone === "lost") assert.equal(result, "lost", "a joint quorum needs both sets");
     if (result === "won") assert.equal(alone, "won", "a joint quorum needs both sets");

@@ -1,4 +1,4 @@
-/** Grades our scenarios, and the published scenarios and tables if they are present. */
+/** Grades Truba's own scenarios, and the published scenarios and tables if they are present. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,17 +9,17 @@ import { publishedFiles } from "./published-files.ts";
 import { runFile as runQuorumTable } from "./quorum-tables.ts";
 
 export interface FileReport {
-  /** `interaction/campaign.txt` */
+  /** For example `interaction/campaign.txt`. */
   readonly name: string;
   readonly passed: boolean;
-  /** In one word or two: `B C`, `C`, `failed`, `passed`. */
+  /** `B C`, `C`, `failed` or `passed`. */
   readonly grade: string;
   readonly counts: string;
   readonly differences: readonly Difference[];
   readonly failure: string | undefined;
 }
 
-/** A file to grade; nothing is read before it is. */
+/** A file to grade. It is not read until `grade` is called. */
 export interface Gradable {
   readonly name: string;
   grade(): FileReport;
@@ -27,11 +27,11 @@ export interface Gradable {
 
 export interface Published {
   readonly files: readonly Gradable[];
-  /** Why there are none, or false. */
+  /** The reason why the published files are skipped, or false. */
   readonly skip: string | false;
 }
 
-/** The published files. To pass, a file needs only the published state at each query. */
+/** The published files. A scenario passes if it prints the published state at each query. */
 export function published(): Published {
   const scenarios = publishedFiles("interaction");
   const quorum = publishedFiles("quorum");
@@ -48,12 +48,12 @@ export function published(): Published {
 
 const ownFolder = join(dirname(dirname(fileURLToPath(import.meta.url))), "raft", "scenarios");
 
-/** Ours, in the same format. Every line must be as it stands there. */
+/** Truba's own scenarios, in the same format. Every line of output must match. */
 export function own(): readonly Gradable[] {
   return ownPaths().map(({ name, path }) => scenario(`own/${name}`, path, "B"));
 }
 
-/** Writes the current output into our scenarios, for review. Returns the changed names. */
+/** Writes the current output into Truba's own scenarios, and returns the changed names. */
 export function rewriteOwn(): string[] {
   const changed: string[] = [];
   for (const { name, path } of ownPaths()) {
@@ -114,7 +114,7 @@ function table(name: string, path: string, run: (path: string) => FileResult): G
   return { name, grade: () => guarded(name, grade) };
 }
 
-/** A file that cannot be run has failed; the others go on. */
+/** Reports an exception as the file's failure, so that the remaining files still run. */
 function guarded(name: string, grade: () => FileReport): FileReport {
   try {
     return grade();
@@ -124,7 +124,7 @@ function guarded(name: string, grade: () => FileReport): FileReport {
   }
 }
 
-/** What differs, to be read by people. */
+/** Formats a report's differences for reading. */
 export function differencesText({ differences, failure }: FileReport): string {
   const parts = differences.map(({ line, command, expected, actual }) => {
     return `line ${line}: ${command}\nexpected:\n${expected}\nfound:\n${actual}\n`;

@@ -5,14 +5,14 @@ import type { Entry, HardState, Index, SnapshotMeta, Term } from "../../src/raft
 
 export class ScenarioStorage {
   hard: HardState;
-  /** The entry before the first one. */
+  /** The index of the entry before the first stored one. */
   #base: Index;
   #baseTerm: Term;
   #entries: Entry[] = [];
-  /** All states of this replica, newest last. It sends the newest to others. */
+  /** Every state of this replica, newest last. The newest is sent to others as the snapshot. */
   readonly #history: SnapshotMeta[];
 
-  /** `bootstrap` with index 0: a replica that knows nothing. */
+  /** A `bootstrap` with index 0 creates an empty replica. */
   constructor(bootstrap: SnapshotMeta) {
     this.#history = [bootstrap];
     this.#base = bootstrap.index;
@@ -32,7 +32,7 @@ export class ScenarioStorage {
     return this.#entries;
   }
 
-  /** What a core starts from that has nothing but this. */
+  /** The initial state for a core that starts from this disk. */
   get start(): RaftStart {
     const runs = [{ first: this.#base, term: this.#baseTerm }];
     for (const { index, term } of this.#entries) {
@@ -55,7 +55,7 @@ export class ScenarioStorage {
     return must(this.#history.at(-1));
   }
 
-  /** Entries behind those stored; stored ones at or above the first one's index are gone. */
+  /** Appends entries, replacing any stored entries at or after the first one's index. */
   append(entries: readonly Entry[]): void {
     const [first] = entries;
     if (first === undefined) return;
@@ -65,7 +65,7 @@ export class ScenarioStorage {
     this.#entries.push(...entries);
   }
 
-  /** A state from another replica replaces the log. */
+  /** Replaces the log with another replica's snapshot. */
   install(snapshot: SnapshotMeta): void {
     assert(snapshot.index > this.snapshot.index, "an older snapshot replaces a newer state");
     this.#base = snapshot.index;
@@ -74,7 +74,9 @@ export class ScenarioStorage {
     this.#history.push(snapshot);
   }
 
-  /** The state after one more entry. A configuration entry also sets its configuration. */
+  /**
+   * Records the state after one more entry. A configuration entry passes its result in `changed`.
+   */
   apply(entry: Entry, changed?: Pick<SnapshotMeta, "configuration" | "configurationIndex">): void {
     const { snapshot } = this;
     assert(entry.index === snapshot.index + 1, "an entry is applied out of order");
@@ -83,7 +85,7 @@ export class ScenarioStorage {
     this.#history.push({ index, term, configuration, configurationIndex });
   }
 
-  /** Entries up to `index` are gone. Returns whether there was anything to do. */
+  /** Discards entries up to `index`. Returns false if they were already discarded. */
   compact(index: Index): boolean {
     if (index <= this.#base) return false;
     assert(index <= this.last, "a log is compacted above its end");
@@ -93,10 +95,10 @@ export class ScenarioStorage {
     return true;
   }
 
-  /** From `from` to below `to`, as many as `maxBytes` of data allow, one at least. */
+  /** Reads entries in [from, to), up to `maxBytes` of data but at least one. */
   read(from: Index, to: Index, maxBytes: number): readonly Entry[] {
-    assert(from > this.#base, "compacted entries are asked for");
-    assert(to <= this.last + 1, "entries are asked for that are not stored");
+    assert(from > this.#base, "compacted entries must not be read");
+    assert(to <= this.last + 1, "entries past the end must not be read");
     const found: Entry[] = [];
     let bytes = 0;
     for (const entry of this.#entries.slice(from - this.#base - 1, to - this.#base - 1)) {

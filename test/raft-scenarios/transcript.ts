@@ -1,12 +1,12 @@
 /** The output of one command of a scenario. Level `none` silences everything but errors. */
 
-/** What a command prints that has nothing to say. */
+/** The output of a command that prints nothing else. */
 export const nothing = "ok\n";
 
 const levels: readonly string[] = ["debug", "info", "warn", "error", "fatal", "none"];
 
 export class Transcript {
-  /** One of {@link levels}. Our core logs nothing, so only `none` matters. */
+  /** One of {@link levels}. Truba's core logs nothing, so only `none` matters. */
   #level = "debug";
   #text = "";
   #indent = "";
@@ -28,13 +28,13 @@ export class Transcript {
     this.#level = wanted;
   }
 
-  /** Whole lines, each with its newline, or a last line without one. */
+  /** Appends complete lines. Only the last may lack its newline. */
   write(text: string): void {
     if (this.isQuiet || text === "") return;
     this.#text += this.#indent === "" ? text : text.replaceAll(/^(?=.)/gm, this.#indent);
   }
 
-  /** A heading, and below it what `work` writes, two spaces further in. */
+  /** Writes a heading, followed by the output of `work` indented by two spaces. */
   section(heading: string, work: () => void): void {
     this.write(`${heading}\n`);
     const before = this.#indent;
@@ -54,7 +54,7 @@ export class Transcript {
   }
 }
 
-/** A refused or invalid command, shown in the transcript. Any other error fails the file. */
+/** A rejected or invalid command, shown in the transcript. Any other error fails the file. */
 export class ScenarioError extends Error {
   override readonly name = "ScenarioError";
 }

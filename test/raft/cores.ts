@@ -1,4 +1,4 @@
-/** Raft cores with minimal hosts: a wire and disks in memory. */
+/** Raft cores with minimal hosts: an in-memory network and in-memory disks. */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { changeKinds, decodeChange } from "../../src/raft/membership-change.ts";
@@ -19,13 +19,13 @@ import {
   roles,
 } from "../../src/raft/vocabulary.ts";
 
-/** What one replica's disk holds, and what was asked of it and is not done yet. */
+/** One replica's disk: its durable state and its pending writes. */
 interface Disk {
   hard: HardState;
   entries: Entry[];
   base: number;
   baseTerm: number;
-  /** As of the base, or later. */
+  /** The configuration as of the base, or a later one. */
   configuration: Configuration;
   configurationIndex: number;
   writes: {
@@ -41,7 +41,7 @@ export interface CoresOptions extends Partial<Omit<RaftOptions, "id" | "start" |
   readonly voters?: readonly ReplicaId[];
   readonly learners?: readonly ReplicaId[];
   readonly seed?: number;
-  /** Replicas that exist beside the members. */
+  /** Replicas that exist but are not initial members. */
   readonly others?: readonly ReplicaId[];
 }
 
@@ -55,11 +55,11 @@ export class Cores {
   readonly #disks = new Map<ReplicaId, Disk>();
   readonly #configuration: Configuration;
   #starts = 0;
-  /** Replicas whose disks hold writes back. */
+  /** Replicas whose writes stay pending until `sync` is called. */
   readonly slow = new Set<ReplicaId>();
-  /** Links that lose everything: `from>to`. */
+  /** Links that drop all messages, as `from>to`. */
   readonly cut = new Set<string>();
-  /** Types that are lost everywhere. */
+  /** Message types that are dropped on all links. */
   readonly lost = new Set<MessageType>();
   readonly wire: Message[] = [];
   readonly applied = new Map<ReplicaId, Entry[]>();
@@ -95,7 +95,7 @@ export class Cores {
     return must(this.#disks.get(id));
   }
 
-  /** A crash: what was not written is gone; and a new start, without a state. */
+  /** Starts a replica from its disk. Pending writes and applied entries are lost, as in a crash. */
   start(id: ReplicaId): void {
     const disk = this.disk(id);
     disk.writes = [];
@@ -139,10 +139,10 @@ export class Cores {
     this.reads.set(id, []);
   }
 
-  /** Everything that can happen without time happens. */
+  /** Runs turns and deliveries until the group is idle, without advancing time. */
   settle(): void {
     for (let round = 0; ; round++) {
-      if (round > 10_000) throw new Error("the copies do not come to rest");
+      if (round > 10_000) throw new Error("the replicas did not stabilize");
       let busy = false;
       for (const id of this.ids) busy = this.turn(id) || busy;
       busy = this.deliver() || busy;
@@ -150,7 +150,7 @@ export class Cores {
     }
   }
 
-  /** One turn of one host. Returns whether there was something to do. */
+  /** Handles one replica's Ready. Returns whether there was any work. */
   turn(id: ReplicaId): boolean {
     const raft = this.raft(id);
     const disk = this.disk(id);
@@ -175,7 +175,7 @@ export class Cores {
     return busy;
   }
 
-  /** The disk does what it was asked. */
+  /** Completes a replica's pending writes. Returns whether there were any. */
   sync(id: ReplicaId): boolean {
     const disk = this.disk(id);
     const writes = disk.writes;
@@ -202,7 +202,7 @@ export class Cores {
     return writes.length > 0;
   }
 
-  /** Everything on the wire arrives, or is lost. */
+  /** Delivers or drops all messages in flight. Returns whether there were any. */
   deliver(): boolean {
     const messages = this.wire.splice(0);
     for (const message of messages) {
@@ -212,7 +212,7 @@ export class Cores {
     return messages.length > 0;
   }
 
-  /** Takes a checkpoint of all that is applied and trims the log. */
+  /** Takes a checkpoint at the applied index and trims the log. */
   compact(id: ReplicaId): void {
     const raft = this.raft(id);
     const disk = this.disk(id);
@@ -251,7 +251,7 @@ export class Cores {
     this.settle();
   }
 
-  /** Hands a message straight to its recipient. */
+  /** Delivers a message directly to its recipient. */
   step(type: keyof typeof messageTypes, fields: Omit<Parameters<typeof messageOf>[0], "type">) {
     this.raft(fields.to).step(messageOf({ type: messageTypes[type], ...fields }));
   }
@@ -272,7 +272,7 @@ export class Cores {
     return this.ids.filter((id) => this.raft(id).role === roles.leader);
   }
 
-  /** What a replica has applied, as text. */
+  /** The texts of the normal entries that a replica has applied. */
   texts(id: ReplicaId): string[] {
     return must(this.applied.get(id))
       .filter(({ data, kind }) => data.length > 0 && kind === entryKinds.normal)
@@ -298,7 +298,7 @@ export function changeOf(kind: keyof typeof changeKinds, replica: ReplicaId) {
   return { transition: "auto", changes: [{ kind: changeKinds[kind], replica }] } as const;
 }
 
-/** A message with everything that is not given empty. */
+/** Builds a message whose omitted fields are zero or empty. */
 export function messageOf(
   fields: Partial<Message> & Pick<Message, "type" | "from" | "to" | "term">,
 ): Message {

@@ -5,7 +5,7 @@ import { encodeChange } from "../../src/raft/membership-change.ts";
 import { Cores, messageOf, messageTypes, roles, ledBy, changeOf } from "./cores.ts";
 
 suite("raft: elections", () => {
-  test("thesis 3.4: a copy that hears of no leader for an election timeout campaigns, and one of three wins", () => {
+  test("thesis 3.4: replicas without a leader campaign after the election timeout, and one wins", () => {
     const cores = new Cores();
     cores.tick(undefined, 25);
     assert.equal(cores.leaders.length, 1);
@@ -13,14 +13,14 @@ suite("raft: elections", () => {
     for (const id of cores.ids) assert.equal(cores.raft(id).leader, leader);
   });
 
-  test("thesis 3.4: heartbeats keep a leader", () => {
+  test("thesis 3.4: heartbeats prevent new elections", () => {
     const cores = ledBy(1);
     cores.tick(undefined, 200);
     assert.deepEqual(cores.leaders, [1]);
     assert.equal(cores.raft(1).term, 1);
   });
 
-  test("thesis 3.4: a copy votes once in a term", () => {
+  test("thesis 3.4: a replica votes at most once per term", () => {
     const cores = new Cores();
     const raft = cores.raft(3);
     raft.step(messageOf({ type: messageTypes.vote, from: 1, to: 3, term: 5 }));
@@ -30,7 +30,7 @@ suite("raft: elections", () => {
     assert.deepEqual([second?.to, second?.reject], [2, true]);
   });
 
-  test("thesis 3.6.1: nobody votes for a log that holds less than its own", () => {
+  test("thesis 3.6.1: a replica does not vote for a candidate whose log is less up to date", () => {
     const cores = ledBy(1);
     cores.isolate(3);
     cores.write(1, "a");
@@ -42,7 +42,7 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.texts(2), ["a"]);
   });
 
-  test("a candidate that has timed out wins its term by a late vote", () => {
+  test("a candidate that has timed out still wins its term when a late vote arrives", () => {
     const cores = new Cores({ preVote: true });
     const raft = cores.raft(1);
     cores.lost.add(messageTypes.voteResponse);
@@ -54,7 +54,7 @@ suite("raft: elections", () => {
     assert.deepEqual([raft.role, raft.term], [roles.leader, 1]);
   });
 
-  test("late votes do not elect a former leader again in the same term", () => {
+  test("late votes do not re-elect a former leader in the same term", () => {
     const cores = ledBy(1, { preVote: true });
     const raft = cores.raft(1);
     raft.stepDown();
@@ -64,13 +64,13 @@ suite("raft: elections", () => {
     assert.deepEqual([raft.role, raft.term], [roles.preCandidate, 1]);
   });
 
-  test("thesis 3.8: a vote leaves only when it is durable, the own one too", () => {
+  test("thesis 3.8: a vote is sent only once it is durable", () => {
     const cores = new Cores();
     cores.slow.add(1).add(2).add(3);
     cores.raft(1).campaign();
     cores.settle();
     assert.equal(cores.raft(1).role, roles.candidate);
-    // Its own vote is not enough, and the others' answers wait for their disks.
+    // Its own vote is not enough, and the other votes wait for their disks.
     cores.sync(1);
     cores.settle();
     assert.equal(cores.raft(1).role, roles.candidate);
@@ -79,7 +79,7 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(1).role, roles.leader);
   });
 
-  test("thesis 3.8: nobody leads before its own vote is durable, also when the others' votes are enough", () => {
+  test("thesis 3.8: a candidate does not lead before its own vote is durable, even with a majority", () => {
     const cores = new Cores();
     cores.slow.add(1);
     cores.raft(1).campaign();
@@ -90,7 +90,7 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(1).role, roles.leader);
   });
 
-  test("thesis 3.8: a copy that crashed before its vote was durable may vote again, one that crashed after may not", () => {
+  test("thesis 3.8: a crashed replica may vote again in a term only if its vote was not durable", () => {
     const cores = new Cores();
     cores.slow.add(3);
     const ask = (from: number): void => cores.step("vote", { from, to: 3, term: 7 });
@@ -106,7 +106,7 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(3).term, 7);
   });
 
-  test("thesis 9.6: with PreVote a copy that was cut off does not raise the term when it comes back", () => {
+  test("thesis 9.6: with PreVote, a partitioned replica does not raise the term when it returns", () => {
     const cores = ledBy(1, { preVote: true, checkQuorum: true });
     cores.isolate(3);
     cores.tick([1, 2, 3], 100);
@@ -117,14 +117,14 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(1).term, 1);
   });
 
-  test("thesis 6.2: with CheckQuorum a leader that hears from no majority steps down", () => {
+  test("thesis 6.2: with CheckQuorum, a leader that cannot reach a majority steps down", () => {
     const cores = ledBy(1, { checkQuorum: true });
     cores.isolate(1);
     cores.tick([1], 21);
     assert.equal(cores.raft(1).role, roles.follower);
   });
 
-  test("thesis 4.2.3: a copy that hears from its leader grants no vote and keeps its term", () => {
+  test("thesis 4.2.3: a replica with a live leader ignores vote requests and keeps its term", () => {
     const cores = ledBy(1, { checkQuorum: true });
     cores.tick(undefined, 3);
     cores.step("vote", { from: 3, to: 2, term: 9, index: 99, logTerm: 9 });
@@ -132,7 +132,7 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(2).term, 1);
   });
 
-  test("thesis 3.10: leadership is handed over at once, in spite of the lease", () => {
+  test("thesis 3.10: a leadership transfer succeeds immediately despite the leader's lease", () => {
     const cores = ledBy(1, { preVote: true, checkQuorum: true });
     cores.propose(1, "a");
     cores.raft(1).transferLeader(3);
@@ -141,7 +141,7 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.texts(3), ["a"]);
   });
 
-  test("thesis 3.10: while it is handed over nothing is taken; after an election timeout without success it goes on", () => {
+  test("thesis 3.10: a leadership transfer blocks proposals until it times out", () => {
     const cores = ledBy(1);
     cores.isolate(3);
     cores.raft(1).transferLeader(3);
@@ -153,8 +153,8 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.texts(2), ["a"]);
   });
 
-  test("two partial links of five copies do not make elections without end (PreVote and CheckQuorum together)", () => {
-    // 4 hears only 2; 5 hears only 3: the links that are left are 4-2 and 5-3.
+  test("with PreVote and CheckQuorum, a partial partition of five replicas elects a stable leader", () => {
+    // Replicas 1, 2 and 3 are fully connected; 4 reaches only 2, and 5 reaches only 3.
     const cores = ledBy(4, { voters: [1, 2, 3, 4, 5], preVote: true, checkQuorum: true });
     const links = new Set(["4-2", "2-4", "5-3", "3-5", "2-1", "1-2", "2-3", "3-2", "1-3", "3-1"]);
     for (const from of cores.ids)
@@ -169,7 +169,7 @@ suite("raft: elections", () => {
     assert.equal(cores.raft(2).term, term);
   });
 
-  test("priority: when the leader is lost the first of the order campaigns before the others", () => {
+  test("a replica with a better election priority has a shorter election timeout", () => {
     for (let seed = 1; seed <= 20; seed++) {
       const cores = ledBy(3, { voters: [1, 2, 3], seed, preVote: true, checkQuorum: true });
       cores.isolate(3);
@@ -180,11 +180,11 @@ suite("raft: elections", () => {
     assert.ok(late.raft(1).electionTimeoutTicks < 20);
   });
 
-  test("who refuses a vote says what is committed: the last voter learns that it needs the other no more", () => {
+  test("a vote rejection carries the commit index, so a candidate learns that it is the only voter", () => {
     const cores = ledBy(1, { voters: [1, 2], preVote: true, checkQuorum: true });
     const demotion = changeOf("addLearner", 2);
     cores.raft(1).propose([{ kind: 1, data: encodeChange(demotion) }]);
-    // Both apply it. Then 1 sends another entry, and loses power before it stores the commit.
+    // Both apply the change. Then 1 sends another entry, and loses power before storing the commit.
     cores.settle();
     const disk = cores.disk(1);
     disk.hard = { ...disk.hard, commit: 0 };
@@ -198,12 +198,12 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.leaders, [1]);
   });
 
-  test("who asks for a vote says what is committed: the one with the longer log learns that it is a voter, and leads", () => {
+  test("a vote request carries the commit index, so a learner finds out that it was promoted", () => {
     const cores = ledBy(1, { voters: [1], learners: [2], preVote: true, checkQuorum: true });
     const promotion = changeOf("addVoter", 2);
     cores.write(1, "before");
     cores.raft(1).propose([{ kind: 1, data: encodeChange(promotion) }]);
-    // Until 1 has applied it alone; 2 has the entry and does not know that it is committed.
+    // Runs until only 1 has applied the change; 2 has the entry but not its commit.
     for (let i = 0; i < 20 && cores.raft(1).configuration.voters.length < 2; i++) {
       cores.turn(1);
       cores.turn(2);
@@ -213,7 +213,7 @@ suite("raft: elections", () => {
     }
     assert.deepEqual(cores.raft(1).configuration.voters, [1, 2]);
     assert.equal(cores.raft(2).isVoter, false);
-    // 2 gets one more entry, which 1 loses with its power.
+    // Replica 2 receives one more entry, which 1 loses in a power failure.
     cores.sync(1);
     cores.slow.add(1);
     const { term, lastIndex: index } = cores.raft(2);
@@ -236,7 +236,7 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.texts(1), ["before", "longer"]);
   });
 
-  test("a learner votes when it is asked: the candidate may know of its promotion before it does", () => {
+  test("a learner grants votes, because the candidate may know of its promotion first", () => {
     const cores = new Cores({ voters: [1], learners: [2] });
     cores.step("vote", { from: 1, to: 2, term: 3 });
     const [answer] = cores.raft(2).ready().afterAppend;

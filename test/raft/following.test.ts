@@ -5,7 +5,7 @@ import type { Raft } from "../../src/raft/raft.ts";
 import { entryKinds } from "../../src/raft/vocabulary.ts";
 import { Cores, messageOf, messageTypes, ledBy } from "./cores.ts";
 
-/** Replica 3 holds three entries of term 1 on its disk, and none of them is committed. */
+/** Replica 3 has three durable entries of term 1, none of them committed. */
 function withTail(): Cores {
   const cores = new Cores();
   const entries = [1, 2, 3].map((index) => ({
@@ -21,31 +21,31 @@ function withTail(): Cores {
   return cores;
 }
 
-/** An empty append after entry 1. Its leader has committed three entries; 3 has only the first. */
-function hearOfFirst(raft: Raft): void {
+/** Delivers an empty append after entry 1, with commit index 3. Only entry 1 is known to match. */
+function appendAfterFirst(raft: Raft): void {
   const { append: type } = messageTypes;
   raft.step(messageOf({ type, from: 2, to: 3, term: 2, index: 1, logTerm: 1, commit: 3 }));
 }
 
-suite("raft: what a follower promises", () => {
-  test("thesis 3.5: the answer to an append is about what the append covers, not about the own entries behind it", () => {
+suite("raft: follower acknowledgements", () => {
+  test("thesis 3.5: a follower acknowledges only what an append covers, not its own later entries", () => {
     const cores = withTail();
-    hearOfFirst(cores.raft(3));
+    appendAfterFirst(cores.raft(3));
     cores.turn(3);
     const answers = cores.wire.map(({ to, index, reject }) => ({ to, index, reject }));
     assert.deepEqual(answers, [{ to: 2, index: 1, reject: false }]);
   });
 
-  test("thesis 3.5: an append commits what it covers, not the own entries behind it", () => {
+  test("thesis 3.5: a follower commits only what an append covers, not its own later entries", () => {
     const cores = withTail();
-    hearOfFirst(cores.raft(3));
+    appendAfterFirst(cores.raft(3));
     cores.turn(3);
     assert.equal(cores.raft(3).lastIndex, 3);
     assert.equal(cores.raft(3).committed, 1);
     assert.deepEqual(cores.texts(3), ["old"]);
   });
 
-  test("P1: a follower answers a checkpoint only when its disk has it", () => {
+  test("P1: a follower acknowledges a checkpoint only once it is durable", () => {
     const cores = ledBy(1);
     const { term, configuration } = cores.raft(3);
     const snapshot = { index: 20, term, configuration, configurationIndex: 0 };

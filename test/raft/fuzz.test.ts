@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CoreFuzz } from "./fuzz.ts";
 import { byRound } from "../round.ts";
 
-test("thesis figure 3.2: the invariants hold under lost, doubled and reordered messages, slow disks, crashes and changes of members", () => {
+test("thesis figure 3.2: the invariants hold under random faults and membership changes", () => {
   const first = Number(process.env["RAFT_FUZZ_SEED"] ?? 1);
   const seeds = Number(process.env["RAFT_FUZZ_SEEDS"] ?? byRound({ short: 20, long: 300 }));
   const total = { committed: 0, elections: 0, changes: 0, reads: 0, snapshots: 0 };
@@ -22,7 +22,7 @@ test("thesis figure 3.2: the invariants hold under lost, doubled and reordered m
       );
     }
   }
-  // A run in which nothing happens proves nothing.
+  // Checks that the runs exercised every kind of event.
   const perSeed = Object.values(total).map((count) => count / seeds);
   assert.ok(Math.min(...perSeed) > 0.3, JSON.stringify(total));
 });

@@ -1,6 +1,6 @@
 /**
- * Cores under lost, doubled and reordered messages, slow disks, crashes and membership changes. The
- * invariants must hold after every step. Without hosts, thousands of runs are cheap.
+ * Runs cores under lost, duplicated and reordered messages, slow disks, crashes and membership
+ * changes. The invariants must hold after every step. Without hosts, thousands of runs are cheap.
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -31,15 +31,15 @@ export class CoreFuzz {
   readonly #rates;
   readonly #invariants = new RaftInvariants({ seesVotes: true });
   #token = 0;
-  /** Token → what was known to be committed when it was asked. */
+  /** For each read token, the highest commit index at the time of the request. */
   readonly #asked = new Map<number, number>();
   #committed = 0;
   #terms = 0;
   #changes = 0;
   #reads = 0;
   #snapshots = 0;
-  /** Replicas that were members and are none any more never come back under their id. */
-  readonly #gone = new Set<number>();
+  /** Removed replicas, which never rejoin under the same id. */
+  readonly #removed = new Set<number>();
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -104,7 +104,7 @@ export class CoreFuzz {
     if (chance(random, rates.compact)) cores.compact(id);
   }
 
-  /** The host takes what is ready; its disk may lag. */
+  /** Handles a replica's Ready, possibly with a lagging disk, and checks its reads. */
   #turn(id: number): void {
     const cores = this.#cores;
     if (chance(this.#random, this.#rates.lag)) cores.slow.add(id);
@@ -114,7 +114,7 @@ export class CoreFuzz {
       const least = must(this.#asked.get(token));
       if (index < least)
         throw new Error(
-          `a read of copy ${id} may be answered at ${index}; ${least} was committed before it was asked`,
+          `stale read on replica ${id}: index ${index}, but ${least} was committed before the request`,
         );
       this.#reads++;
     }
@@ -129,7 +129,7 @@ export class CoreFuzz {
     if (message === undefined || chance(random, this.#rates.loss)) return;
     if (message.type === messageTypes.snapshot) {
       this.#snapshots++;
-      // A leader learns at some time that it arrived, or did not.
+      // The leader eventually learns whether its snapshot arrived.
       const leader = this.#cores.raft(message.from);
       leader.reportSnapshot(message.to, chance(random, 0.7));
     }
@@ -169,10 +169,10 @@ export class CoreFuzz {
     const draw = randomBelow(random, 3);
     // Removal is rare and final: a returning replica might have forgotten its promises.
     if (draw === 0 && chance(random, 0.3)) {
-      this.#gone.add(replica);
+      this.#removed.add(replica);
       return { kind: changeKinds.remove, replica };
     }
-    if (this.#gone.has(replica)) return { kind: changeKinds.touch, replica };
+    if (this.#removed.has(replica)) return { kind: changeKinds.touch, replica };
     return { kind: draw === 1 ? changeKinds.addLearner : changeKinds.addVoter, replica };
   }
 

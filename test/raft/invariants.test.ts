@@ -8,95 +8,95 @@ import { WrittenReplica, three } from "./written-replica.ts";
 function settled() {
   const invariants = new RaftInvariants();
   const replicas = [new WrittenReplica(1), new WrittenReplica(2), new WrittenReplica(3)] as const;
-  const look = (): void => invariants.observe(replicas);
-  look();
+  const check = (): void => invariants.observe(replicas);
+  check();
   const [first, second, third] = replicas;
   first.lead(1).hold(1, 1);
   second.follow(1, 1).hold(1, 1);
   third.follow(1, 1);
-  look();
+  check();
   first.commit(2);
-  look();
+  check();
   first.lead(2).hold(1, 1, 2, 2);
   second.follow(2, 1).hold(1, 1, 2, 2);
   third.follow(2, 1).hold(1, 1, 2, 2);
-  look();
+  check();
   first.commit(3);
-  look();
+  check();
   second.commit(3);
-  look();
-  return { invariants, replicas, look };
+  check();
+  return { invariants, replicas, check };
 }
 
 type World = ReturnType<typeof settled>;
 
-function assertFinds(look: () => void, name: RegExp): void {
-  assert.throws(look, (error) => error instanceof InvariantError && name.test(error.message));
+function assertFinds(check: () => void, name: RegExp): void {
+  assert.throws(check, (error) => error instanceof InvariantError && name.test(error.message));
 }
 
-suite("the invariants of Raft, on what is right (thesis figure 3.2)", () => {
-  test("elections, replication, commitment and looking again find nothing", () => {
-    const { look } = settled();
-    for (let i = 0; i < 3; i++) look();
+suite("Raft invariants on correct histories (thesis figure 3.2)", () => {
+  test("the checker accepts normal elections, replication and commits, also when run repeatedly", () => {
+    const { check } = settled();
+    for (let i = 0; i < 3; i++) check();
   });
 
-  test("a follower's tail that was not committed may be replaced", () => {
-    const { replicas, look } = settled();
+  test("the checker allows a follower's uncommitted tail to be replaced", () => {
+    const { replicas, check } = settled();
     const [, second, third] = replicas;
     replicas[0].hold(1, 1, 2, 2, 2, 2);
-    look();
+    check();
     third.lead(3).hold(1, 1, 2, 2, 3);
-    look();
+    check();
     second.follow(3, 3).hold(1, 1, 2, 2, 3);
-    look();
+    check();
     third.commit(5);
-    look();
+    check();
     replicas[0].follow(3, 3).hold(1, 1, 2, 2, 3).commit(5);
-    look();
+    check();
   });
 
-  test("a log may be trimmed, and a snapshot may replace it before its state is there", () => {
-    const { replicas, look } = settled();
+  test("the checker allows a trimmed log, and a snapshot that is not yet applied", () => {
+    const { replicas, check } = settled();
     const [first, , third] = replicas;
     first.baseIndex = 3;
     first.baseTerm = 2;
     first.terms = [2];
-    look();
+    check();
     third.baseIndex = 3;
     third.baseTerm = 2;
     third.hold();
     third.committed = 3;
-    look();
+    check();
     third.hold(2);
-    look();
+    check();
     third.applied = 3;
-    look();
+    check();
   });
 
-  test("a leader of an old term, elected late, need not hold what a newer one has committed", () => {
-    const { replicas, look } = settled();
+  test("the checker allows a late leader of an old term to lack newer committed entries", () => {
+    const { replicas, check } = settled();
     const [, second, third] = replicas;
     second.lead(4).hold(1, 1, 2, 2, 4);
     third.follow(4, 2).hold(1, 1, 2, 2, 4);
-    look();
+    check();
     second.commit(5);
-    look();
+    check();
     replicas[0].lead(3);
-    look();
+    check();
   });
 
-  test("a copy may come back without what it had not synced", () => {
-    const { replicas, invariants, look } = settled();
+  test("the checker allows a restarted replica to lose unsynced entries", () => {
+    const { replicas, invariants, check } = settled();
     const third = replicas[2];
     third.terms = [1, 1, 2, 2, 2];
-    look();
+    check();
     invariants.replicaRestarted(3);
     third.hold(1, 1, 2, 2).follow(2, 0);
     third.term = 2;
-    look();
+    check();
   });
 
-  test("a copy that is down counts with what its disk held when it was seen last", () => {
+  test("the checker counts a stopped replica's last durable entries towards a quorum", () => {
     const { replicas, invariants } = settled();
     const [first, second] = replicas;
     invariants.observe([first, second]);
@@ -105,77 +105,75 @@ suite("the invariants of Raft, on what is right (thesis figure 3.2)", () => {
     invariants.observe([first]);
   });
 
-  test("a joint configuration is entered and left", () => {
-    const { replicas, look } = settled();
+  test("the checker allows entering and leaving a joint configuration", () => {
+    const { replicas, check } = settled();
     const [first] = replicas;
     first.commit(4);
     first.configure(4, { voters: [1, 4, 5], outgoing: [1, 2, 3] });
-    look();
+    check();
     first.terms.push(2);
-    look();
+    check();
     first.configure(5, { voters: [1, 4, 5] });
-    look();
+    check();
   });
 });
 
-/** Tests that the invariant finds a fault that is planted in a settled group. */
+/** Tests that the named invariant detects a fault planted in a stable group. */
 function finds(invariant: string, title: string, plant: (world: World) => void) {
-  test(`${invariant}: ${title}`, () => {
+  test(`${invariant} detects ${title}`, () => {
     const world = settled();
     plant(world);
-    assertFinds(world.look, new RegExp(`^${invariant} `));
+    assertFinds(world.check, new RegExp(`^${invariant} `));
   });
 }
 
-suite("the invariants of Raft, on what is wrong", () => {
+suite("Raft invariants on faulty histories", () => {
   finds("Election Safety", "two leaders of one term", ({ replicas }) => replicas[1].lead(2));
-  finds("Election Safety", "two leaders of one term, one after the other", ({ replicas, look }) => {
+  finds("Election Safety", "two successive leaders of one term", ({ replicas, check }) => {
     replicas[0].follow(3, 2);
     replicas[1].lead(3).hold(1, 1, 2, 2, 3);
-    look();
+    check();
     replicas[1].follow(4, 0);
-    look();
+    check();
     replicas[2].lead(3);
   });
-  finds("Election Safety", "a follower of somebody who does not lead", ({ replicas }) =>
+  finds("Election Safety", "a replica that follows a non-leader", ({ replicas }) =>
     replicas[2].follow(2, 2),
   );
-  finds("One Vote Per Term", "a second vote in a term", ({ replicas, look }) => {
+  finds("One Vote Per Term", "a second vote in a term", ({ replicas, check }) => {
     replicas[2].follow(3, 0).vote = 2;
-    look();
+    check();
     replicas[2].vote = 1;
   });
-  finds("Monotonic State", "a term that goes back", ({ replicas }) =>
+  finds("Monotonic State", "a decreasing term", ({ replicas }) =>
     replicas[1].follow(1, 1).hold(1, 1, 1),
   );
-  finds("Monotonic State", "a commit index that goes back", ({ replicas }) =>
-    replicas[1].commit(2),
-  );
-  finds("State Ordering", "applied before it is committed", ({ replicas }) => {
+  finds("Monotonic State", "a decreasing commit index", ({ replicas }) => replicas[1].commit(2));
+  finds("State Ordering", "an entry applied before it is committed", ({ replicas }) => {
     replicas[1].applied = 4;
   });
-  finds("State Ordering", "trimmed before it is applied", ({ replicas }) => {
+  finds("State Ordering", "an entry trimmed before it is applied", ({ replicas }) => {
     const third = replicas[2];
     third.baseIndex = 3;
     third.baseTerm = 2;
     third.terms = [2];
     third.committed = 3;
   });
-  finds("State Ordering", "an entry of a term to come", ({ replicas }) =>
+  finds("State Ordering", "an entry from a future term", ({ replicas }) =>
     replicas[1].hold(1, 1, 2, 2, 3),
   );
   finds("Leader Append-Only", "a leader that drops an entry", ({ replicas }) =>
     replicas[0].hold(1, 1, 2),
   );
-  finds("Log Matching", "an entry behind another one than elsewhere", ({ replicas }) =>
+  finds("Log Matching", "equal entries with different predecessors", ({ replicas }) =>
     replicas[2].hold(1, 2, 2, 2, 2),
   );
-  finds("Log Matching", "a gap filled with entries of the next term", ({ replicas, look }) => {
+  finds("Log Matching", "a gap filled with entries of the next term", ({ replicas, check }) => {
     replicas[1].lead(3).hold(1, 1, 2, 2, 3);
-    look();
+    check();
     replicas[2].follow(3, 2).hold(1, 1, 2, 3, 3);
   });
-  finds("Log Matching", "terms that go down along a log", ({ replicas }) =>
+  finds("Log Matching", "decreasing terms within a log", ({ replicas }) =>
     replicas[2].follow(5, 0).hold(1, 1, 2, 2, 5, 4),
   );
   finds("Leader Completeness", "a leader whose log is too short", ({ replicas }) =>
@@ -183,97 +181,101 @@ suite("the invariants of Raft, on what is wrong", () => {
   );
   finds(
     "Leader Completeness",
-    "a leader with another entry where one was committed",
-    ({ replicas, look }) => {
+    "a leader whose log contradicts a committed entry",
+    ({ replicas, check }) => {
       replicas[1].lead(3).hold(1, 1, 2, 2, 3);
-      look();
+      check();
       replicas[0].follow(3, 2).hold(1, 1, 2, 2, 3);
-      look();
+      check();
       replicas[1].commit(5);
-      look();
+      check();
       replicas[2].lead(4).hold(1, 1, 2, 2, 2);
     },
   );
   finds(
     "Committed On Quorum",
     "a leader that counts itself before its own sync",
-    ({ replicas, look }) => {
+    ({ replicas, check }) => {
       const [first, second] = replicas;
       first.terms = [1, 1, 2, 2, 2];
       second.hold(1, 1, 2, 2, 2);
-      look();
+      check();
       first.commit(5);
     },
   );
   finds(
     "Committed On Quorum",
-    "a majority of the new voters, none of those that go",
-    ({ replicas, look }) => {
+    "a commit without a majority of the outgoing voters",
+    ({ replicas, check }) => {
       const [first] = replicas;
       first.configure(3, { voters: [1], outgoing: [1, 2, 3] });
       first.hold(1, 1, 2, 2, 2);
-      look();
+      check();
       first.commit(5);
     },
   );
   finds(
     "Commit Of Own Term",
-    "an entry of an earlier term, committed by counting (figure 3.7)",
-    ({ replicas, look }) => {
+    "an old term's entry committed by counting (figure 3.7)",
+    ({ replicas, check }) => {
       replicas[0].lead(3).hold(1, 1, 2, 2, 3);
-      look();
+      check();
       replicas[0].commit(4);
     },
   );
   finds(
     "State Machine Safety",
-    "another entry committed at the same index",
-    ({ replicas, look }) => {
+    "different entries committed at the same index",
+    ({ replicas, check }) => {
       replicas[0].commit(4);
-      look();
+      check();
       replicas[2].follow(3, 0).hold(1, 1, 2, 3).commit(4);
     },
   );
-  finds("State Machine Safety", "a snapshot of what was never committed", ({ replicas }) => {
+  finds("State Machine Safety", "a snapshot of uncommitted entries", ({ replicas }) => {
     const third = replicas[2];
     third.baseIndex = 9;
     third.baseTerm = 2;
     third.hold().commit(9);
   });
-  finds("Persistent State", "an entry that was on disk and is gone", ({ replicas, invariants }) => {
+  finds("Persistent State", "the loss of a durable entry", ({ replicas, invariants }) => {
     invariants.replicaRestarted(2);
     replicas[1].hold(1, 1, 2).commit(2);
   });
   finds(
     "Persistent State",
     "a leader that has forgotten its term",
-    ({ replicas, look, invariants }) => {
+    ({ replicas, check, invariants }) => {
       replicas[0].lead(5);
-      look();
+      check();
       invariants.replicaRestarted(1);
       replicas[0].follow(2, 0);
     },
   );
-  finds("Configuration Safety", "two configurations after one entry", ({ replicas, look }) => {
-    replicas[0].configure(3, { learners: [4] });
-    look();
-    replicas[1].configure(3, { learners: [5] });
-  });
+  finds(
+    "Configuration Safety",
+    "different configurations at the same index",
+    ({ replicas, check }) => {
+      replicas[0].configure(3, { learners: [4] });
+      check();
+      replicas[1].configure(3, { learners: [5] });
+    },
+  );
   finds("One Change At A Time", "two voters replaced in one step", ({ replicas }) => {
     replicas[0].configure(3, { voters: [1, 4, 5] });
   });
   finds(
     "One Change At A Time",
-    "a joint configuration that is left for a third one",
-    ({ replicas, look }) => {
+    "a joint configuration left for an unrelated one",
+    ({ replicas, check }) => {
       replicas[0].configure(2, { voters: [1, 4, 5], outgoing: [1, 2, 3] });
-      look();
+      check();
       replicas[0].configure(3, { voters: [1, 4, 6] });
     },
   );
 });
 
-/** Replica 1 leads term 1 after these have voted for it; what the look at that says. */
+/** Makes replica 1 the leader of term 1 with these votes. Returns a function that checks that. */
 function elected(votes: readonly number[], configuration = three): () => void {
   const invariants = new RaftInvariants({ seesVotes: true });
   const replicas = [1, 2, 3, 4].map((id) => new WrittenReplica(id));
@@ -288,13 +290,13 @@ function elected(votes: readonly number[], configuration = three): () => void {
   return () => invariants.observe(replicas);
 }
 
-suite("the invariants of Raft, where every vote is seen", () => {
-  test("Elected By Majority (thesis 3.4): half of the votes are none", () => {
+suite("Raft invariants when all votes are observed", () => {
+  test("Elected By Majority detects a leader elected by a minority (thesis 3.4)", () => {
     assertFinds(elected([1]), /^Elected By Majority/);
     elected([1, 3])();
   });
 
-  test("Elected By Majority (thesis 4.3): a joint configuration needs both majorities", () => {
+  test("Elected By Majority requires both majorities of a joint configuration (thesis 4.3)", () => {
     const joint = { ...three, voters: [1, 3, 4], outgoing: [1, 2, 3] };
     assertFinds(elected([1, 4], joint), /^Elected By Majority/);
     assertFinds(elected([1, 2], joint), /^Elected By Majority/);

@@ -32,7 +32,7 @@ function membersOf(configuration: Partial<Configuration>): Members {
   return Members.fromConfiguration({ ...empty, ...configuration }, newProgress);
 }
 
-/** Each word is one change; several words make a joint one. */
+/** Applies the changes in `text`, one per word. Several words make a joint change. */
 function after(members: Members, text: string, transition: Transition = "auto"): Members {
   return members.after({ transition, changes: changesOf(text) });
 }
@@ -51,7 +51,7 @@ const commands = fc.array(
   { maxLength: 12 },
 );
 
-/** The members after a change, or before it when it is refused. */
+/** Returns the members after a change. If it is rejected, asserts that nothing changed. */
 function tried(members: Members, act: () => Members): Members {
   const before = members.toConfiguration();
   const marks = [...members.progress].map(([id, one]) => [id, one.isLearner]);
@@ -60,7 +60,7 @@ function tried(members: Members, act: () => Members): Members {
   } catch (error) {
     assert.equal((error as { code?: unknown }).code, "BADCHANGE", String(error));
     const marksAfter = [...members.progress].map(([id, one]) => [id, one.isLearner]);
-    assert.deepEqual(marksAfter, marks, "a refused change leaves no mark");
+    assert.deepEqual(marksAfter, marks, "a rejected change modifies no progress");
     assert.deepEqual(members.toConfiguration(), before);
     return members;
   }
@@ -96,7 +96,7 @@ function majorities(voters: readonly ReplicaId[]): ReplicaId[][] {
   return subsets.filter((subset) => subset.length * 2 > voters.length);
 }
 
-/** Each id's role after all changes; its last change counts. A witness of an old log votes. */
+/** The reference model: each id's last change decides its role. A witness in an old log votes. */
 function model(before: Configuration, changes: readonly MemberChange[]): Configuration {
   const kindsOf = new Map<ReplicaId, string>();
   for (const id of before.voters) kindsOf.set(id, "voter");
@@ -119,9 +119,11 @@ function model(before: Configuration, changes: readonly MemberChange[]): Configu
 
 suite("published tables of configuration changes", () => {
   const { names, pathOf, skip } = publishedFiles("confchange");
-  test("they are there", { skip }, () => assert.equal(names.length, 9));
+  test("finds all nine published configuration tables", { skip }, () =>
+    assert.equal(names.length, 9),
+  );
   for (const name of names) {
-    test(name, () => {
+    test(`matches the published table ${name}`, () => {
       const { cases, failures } = runFile(pathOf(name));
       assert.deepEqual(failures, []);
       assert.ok(cases > 0);
@@ -130,7 +132,7 @@ suite("published tables of configuration changes", () => {
 });
 
 suite("members under random changes (thesis chapter 4)", () => {
-  test("invariants hold after every change, and a refused one changes nothing", () => {
+  test("the invariants hold after every membership change, and a rejected one changes nothing", () => {
     fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1] });
@@ -146,7 +148,7 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("a joint change, once left, is what the last word on each id says; progress of who stays is kept", () => {
+  test("a joint change gives each id its last requested role and keeps remaining voters' progress", () => {
     fc.assert(
       fc.property(commands, fc.array(change, { maxLength: 8 }), (list, changes) => {
         let members = membersOf({ voters: [1] });
@@ -173,7 +175,7 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("any majorities before and after a simple change have a voter in common (thesis 4.1)", () => {
+  test("any majorities before and after a simple change share a voter (thesis 4.1)", () => {
     fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1, 2, 3] });
@@ -191,7 +193,7 @@ suite("members under random changes (thesis chapter 4)", () => {
     );
   });
 
-  test("what a checkpoint holds comes back", () => {
+  test("members round-trip through the configuration stored in a checkpoint", () => {
     fc.assert(
       fc.property(commands, (list) => {
         let members = membersOf({ voters: [1] });
@@ -210,7 +212,7 @@ suite("members under random changes (thesis chapter 4)", () => {
 });
 
 suite("members", () => {
-  test("one change is simple, several are joint, an empty one leaves (thesis 4.3)", () => {
+  test("one change is simple, several are joint, and an empty one ends a joint one (thesis 4.3)", () => {
     const one = after(membersOf({ voters: [1] }), "v2");
     assert.equal(one.describe(), "voters=(1 2)");
     const joint = after(one, "v3 l4");
@@ -221,14 +223,14 @@ suite("members", () => {
     assert.equal(after(one, "", "explicit").describe(), "voters=(1 2)&&(1 2)");
   });
 
-  test("ids are in the order of their numbers", () => {
+  test("member ids are sorted numerically", () => {
     const members = membersOf({ voters: [100, 9, 20], learners: [1_000, 8] });
     assert.equal(members.describe(), "voters=(9 20 100) learners=(8 1000)");
     assert.deepEqual([...members.progress.keys()], [8, 9, 20, 100, 1_000]);
     assert.deepEqual(members.ids, [8, 9, 20, 100, 1_000]);
   });
 
-  test("a check throws what the change would throw and marks nothing", () => {
+  test("checking a change throws the same error as applying it, and modifies nothing", () => {
     const members = membersOf({ voters: [1, 2] });
     members.check({ transition: "auto", changes: changesOf("l2") });
     assert.equal(members.progress.get(2)?.isLearner, false);
@@ -238,7 +240,7 @@ suite("members", () => {
     });
   });
 
-  test("commit, votes and the active quorum count voters of both sets, and no learners", () => {
+  test("commits, elections and the quorum check count both voter sets and no learners", () => {
     const members = membersOf({ voters: [1, 2, 3], outgoing: [1, 4], learners: [5] });
     const match = new Map([
       [1, 9],
@@ -270,23 +272,23 @@ suite("members", () => {
     );
   });
 
-  test("P7: a configuration that no change can make is refused", () => {
+  test("P7: rejects an impossible stored configuration with DATADAMAGED", () => {
     for (const [configuration, text] of [
-      [{ voters: [1], learners: [1] }, "1 is a learner and a voter"],
-      [{ voters: [1], outgoing: [2], learners: [2] }, "2 is a learner and a voter"],
-      [{ voters: [1], learnersNext: [2] }, "2 is to become a learner and is no outgoing voter"],
+      [{ voters: [1], learners: [1] }, "1 is both a learner and a voter"],
+      [{ voters: [1], outgoing: [2], learners: [2] }, "2 is both a learner and a voter"],
+      [{ voters: [1], learnersNext: [2] }, "2 is to become a learner but is not an outgoing voter"],
       [
         { voters: [1, 2], outgoing: [2], learnersNext: [2] },
-        "2 is to become a learner and is a voter",
+        "2 is to become a learner but is an incoming voter",
       ],
-      [{ outgoing: [2] }, "there are outgoing voters and no others"],
+      [{ outgoing: [2] }, "there are outgoing but no incoming voters"],
       [{ voters: [1], autoLeave: true }, "there is no joint configuration to leave"],
-      [{ voters: [0] }, "0 is no id of a copy"],
-      [{ voters: [1.5] }, "1.5 is no id of a copy"],
+      [{ voters: [0] }, "0 is not a valid replica id"],
+      [{ voters: [1.5] }, "1.5 is not a valid replica id"],
     ] as const) {
       assert.throws(() => membersOf(configuration), {
         code: "DATADAMAGED",
-        message: `the configuration of a group is impossible: ${text}`,
+        message: `the Raft configuration is invalid: ${text}`,
       });
     }
     assert.equal(membersOf({}).describe(), "voters=()");

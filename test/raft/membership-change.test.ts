@@ -1,4 +1,4 @@
-/** Changes of the configuration as bytes: pinned, back again, and what is refused. */
+/** The encoding of configuration changes: pinned bytes, round trips and invalid input. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -29,8 +29,8 @@ const change: fc.Arbitrary<ConfigurationChange> = fc.record(
   plain,
 );
 
-suite("changes of the configuration in the log (thesis chapter 4)", () => {
-  test("bytes are for ever: logs hold them", () => {
+suite("configuration changes in the log (thesis chapter 4)", () => {
+  test("configuration changes encode to the pinned bytes that existing logs contain", () => {
     const bytes = encodeChange({
       transition: "explicit",
       changes: [
@@ -52,7 +52,7 @@ suite("changes of the configuration in the log (thesis chapter 4)", () => {
     assert.deepEqual(Object.values(changeKinds), [1, 2, 3, 4, 5]);
   });
 
-  test("every change comes back", () => {
+  test("every configuration change round-trips", () => {
     fc.assert(
       fc.property(change, fc.constantFrom(1 as const, 2 as const), (one, form) => {
         assert.deepEqual(decodeChange(encodeChange(one, form)), { form, ...one });
@@ -67,10 +67,10 @@ suite("changes of the configuration in the log (thesis chapter 4)", () => {
     return bytes;
   };
   for (const [title, bytes] of [
-    ["nothing", Buffer.alloc(0)],
-    ["half a header", good.subarray(0, 3)],
-    ["a change cut off", good.subarray(0, good.length - 1)],
-    ["a byte too many", Buffer.concat([good, Buffer.alloc(1)])],
+    ["empty input", Buffer.alloc(0)],
+    ["a truncated header", good.subarray(0, 3)],
+    ["a truncated change", good.subarray(0, good.length - 1)],
+    ["a trailing byte", Buffer.concat([good, Buffer.alloc(1)])],
     ["form 0", withByte(0, 0)],
     ["form 3", withByte(0, 3)],
     ["an unknown transition", withByte(1, 3)],
@@ -80,12 +80,12 @@ suite("changes of the configuration in the log (thesis chapter 4)", () => {
     ["kind 0", withByte(4, 0)],
     ["kind 6", withByte(4, 6)],
   ] as const) {
-    test(`P7: ${title} is refused as damage`, () => {
+    test(`P7: decoding a change fails with DATADAMAGED for ${title}`, () => {
       assert.throws(() => decodeChange(bytes), { code: "DATADAMAGED" });
     });
   }
 
-  test("P7: any bytes are a change or damage, nothing else", () => {
+  test("P7: arbitrary bytes either decode to a change or fail with DATADAMAGED", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {

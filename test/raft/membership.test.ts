@@ -25,7 +25,7 @@ function propose(cores: Cores, id: number, wanted: ConfigurationChange): void {
   assert.equal(cores.raft(id).propose([{ kind: 1, data: encodeChange(wanted) }]), undefined);
 }
 
-/** Replica 1 leads in a joint configuration: 1, 4 and 5 come in, 1, 2 and 3 go out. */
+/** Replica 1 leads a joint configuration with the new voters 1, 4, 5 and the old voters 1, 2, 3. */
 function inJoint(options: CoresOptions = {}): Cores {
   const cores = ledBy(1, { ...options, others: [4, 5] });
   const wanted: ConfigurationChange = {
@@ -44,7 +44,7 @@ function inJoint(options: CoresOptions = {}): Cores {
 }
 
 suite("raft: membership", () => {
-  test("thesis 4.2.1: a new copy joins as a learner, catches up without a vote, and is promoted", () => {
+  test("thesis 4.2.1: a new replica joins as a learner, catches up, and is promoted to voter", () => {
     const cores = ledBy(1, { others: [4] });
     cores.write(1, ...numbers(5));
     change(cores, 1, ["addLearner", 4]);
@@ -57,7 +57,7 @@ suite("raft: membership", () => {
       assert.deepEqual(cores.raft(id).configuration.voters, [1, 2, 3, 4]);
   });
 
-  test("thesis 4.3: several members are exchanged through a joint configuration, which is left by itself", () => {
+  test("thesis 4.3: replacing several members enters and automatically leaves a joint configuration", () => {
     const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4], ["addVoter", 5], ["remove", 2], ["remove", 3]);
     cores.settle();
@@ -66,7 +66,7 @@ suite("raft: membership", () => {
     assert.deepEqual(cores.raft(5).configuration.voters, [1, 4, 5]);
   });
 
-  test("thesis 4.3: in a joint configuration both majorities are needed", () => {
+  test("thesis 4.3: a commit in a joint configuration needs both majorities", () => {
     const cores = inJoint();
     cores.isolate(2);
     cores.isolate(3);
@@ -80,7 +80,7 @@ suite("raft: membership", () => {
     assert.deepEqual(cores.raft(1).configuration.voters, [1, 4, 5]);
   });
 
-  test("thesis 4.3, 6.4: in a joint configuration both majorities must confirm a read", () => {
+  test("thesis 4.3, 6.4: a read in a joint configuration needs both majorities", () => {
     for (const unheard of [
       [2, 3],
       [4, 5],
@@ -96,7 +96,7 @@ suite("raft: membership", () => {
     }
   });
 
-  test("thesis 4.3, 6.2: in a joint configuration a leader that hears from one majority only steps down", () => {
+  test("thesis 4.3, 6.2: a leader that reaches only one of two joint majorities steps down", () => {
     for (const unheard of [
       [2, 3],
       [4, 5],
@@ -108,10 +108,10 @@ suite("raft: membership", () => {
     }
   });
 
-  test("thesis 4.3: a joint configuration is left also when the leader that entered it is lost", () => {
+  test("thesis 4.3: a new leader leaves the joint configuration that a lost leader entered", () => {
     const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4], ["remove", 3]);
-    // Only until the change is applied by 2; then 1 is gone before it leaves.
+    // Runs until 2 has applied the change, then isolates 1 before it can leave the joint state.
     for (let i = 0; i < 40 && cores.raft(2).configuration.outgoing.length === 0; i++) {
       for (const id of cores.ids) cores.turn(id);
       cores.deliver();
@@ -124,7 +124,7 @@ suite("raft: membership", () => {
     assert.deepEqual(cores.raft(2).configuration.outgoing, []);
   });
 
-  test("thesis 4.1: no second change while one is not applied", () => {
+  test("thesis 4.1: a leader rejects a second membership change until the first is applied", () => {
     const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4]);
     assert.match(cores.raft(1).changeRefusal(changeOf("addVoter", 5)) ?? "", /pending/);
@@ -133,13 +133,13 @@ suite("raft: membership", () => {
     assert.deepEqual(cores.raft(1).configuration.voters, [1, 2, 3, 4]);
   });
 
-  test("a change that is impossible is refused before it is proposed, and says why", () => {
+  test("an impossible membership change is rejected with a reason before it is proposed", () => {
     const cores = ledBy(1, { voters: [1] });
     const refusal = cores.raft(1).changeRefusal(changeOf("remove", 1));
     assert.match(refusal ?? "", /removed all voters/);
   });
 
-  test("thesis 4.2.2: a leader that is removed steps down when that is applied, and the others elect", () => {
+  test("thesis 4.2.2: a leader steps down when it applies its removal, and another is elected", () => {
     const cores = ledBy(1, { preVote: true, checkQuorum: true });
     change(cores, 1, ["remove", 1]);
     cores.settle();
@@ -150,14 +150,14 @@ suite("raft: membership", () => {
     assert.notEqual(cores.leaders[0], 1);
   });
 
-  test("a copy with a committed change that it has not applied does not campaign", () => {
+  test("a replica with a committed but unapplied membership change does not campaign", () => {
     const cores = ledBy(1, { maxApplyingBytes: 1, others: [4] });
     const raft = cores.raft(2);
     change(cores, 1, ["addLearner", 4]);
     for (let i = 0; i < 40 && raft.committed < 2; i++) {
       for (const id of [1, 3]) cores.turn(id);
       if (raft.hasReady()) {
-        // Replica 2 persists, and never gets to applying.
+        // Replica 2 persists entries but never applies them.
         const ready = raft.ready();
         cores.wire.push(...ready.messages, ...ready.afterAppend.filter(({ to }) => to !== 2));
         if (ready.ack !== undefined) raft.appendDone(ready.ack);
@@ -173,7 +173,7 @@ suite("raft: membership", () => {
 suite("raft: the trim limit", () => {
   const three = { voters: [1, 2, 3], preVote: true, checkQuorum: true };
 
-  test("is the last entry that every member holds, on the leader and on a follower", () => {
+  test("the trim limit is the last entry that all members hold, on both leader and followers", () => {
     const cores = ledBy(1, three);
     cores.settle();
     cores.isolate(2);
@@ -186,7 +186,7 @@ suite("raft: the trim limit", () => {
     assert.equal(cores.raft(3).trimLimit, 6);
   });
 
-  test("of a follower that has started again is the beginning of its log, until a leader speaks", () => {
+  test("a restarted follower's trim limit is the start of its log until it hears from a leader", () => {
     const cores = ledBy(1, three);
     cores.isolate(2);
     cores.write(1, ...numbers(5));

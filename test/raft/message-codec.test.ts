@@ -6,7 +6,7 @@ import { decodeMessage, encodeMessage, messageBytes } from "../../src/raft/messa
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
 import { byRound } from "../round.ts";
 
-/** Objects as the code makes them, to be compared with. */
+/** Generates objects with the usual prototype, so that they compare equal to decoded ones. */
 function plain<T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record<T>(fields, { noNullPrototype: true });
 }
@@ -48,8 +48,8 @@ const message: fc.Arbitrary<Message> = plain({
   snapshot: fc.option(snapshot, { nil: undefined }),
 });
 
-/** Either it is a message, which encodes to the same bytes, or a TrubaError. */
-function isSoundOrRefused(bytes: Buffer): void {
+/** Asserts that the bytes either round-trip as a message or cause a TrubaError. */
+function assertValidOrRejected(bytes: Buffer): void {
   let decoded: Message;
   try {
     decoded = decodeMessage(bytes);
@@ -60,8 +60,8 @@ function isSoundOrRefused(bytes: Buffer): void {
   assert.deepEqual(encodeMessage(decoded), bytes);
 }
 
-suite("messages between copies as bytes", () => {
-  test("every message comes back as it was", () => {
+suite("Raft message encoding", () => {
+  test("every Raft message round-trips", () => {
     fc.assert(
       fc.property(message, (one) => {
         const bytes = encodeMessage(one);
@@ -72,7 +72,7 @@ suite("messages between copies as bytes", () => {
     );
   });
 
-  test("the data of entries are views into the frame, not copies", () => {
+  test("decoded entry data is a view into the frame, not a copy", () => {
     const one = fc.sample(
       message.filter(({ entries }) => (entries[0]?.data.length ?? 0) > 0),
       1,
@@ -83,35 +83,35 @@ suite("messages between copies as bytes", () => {
     }
   });
 
-  test("whatever is cut, lengthened or changed is refused, or is another message", () => {
+  test("a truncated, extended or altered message is rejected or decodes to a valid message", () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat({ max: 255 }), (one, place, value) => {
         const bytes = encodeMessage(one);
-        isSoundOrRefused(bytes.subarray(0, place % bytes.length));
-        isSoundOrRefused(Buffer.concat([bytes, Buffer.of(value)]));
+        assertValidOrRejected(bytes.subarray(0, place % bytes.length));
+        assertValidOrRejected(Buffer.concat([bytes, Buffer.of(value)]));
         const changed = Buffer.from(bytes);
         changed[place % bytes.length] = value;
-        isSoundOrRefused(changed);
+        assertValidOrRejected(changed);
       }),
       { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 
-  test("garbage is refused", () => {
+  test("random bytes are rejected or decode to a valid message", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const garbage = Buffer.from(bytes);
-        isSoundOrRefused(garbage);
+        assertValidOrRejected(garbage);
         if (garbage.length > 8) {
           garbage.set([1, 2, 0, 0]);
-          isSoundOrRefused(garbage);
+          assertValidOrRejected(garbage);
         }
       }),
       { numRuns: byRound({ short: 200, long: 2_000 }) },
     );
   });
 
-  test("a message of another version is refused as such", () => {
+  test("rejects a message of an unknown version with DATAVERSION", () => {
     const bytes = Buffer.alloc(88);
     bytes[0] = 2;
     assert.throws(() => decodeMessage(bytes), { code: "DATAVERSION", message: /version 2/ });

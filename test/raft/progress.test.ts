@@ -1,4 +1,6 @@
-/** What the leader knows of a member: the states, the window, late and doubled answers. */
+/**
+ * The leader's view of a member: progress states, in-flight window, late and duplicate responses.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -10,7 +12,7 @@ function newProgress(next = 1, messages = 3, bytes = Infinity): Progress {
   return new Progress({ next, maxInflightMessages: messages, maxInflightBytes: bytes });
 }
 
-/** In state replicate, with match. */
+/** A progress in the replicate state with the given match index. */
 function replicating(match: number, messages = 3): Progress {
   const progress = newProgress(1, messages);
   progress.maybeUpdate(match);
@@ -19,7 +21,7 @@ function replicating(match: number, messages = 3): Progress {
 }
 
 suite("the window of appends in flight (thesis 10.2.1)", () => {
-  test("holds what a plain list of messages holds", () => {
+  test("the in-flight window behaves like a plain list of messages", () => {
     const commands = fc.array(
       fc.oneof(
         {
@@ -54,14 +56,14 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
         for (const step of steps) {
           if (step.kind === "add") {
             if (inflights.full) {
-              assert.throws(() => inflights.add(last, 1), /full window/);
+              assert.throws(() => inflights.add(last, 1), /full in-flight window/);
               continue;
             }
             last += step.step;
             inflights.add(last, step.bytes);
             list.push({ index: last, bytes: step.bytes });
           } else if (step.kind === "free") {
-            // Up to one of the oldest messages, or just below it.
+            // Frees up to one of the oldest messages, or to just below it.
             const freed = (list[step.messages] ?? { index: last }).index - step.less;
             inflights.freeLE(freed);
             list = list.filter(({ index }) => index > freed);
@@ -79,11 +81,11 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
     );
   });
 
-  test("grows while it wraps around", () => {
+  test("the in-flight ring buffer keeps its contents when it grows while wrapped around", () => {
     const inflights = new Inflights(Infinity, Infinity);
     let last = 0;
     for (let freed = 1; freed <= 200; freed++) {
-      // Two in, one out: the oldest stands at another place each time the ring is full.
+      // Adds two and frees one, so the oldest entry is at a different slot whenever the ring fills.
       inflights.add(++last, last);
       inflights.add(++last, last);
       inflights.freeLE(freed);
@@ -97,7 +99,7 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
     assert.equal(inflights.bytes, 0);
   });
 
-  test("P8: the limit in bytes is exceeded by one message at most", () => {
+  test("P8: the in-flight byte limit is exceeded by at most one message", () => {
     const inflights = new Inflights(100, 10);
     inflights.add(1, 9);
     assert.equal(inflights.full, false);
@@ -109,7 +111,7 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
     assert.equal(inflights.full, false);
   });
 
-  test("messages out of order are a bug of ours", () => {
+  test("adding an in-flight message out of order fails an assertion", () => {
     const inflights = new Inflights(10, 10);
     inflights.add(5, 1);
     assert.throws(() => inflights.add(4, 1), /order/);
@@ -117,7 +119,7 @@ suite("the window of appends in flight (thesis 10.2.1)", () => {
 });
 
 suite("progress of a member (thesis 3.5, 10.2.1)", () => {
-  test("a probe sends one append and waits; what it answers moves match and next", () => {
+  test("a probe sends one append and pauses until a response advances match and next", () => {
     const progress = newProgress(6);
     assert.equal(progress.describe(), "StateProbe match=0 next=6");
     progress.sentEntries(0, 0);
@@ -132,7 +134,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.match, 7);
   });
 
-  test("replication runs ahead until the window is full, an answer frees it", () => {
+  test("replication pipelines appends until the window is full, and a response frees it", () => {
     const progress = replicating(11);
     for (const count of [1, 2, 1]) progress.sentEntries(count, 10);
     assert.equal(progress.describe(), "StateReplicate match=11 next=16 paused inflight=3[full]");
@@ -143,17 +145,17 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.isPaused, false);
   });
 
-  test("an empty append to a full window is a probe: it pauses again until the next answer", () => {
+  test("an empty append to a full window pauses again until the next response", () => {
     const progress = replicating(1, 1);
     progress.sentEntries(1, 10);
     assert.equal(progress.isPaused, true);
-    // A heartbeat was answered: one more may go out, in case all of the window was lost.
+    // After a heartbeat response one more append may be sent, in case the window was lost.
     progress.awaitsResponse = false;
     progress.sentEntries(0, 0);
     assert.equal(progress.describe(), "StateReplicate match=1 next=3 paused inflight=1[full]");
   });
 
-  test("a refusal while replicating goes back to what is sure; an old one is ignored", () => {
+  test("a rejection during replication resets next to match + 1, unless it is stale", () => {
     const progress = replicating(10);
     progress.sentEntries(4, 10);
     progress.sentCommit = 13;
@@ -164,28 +166,28 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.sentCommit, 10);
   });
 
-  test("a refusal of a probe follows the hint; one of another append is ignored", () => {
+  test("a rejected probe moves next to the hint, and a rejection of another append is ignored", () => {
     const progress = newProgress(21);
     progress.sentEntries(1, 10);
     assert.equal(progress.maybeDecrTo(19, 3), false);
     assert.equal(progress.isPaused, true);
     assert.equal(progress.maybeDecrTo(20, 3), true);
     assert.equal(progress.describe(), "StateProbe match=0 next=4");
-    // A hint above what was asked moves nothing forward.
+    // A hint above the rejected index does not move next forward.
     assert.equal(progress.maybeDecrTo(3, 100), true);
     assert.equal(progress.next, 3);
     assert.equal(progress.maybeDecrTo(2, 0), true);
     assert.equal(progress.next, 1);
   });
 
-  test("no refusal moves next to what the member holds", () => {
+  test("a rejection never moves next to or below the match index", () => {
     const progress = newProgress(1);
     progress.maybeUpdate(5);
     assert.equal(progress.maybeDecrTo(5, 0), true);
     assert.equal(progress.next, 6);
   });
 
-  test("a snapshot pauses all; behind it the probe begins after the snapshot", () => {
+  test("sending a snapshot pauses appends, and probing resumes after the snapshot's index", () => {
     const progress = replicating(4);
     progress.sentEntries(1, 10);
     progress.becomeSnapshot(12);
@@ -201,7 +203,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.describe(), "StateProbe match=20 next=21");
   });
 
-  test("to probe is to go back to what is sure, and to send the commit index again", () => {
+  test("becoming a probe resets next to match + 1 and resends the commit index", () => {
     const progress = replicating(4);
     progress.sentEntries(5, 10);
     progress.sentCommit = 8;
@@ -210,7 +212,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.sentCommit, 4);
   });
 
-  test("a commit index is worth sending when the member can use more of it", () => {
+  test("a new commit index is sent only if it lets the member commit more entries", () => {
     const progress = replicating(4);
     assert.equal(progress.canBumpCommit(3), true);
     progress.sentCommit = 4;
@@ -223,7 +225,7 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.canBumpCommit(10), false);
   });
 
-  test("a new term forgets what was heard (thesis 3.5)", () => {
+  test("a new term resets a member's progress (thesis 3.5)", () => {
     const progress = replicating(4);
     progress.sentEntries(1, 10);
     progress.sentCommit = 4;
@@ -233,10 +235,10 @@ suite("progress of a member (thesis 3.5, 10.2.1)", () => {
     assert.equal(progress.describe(), "StateProbe match=0 next=21 learner inactive");
     assert.equal(progress.sentCommit, 0);
     assert.equal(progress.fetching, false);
-    assert.throws(() => progress.reset(5, 5), /not sent again/);
+    assert.throws(() => progress.reset(5, 5), /must be above the match index/);
   });
 
-  test("whatever happens, match is below next, never falls, and a pause is in place when the window is full", () => {
+  test("under random events, match stays below next and never falls, and a full window pauses", () => {
     const index = fc.nat(30);
     const steps = fc.array(
       fc.oneof(

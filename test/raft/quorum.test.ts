@@ -1,4 +1,4 @@
-/** Quorums, one and joint: the published tables, and the definition. */
+/** Simple and joint quorums, checked against the published tables and the definition. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -21,20 +21,20 @@ function isMajority(part: readonly ReplicaId[], whole: readonly ReplicaId[]): bo
 
 suite("quorums (thesis 3.6.2, 4.3)", () => {
   const { names, pathOf, skip } = publishedFiles("quorum");
-  test("the published tables are there", { skip }, () => assert.equal(names.length, 4));
+  test("finds all four published quorum tables", { skip }, () => assert.equal(names.length, 4));
   for (const name of names) {
-    test(`published table ${name}`, () => {
+    test(`matches the published table ${name}`, () => {
       const { cases, failures } = runFile(pathOf(name));
       assert.deepEqual(failures, []);
       assert.ok(cases > 0);
     });
   }
 
-  test("P1: an index is committed exactly if a majority of each set holds it", () => {
+  test("P1: an index is committed if and only if a majority of each voter set holds it", () => {
     fc.assert(
       fc.property(ids, ids, matches, (voters, outgoing, match) => {
         const committed = committedIndex(voters, outgoing, (id) => match[id]);
-        // By the definition: try every index there is.
+        // Applies the definition to every possible index.
         let expected = voters.length + outgoing.length === 0 ? Infinity : 0;
         for (let index = 1; index <= 6 && expected !== Infinity; index++) {
           const holders = (set: readonly ReplicaId[]): ReplicaId[] =>
@@ -48,7 +48,7 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     );
   });
 
-  test("a vote is won by a majority of each set, lost when that cannot come any more", () => {
+  test("an election is won by a majority of each set, and lost once that is impossible", () => {
     fc.assert(
       fc.property(ids, ids, votes, (voters, outgoing, vote) => {
         const result = voteResult(voters, outgoing, (id) => vote[id]);
@@ -66,7 +66,7 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     );
   });
 
-  test("a match that rises never takes back what was committed", () => {
+  test("raising a match index never lowers the commit index", () => {
     fc.assert(
       fc.property(
         ids,
@@ -84,7 +84,7 @@ suite("quorums (thesis 3.6.2, 4.3)", () => {
     );
   });
 
-  test("many voters with equal and with distinct matches", () => {
+  test("computes the commit index for 101 voters and for none", () => {
     const many = Array.from({ length: 101 }, (_, i) => i + 1);
     assert.equal(
       committedIndex(many, [], (id) => id),

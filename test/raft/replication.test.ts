@@ -5,26 +5,26 @@ import { must } from "../../src/base/assert.ts";
 import { Cores, messageOf, messageTypes, roles, ledBy, numbers } from "./cores.ts";
 
 suite("raft: replication", () => {
-  test("thesis 3.5: what a leader takes is applied by all, in its order", () => {
+  test("thesis 3.5: all replicas apply a leader's proposals in order", () => {
     const cores = ledBy(1);
     for (const text of ["a", "b", "c"]) cores.propose(1, text);
     cores.settle();
     for (const id of cores.ids) assert.deepEqual(cores.texts(id), ["a", "b", "c"]);
   });
 
-  test("P1: the leader counts itself only when its own disk has the entry", () => {
+  test("P1: a leader counts itself towards a quorum only once the entry is on its disk", () => {
     const cores = ledBy(1);
     cores.slow.add(1);
     cores.isolate(3);
     cores.write(1, "a");
-    // Replica 2 has it, replica 1 has it in memory only: that is no majority.
+    // The entry is durable on replica 2 but only in memory on replica 1: not a majority.
     assert.equal(cores.raft(1).committed, 1);
     cores.sync(1);
     cores.settle();
     assert.equal(cores.raft(1).committed, 2);
   });
 
-  test("thesis 10.2.1: the leader may commit before its own disk is ready, and applies only after", () => {
+  test("thesis 10.2.1: a leader may commit before its own sync, but applies only after it", () => {
     const cores = ledBy(1);
     cores.slow.add(1);
     cores.write(1, "a");
@@ -36,7 +36,7 @@ suite("raft: replication", () => {
     assert.deepEqual(cores.texts(1), ["a"]);
   });
 
-  test("P1: a follower answers an append only when its disk has the entries", () => {
+  test("P1: a follower acknowledges an append only once the entries are durable", () => {
     const cores = ledBy(1);
     cores.slow.add(2).add(3);
     cores.write(1, "a");
@@ -46,7 +46,7 @@ suite("raft: replication", () => {
     assert.equal(cores.raft(1).committed, 2);
   });
 
-  test("thesis 3.6.2: entries of earlier terms are committed only along with one of the own term", () => {
+  test("thesis 3.6.2: a leader commits entries of earlier terms only with one of its own term", () => {
     const cores = ledBy(1);
     cores.isolate(1);
     cores.write(1, "old");
@@ -64,7 +64,7 @@ suite("raft: replication", () => {
     assert.equal(cores.raft(1).committed, 3);
   });
 
-  test("thesis 3.5: a follower whose log went another way is brought to the leader's", () => {
+  test("thesis 3.5: the leader overwrites a follower's divergent log", () => {
     const cores = ledBy(1);
     cores.write(1, "kept");
     cores.isolate(1);
@@ -80,7 +80,7 @@ suite("raft: replication", () => {
     assert.deepEqual(cores.texts(1), cores.texts(3));
   });
 
-  test("thesis 3.5: the logs are found to agree with a round for each term, not for each entry", () => {
+  test("thesis 3.5: finding where two logs agree takes one round per term, not per entry", () => {
     const cores = ledBy(1);
     cores.isolate(3);
     cores.write(1, ...numbers(300));
@@ -98,7 +98,7 @@ suite("raft: replication", () => {
     assert.ok(sent.reduce((sum, count) => sum + count, 0) < 8, sent.join(" "));
   });
 
-  test("an acknowledgement of a write that was replaced meanwhile confirms nothing (ABA)", () => {
+  test("a disk acknowledgement for an overwritten entry does not count as durable (ABA)", () => {
     const cores = new Cores();
     const raft = cores.raft(3);
     const append = (from: number, term: number, data: string): void =>
@@ -120,7 +120,7 @@ suite("raft: replication", () => {
     assert.equal(raft.durable, 1);
   });
 
-  test("thesis 10.2.1: appends go ahead of their answers, as far as the window allows in messages", () => {
+  test("thesis 10.2.1: a leader pipelines appends up to the in-flight message limit", () => {
     const cores = ledBy(1, { maxInflightMessages: 4, maxMessageBytes: 1 });
     cores.lost.add(messageTypes.appendResponse);
     for (let i = 0; i < 10; i++) cores.propose(1, `${i}`);
@@ -132,7 +132,7 @@ suite("raft: replication", () => {
     assert.equal(cores.texts(3).length, 10);
   });
 
-  test("P8: what is proposed and not applied is bounded in bytes; one larger than the bound is taken alone", () => {
+  test("P8: pending proposals are limited in bytes, but a single larger one is accepted", () => {
     const cores = ledBy(1, { maxUncommittedBytes: 100 });
     cores.isolate(1);
     assert.equal(cores.propose(1, "x".repeat(200)), undefined);
@@ -142,7 +142,7 @@ suite("raft: replication", () => {
     assert.equal(cores.propose(1, "y"), undefined);
   });
 
-  test("a window that was lost whole does not stop a follower for ever", () => {
+  test("a follower catches up after its entire in-flight window was lost", () => {
     const cores = ledBy(1, { maxInflightMessages: 3 });
     cores.isolate(3);
     for (let i = 0; i < 9; i++) {
@@ -153,7 +153,7 @@ suite("raft: replication", () => {
     assert.equal(cores.raft(3).committed, cores.raft(1).committed);
   });
 
-  test("entries that left memory are fetched: for a follower that is behind, and to be applied", () => {
+  test("entries evicted from memory are fetched from disk for replication and for applying", () => {
     const cores = ledBy(1, { cacheBytes: 0, maxMessageBytes: 200, maxApplyingBytes: 300 });
     cores.isolate(3);
     for (let i = 0; i < 50; i++) {
@@ -162,13 +162,13 @@ suite("raft: replication", () => {
     cores.heal();
     cores.tick(undefined, 6);
     assert.equal(cores.texts(3).length, 50);
-    // A new start has nothing in memory: all it applies is fetched, in parts.
+    // A restarted replica has no entries in memory, so it fetches them in parts.
     cores.start(3);
     cores.tick(undefined, 6);
     assert.equal(cores.texts(3).length, 50);
   });
 
-  test("thesis 5.1: a follower whose entries are gone gets the checkpoint, and goes on behind it", () => {
+  test("thesis 5.1: a follower that needs compacted entries gets the checkpoint, then the rest", () => {
     const cores = ledBy(1);
     cores.isolate(3);
     cores.write(1, ...numbers(10));
@@ -188,7 +188,7 @@ suite("raft: replication", () => {
     assert.equal(leader.status().progress.get(3)?.state, "replicate");
   });
 
-  test("thesis 5.1: a checkpoint of a later term than its leader's brings that term, and nobody as its leader", () => {
+  test("thesis 5.1: a checkpoint with a newer term than its sender's sets that term and no leader", () => {
     const cores = ledBy(1);
     const follower = cores.raft(3);
     const { term, configuration } = follower;
@@ -200,7 +200,7 @@ suite("raft: replication", () => {
     );
   });
 
-  test("thesis 5.1: a leader whose checkpoint was lost on the way sends it again", () => {
+  test("thesis 5.1: a leader resends a checkpoint that was lost in transit", () => {
     const cores = ledBy(1);
     cores.isolate(3);
     cores.write(1, ...numbers(10));
@@ -220,7 +220,7 @@ suite("raft: replication", () => {
 });
 
 suite("raft: reads (thesis 6.4)", () => {
-  test("a read is answered when a majority has confirmed the leader after it was asked", () => {
+  test("a read completes once a majority confirms the leader after the request", () => {
     const cores = ledBy(1);
     cores.write(1, "a");
     cores.lost.add(messageTypes.heartbeatResponse);
@@ -232,7 +232,7 @@ suite("raft: reads (thesis 6.4)", () => {
     assert.deepEqual(cores.reads.get(1), [{ token: 7, index: 2 }]);
   });
 
-  test("learners confirm no read, however many they are", () => {
+  test("learners do not count towards the quorum that confirms a read", () => {
     const cores = ledBy(1, { learners: [4, 5, 6] });
     cores.isolate(2);
     cores.isolate(3);
@@ -244,7 +244,7 @@ suite("raft: reads (thesis 6.4)", () => {
     assert.deepEqual(cores.reads.get(1), [{ token: 7, index: 1 }]);
   });
 
-  test("a late answer to an earlier round confirms no later read", () => {
+  test("a late response to an earlier heartbeat round does not confirm a later read", () => {
     const cores = ledBy(1);
     cores.raft(1).readIndex(1);
     cores.turn(1);
@@ -262,13 +262,13 @@ suite("raft: reads (thesis 6.4)", () => {
     cores.raft(1).step(late);
     cores.turn(1);
     assert.deepEqual(cores.reads.get(1), [{ token: 1, index: 1 }]);
-    // The same one again, late and doubled.
+    // Delivers a duplicate of the same response.
     cores.raft(1).step(late);
     cores.turn(1);
     assert.deepEqual(cores.reads.get(1), [{ token: 1, index: 1 }]);
   });
 
-  test("a new leader answers no read before an entry of its own term is committed", () => {
+  test("a new leader serves no read until it has committed an entry of its own term", () => {
     const cores = ledBy(1);
     cores.write(1, "a");
     cores.lost.add(messageTypes.append);
@@ -281,7 +281,7 @@ suite("raft: reads (thesis 6.4)", () => {
     assert.deepEqual(cores.reads.get(2), [{ token: 1, index: 3 }]);
   });
 
-  test("a leader that was deposed answers no read", () => {
+  test("a deposed leader serves no read", () => {
     const cores = ledBy(1);
     cores.isolate(1);
     cores.elect(2);
@@ -293,7 +293,7 @@ suite("raft: reads (thesis 6.4)", () => {
     assert.deepEqual(cores.reads.get(1), []);
   });
 
-  test("a follower's read goes through the leader", () => {
+  test("a follower gets its read index from the leader", () => {
     const cores = ledBy(1);
     cores.write(1, "a");
     assert.equal(cores.raft(3).readIndex(5), undefined);

@@ -1,10 +1,10 @@
-/** The terms of a log as runs, against the plain list of terms. */
+/** The run-length encoding of a log's terms, checked against a plain list of terms. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { TermRuns } from "../../src/raft/term-runs.ts";
 
-/** Terms by index; the base is the first. */
+/** The term of each entry, starting at the base. */
 interface Model {
   base: number;
   terms: number[];
@@ -49,7 +49,7 @@ const steps = fc.array(
 );
 
 suite("term runs (thesis 3.5, log matching)", () => {
-  test("hold what a list of terms holds, whatever is appended, cut off and compacted", () => {
+  test("term runs match a plain list under random appends, truncations and compactions", () => {
     fc.assert(
       fc.property(fc.nat(5), fc.nat(3), steps, (base, term, list) => {
         const runs = new TermRuns(base, term);
@@ -57,7 +57,7 @@ suite("term runs (thesis 3.5, log matching)", () => {
         for (const { kind, a, b } of list) {
           const last = model.base + model.terms.length - 1;
           if (kind === "put") {
-            // Mostly at the end, sometimes over what is there.
+            // Usually appends, and sometimes overwrites existing entries.
             const index = Math.max(model.base + 1, last + 1 - (a > 6 ? a - 5 : 0));
             model.terms.length = index - model.base;
             const next = (model.terms.at(-1) ?? 0) + b;
@@ -82,10 +82,10 @@ suite("term runs (thesis 3.5, log matching)", () => {
     );
   });
 
-  test("gaps, falling terms and cuts outside the log are bugs of ours", () => {
+  test("gaps, decreasing terms and out-of-range truncations or compactions fail an assertion", () => {
     assert.throws(() => twoRuns().put(8, 3), /gap/);
     assert.throws(() => twoRuns().put(7, 2), /decrease/);
     assert.throws(() => twoRuns().truncate(4), /below its base/);
-    assert.throws(() => twoRuns().compact(7), /above its end/);
+    assert.throws(() => twoRuns().compact(7), /beyond its end/);
   });
 });

@@ -1,4 +1,4 @@
-/** A replica of a group as a plain record that a test writes by hand. */
+/** A scripted replica: plain fields that a test sets directly. */
 import { roles } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Index, RaftRole, Term } from "../../src/raft/vocabulary.ts";
 import { configurationOf } from "./cores.ts";
@@ -6,7 +6,7 @@ import { configurationOf } from "./cores.ts";
 /** Voters 1, 2 and 3. */
 export const three: Configuration = configurationOf([1, 2, 3]);
 
-/** A replica whose log is written out: the terms of the entries behind its base. */
+/** A replica whose log is a list of the terms of the entries after its base. */
 export class WrittenReplica {
   readonly id: number;
   term: Term = 0;
@@ -34,7 +34,7 @@ export class WrittenReplica {
     return index === this.baseIndex ? this.baseTerm : this.terms[index - this.baseIndex - 1];
   }
 
-  /** Writes the log anew, all of it on disk. */
+  /** Replaces the log with entries of these terms, all durable. */
   hold(...terms: Term[]): this {
     this.terms = terms;
     this.durable = this.lastIndex;

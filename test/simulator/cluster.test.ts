@@ -15,7 +15,7 @@ import { messageOf } from "../raft/cores.ts";
 import { faultsFor } from "./run-length.ts";
 import { longRoundOnly } from "../round.ts";
 
-/** A sender from host 0 to host 1, and the indexes of the messages that it has passed on. */
+/** A sender from host 0 to host 1, with the indexes of the messages that it has delivered. */
 function newSender(weather: Partial<Weather> = {}) {
   const clock = new SimulatedClock();
   const paths = new Paths(clock, { hosts: 2, weather: { ...fairWeather, ...weather } });
@@ -31,8 +31,8 @@ function newSender(weather: Partial<Weather> = {}) {
   return { clock, paths, passed, send };
 }
 
-suite("the faults of Raft's messages", () => {
-  test("in fair weather every message passes at once, once and in order", () => {
+suite("simulated faults of Raft messages", () => {
+  test("without faults, every message is delivered immediately, once and in order", () => {
     const { clock, passed, send } = newSender();
     const all = Array.from({ length: 50 }, (_, index) => index);
     send(50);
@@ -41,17 +41,17 @@ suite("the faults of Raft's messages", () => {
     assert.deepEqual(passed, all);
   });
 
-  test("about as many are dropped and duplicated as the weather says", () => {
+  test("messages are dropped and duplicated at about the configured rates", () => {
     const { clock, passed, send } = newSender({ loss: 0.3, duplication: 0.5 });
     send(10_000);
     clock.advance(10_000);
     const different = new Set(passed).size;
     assert.ok(different > 6_700 && different < 7_300, `${different} of 10000 arrived`);
     const doubled = passed.length - different;
-    assert.ok(doubled > different * 0.45 && doubled < different * 0.55, `${doubled} came twice`);
+    assert.ok(doubled > different * 0.45 && doubled < different * 0.55, `${doubled} arrived twice`);
   });
 
-  test("a message overtakes another only if the weather reorders", () => {
+  test("messages are reordered only if reordering is enabled", () => {
     for (const reorders of [false, true]) {
       const { clock, passed, send } = newSender({ delayMeanMs: 10, reorders });
       send(100);
@@ -63,7 +63,7 @@ suite("the faults of Raft's messages", () => {
     }
   });
 
-  test("a blocked path drops all but snapshot messages, until it is healed", () => {
+  test("a blocked path drops all messages except snapshots until it is healed", () => {
     const { paths, passed, send } = newSender();
     paths.block(0, 1);
     send(3);
@@ -74,7 +74,7 @@ suite("the faults of Raft's messages", () => {
     assert.deepEqual(passed, [0, 0, 1]);
   });
 
-  test("a clogged path is held in one direction, until its time is over", () => {
+  test("a clogged path holds messages in one direction for the given time", () => {
     const { clock, paths } = newSender();
     paths.clog(0, 1, 500);
     clock.advance(499);
@@ -84,7 +84,7 @@ suite("the faults of Raft's messages", () => {
   });
 });
 
-/** A clock of a process, the time of the world, and how many tasks ran. */
+/** Creates a process clock, the global clock, and a counter of the tasks that ran. */
 function newClock() {
   const time = new SimulatedClock();
   let tasks = 0;
@@ -92,7 +92,7 @@ function newClock() {
   return { time, clock, tasks: () => tasks };
 }
 
-/** The first host of a cluster, with a process that has just started. */
+/** The first host of a cluster, with a freshly started process. */
 function startedHost() {
   const time = new SimulatedClock();
   const random = new SeededRandom(1);
@@ -104,8 +104,8 @@ function startedHost() {
   return { time, host };
 }
 
-suite("a host", () => {
-  test("what comes to a paused process waits until it goes on, and is lost with it", () => {
+suite("simulated hosts", () => {
+  test("input for a paused process waits until it resumes, and is lost if it is killed", () => {
     const { time, host } = startedHost();
     const arrived: string[] = [];
     host.clock?.pause();
@@ -118,12 +118,12 @@ suite("a host", () => {
     host.clock?.pause();
     host.arrive(() => arrived.push("before its death"));
     host.die("kill");
-    host.arrive(() => arrived.push("where nobody runs"));
+    host.arrive(() => arrived.push("after its death"));
     time.advance(0);
-    assert.equal(arrived.join(), "during a pause,where nobody runs");
+    assert.equal(arrived.join(), "during a pause,after its death");
   });
 
-  test("a power loss takes what a process left unsynced that was killed before", () => {
+  test("a power loss also affects the unsynced files of a process that was killed earlier", () => {
     const { host } = startedHost();
     for (let file = 0; file < 32; file++) host.files.openSync(`/srv/${file}`, "create").closeSync();
     host.die("kill");
@@ -133,8 +133,8 @@ suite("a host", () => {
   });
 });
 
-suite("the clock of a host", () => {
-  test("a call that blocks makes this process late, and nobody else", () => {
+suite("a simulated host's clock", () => {
+  test("a blocking call delays only its own process", () => {
     const { time, clock } = newClock();
     const told: string[] = [];
     clock.after(10, () => told.push(`own ${time.monotonicMs()}`));
@@ -153,7 +153,7 @@ suite("the clock of a host", () => {
     ]);
   });
 
-  test("what comes due during a pause or a blocking call runs afterwards, once, in order", () => {
+  test("tasks that come due during a pause or a blocking call run afterwards, once and in order", () => {
     const { time, clock, tasks } = newClock();
     const order: number[] = [];
     for (let number = 0; number < 5; number++) clock.after(number, () => order.push(number));
@@ -168,7 +168,7 @@ suite("the clock of a host", () => {
     assert.equal(tasks(), 5);
   });
 
-  test("a task that was cancelled while it waited does not run, nor any after the process was killed", () => {
+  test("a delayed task does not run after it is cancelled or its process is killed", () => {
     const { time, clock } = newClock();
     let ran = 0;
     const timer = clock.after(5, () => ran++);
@@ -184,8 +184,8 @@ suite("the clock of a host", () => {
   });
 });
 
-suite("the runs of a cluster", () => {
-  test("one seed gives the same trace twice, byte for byte, and the same hash without text", async () => {
+suite("simulated cluster runs", () => {
+  test("a seed reproduces its trace byte for byte, and the same hash without trace text", async () => {
     for (const seed of process.env["TRUBA_TEST_WHOLE"] === "1" ? [11, 12, 13] : [11]) {
       const adjust = faultsFor(2_000);
       const texts: string[] = [];
@@ -198,12 +198,12 @@ suite("the runs of a cluster", () => {
       }
       hashes.push((await runSeed(seed, { adjust })).hash);
       assert.ok((texts[0] ?? "").length > 1_000, `seed ${seed} has a trace`);
-      assert.ok(texts[0] === texts[1], `the text of seed ${seed} is another the second time`);
+      assert.ok(texts[0] === texts[1], `the text of seed ${seed} differs between runs`);
       assert.equal(new Set(hashes).size, 1, `seed ${seed}: ${hashes.join(", ")}`);
     }
   });
 
-  test("what asks itself again and again is found, and the run ends", () => {
+  test("the trace detects a livelock when messages repeat without time advancing", () => {
     const clock = new SimulatedClock();
     const trace = new Trace(() => clock.monotonicMs());
     const again = (times: number): void => {
@@ -215,7 +215,7 @@ suite("the runs of a cluster", () => {
     assert.throws(() => again(250_000), /livelock/);
   });
 
-  test("the seeds draw every fault and every size of a cluster", () => {
+  test("the seeds cover every fault and every cluster size", () => {
     const faults = new Set<string>();
     const hosts = new Set<number>();
     for (let seed = 0; seed < 300; seed++) {
@@ -232,11 +232,11 @@ suite("the runs of a cluster", () => {
   });
 
   test(
-    "P1, P2, P3, P5: some seeds, all faults, everything checked",
+    "P1, P2, P3, P5: all checks pass on a few seeds with crashes, elections and snapshots",
     { skip: longRoundOnly },
     async () => {
       const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
-      // The step `simulate` of `npm test` plays these seeds and many more.
+      // The `simulate` step of `npm test` runs more seeds.
       const hashes = new Set<string>();
       const isEnough = () => hashes.size > 1 && !Object.values(happened).includes(0);
       for (let seed = 1; seed <= 10 && !isEnough(); seed++) {

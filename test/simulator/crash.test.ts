@@ -36,8 +36,8 @@ function crashed(files: SimulatedFileSystem, seed: number): SimulatedFileSystem 
   return copy;
 }
 
-suite("a power loss and bytes", () => {
-  test("each byte afterwards is the synced one or of an unsynced write that covers it", () => {
+suite("file contents after a power loss", () => {
+  test("after a power loss, each byte is either the synced value or from an unsynced write", () => {
     for (let seed = 0; seed < 300; seed++) {
       const random = new SeededRandom(seed);
       const files = diskWith("");
@@ -65,12 +65,12 @@ suite("a power loss and bytes", () => {
         const possible = unsynced.some(
           ({ position, bytes }) => bytes[at - position] === byte && at >= position,
         );
-        assert.ok(possible, `seed ${seed}: byte ${at} is ${byte}, nobody wrote that`);
+        assert.ok(possible, `seed ${seed}: byte ${at} is ${byte}, which was never written`);
       }
     }
   });
 
-  test("what was not synced is lost in whole, in part, inside a sector, or not at all", () => {
+  test("an unsynced write may be lost, kept, partly kept, reordered or torn inside a sector", () => {
     const files = diskWith("o".repeat(4_096));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(2_048, "n"), 100);
     const seen = new Set<string>();
@@ -88,7 +88,7 @@ suite("a power loss and bytes", () => {
     assert.deepEqual([...seen].sort(), ["disordered", "lost", "part", "torn", "whole"]);
   });
 
-  test("a chooser enumerates every torn point of a write", () => {
+  test("a chooser can tear a write at every byte offset", () => {
     const files = diskWith("o".repeat(1_600));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(1_000, "n"), 300);
     const sectors = files.unsyncedSectors();
@@ -114,7 +114,7 @@ suite("a power loss and bytes", () => {
     assert.equal(ends.size, 1_000);
   });
 
-  test("an unsynced end of a file is gone, or there, or zeros at full length", () => {
+  test("an unsynced append is lost, kept, or left as zeros of the same length", () => {
     const files = diskWith("abc");
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(2_000, "n"), 3);
     const [lost, kept, zeros] = [files.clone(), files.clone(), files.clone()];
@@ -126,7 +126,7 @@ suite("a power loss and bytes", () => {
     assert.equal(Buffer.from(zeros.contents("/data/a")).toString(), `abc${"\0".repeat(2_000)}`);
   });
 
-  test("a buffer that its owner uses again after a write does not change the file", () => {
+  test("reusing a buffer after a write does not change the file", () => {
     const files = diskWith("");
     const handle = files.openSync("/data/a", "write");
     const bytes = Buffer.from("first");
@@ -137,7 +137,7 @@ suite("a power loss and bytes", () => {
     assert.equal(Buffer.from(files.contents("/data/a")).toString(), "first");
   });
 
-  test("one seed is one outcome, and different seeds differ", () => {
+  test("a seed determines the outcome of a crash, and different seeds give different outcomes", () => {
     const files = diskWith("o".repeat(9_000));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(8_000, "n"), 500);
     put(files, "/data/b", "unsynced");
@@ -157,8 +157,8 @@ suite("a power loss and bytes", () => {
   });
 });
 
-suite("a power loss and names", () => {
-  test("a synced name and a synced removal stay", () => {
+suite("directory entries after a power loss", () => {
+  test("synced file creations and removals survive a power loss", () => {
     const files = newDisk();
     durableFile(files, "/data/kept", "kept");
     durableFile(files, "/data/removed", "x");
@@ -169,7 +169,7 @@ suite("a power loss and names", () => {
     }
   });
 
-  test("synced bytes under an unsynced name may be lost", () => {
+  test("a synced file may be lost if its directory was not synced", () => {
     const files = newDisk();
     put(files, "/data/a", "abc");
     const handle = files.openSync("/data/a", "write");
@@ -179,7 +179,7 @@ suite("a power loss and names", () => {
     assert.deepEqual([...seen].sort(), ["", "/data/a"]);
   });
 
-  test("a directory that was not synced into its parent is lost with all in it", () => {
+  test("a new directory is lost with its contents if its parent was not synced", () => {
     const files = newDisk();
     files.makeDirectorySync("/data/wal");
     put(files, "/data/wal/1", "x");
@@ -190,7 +190,7 @@ suite("a power loss and names", () => {
     assert.deepEqual(files.listSync("/data"), []);
   });
 
-  test("changes of different names are lost one without the other, of one name the last first", () => {
+  test("changes to different names are lost independently, and to one name newest first", () => {
     const files = newDisk();
     put(files, "/data/a", "1");
     files.renameSync("/data/a", "/data/b");
@@ -208,7 +208,7 @@ suite("a power loss and names", () => {
     assert.deepEqual([...seen].sort(), wanted);
   });
 
-  test("a rename between directories has one of its names, and lasts by the target's sync", () => {
+  test("a cross-directory rename keeps exactly one name, and is durable once the target is synced", () => {
     const files = new SimulatedFileSystem({
       clock: new SimulatedClock(),
       directories: ["/from", "/to"],
@@ -245,7 +245,7 @@ function replace(files: FileSystem, content: string, without?: "sync" | "syncDir
   if (without !== "syncDirectory") files.syncDirectorySync("/data");
 }
 
-/** What the manifest can be when the power goes at each operation of `replace`, and after it. */
+/** Collects the manifest's possible states after a power loss during or after `replace`. */
 function replaceOutcomes(without?: "sync" | "syncDirectory") {
   const [oldText, newText] = ["o".repeat(2_000), "n".repeat(2_000)];
   const during = new Set<string>();
@@ -270,22 +270,22 @@ function replaceOutcomes(without?: "sync" | "syncDirectory") {
   }
 }
 
-suite("the power goes at every operation", () => {
-  test("a file replaced with all syncs is old or new, and new once that returned (P1)", () => {
+suite("a power loss at every disk operation", () => {
+  test("a fully synced file replacement is atomic, and durable once it returns (P1)", () => {
     const { during, after } = replaceOutcomes();
     assert.deepEqual([...during].sort(), ["new", "old"]);
     assert.deepEqual([...after], ["new"]);
   });
 
-  test("without the sync of the file the simulator shows a damaged one", () => {
+  test("replacing a file without syncing it can leave a damaged file", () => {
     assert.ok(replaceOutcomes("sync").after.has("damaged"));
   });
 
-  test("without the sync of the directory the simulator shows the old one come back", () => {
+  test("replacing a file without syncing the directory can bring back the old file", () => {
     assert.deepEqual([...replaceOutcomes("syncDirectory").after].sort(), ["new", "old"]);
   });
 
-  test("once the power went every call throws, until crash and restart", () => {
+  test("after a power loss, every call throws until the disk is crashed and restarted", () => {
     const files = newDisk();
     const handle = files.openSync("/data/a", "create");
     files.failAfter(1);
@@ -306,7 +306,7 @@ suite("the power goes at every operation", () => {
     handle.closeSync();
   });
 
-  test("a sync during which the power goes makes nothing durable", () => {
+  test("a sync that is interrupted by a power loss makes nothing durable", () => {
     for (const kind of ["sync", "syncDirectory"] as const) {
       const files = diskWith("old");
       const handle = files.openSync("/data/a", "write");
@@ -321,7 +321,7 @@ suite("the power goes at every operation", () => {
     }
   });
 
-  test("a hook sees each operation and may let the power go before it", () => {
+  test("the onOperation hook sees each operation and can cut the power before it", () => {
     const files = newDisk();
     const seen: string[] = [];
     files.onOperation = ({ kind, path }) => {
@@ -340,8 +340,8 @@ suite("the power goes at every operation", () => {
   });
 });
 
-suite("the death of a process", () => {
-  test("kill keeps what was written; it is still not durable", () => {
+suite("killing a process", () => {
+  test("unsynced writes survive a kill but not a later power loss", () => {
     const files = diskWith("old");
     files.openSync("/data/a", "write").writeSync(Buffer.from("new"), 0);
     files.kill();
@@ -352,7 +352,7 @@ suite("the death of a process", () => {
     assert.equal(get(files, "/data/a"), "old");
   });
 
-  test("a next process that syncs the file makes the last one's writes durable", () => {
+  test("a sync by the next process makes a killed process's writes durable", () => {
     const files = diskWith("old");
     files.openSync("/data/a", "write").writeSync(Buffer.from("new"), 0);
     files.kill();
@@ -362,7 +362,7 @@ suite("the death of a process", () => {
     assert.equal(Buffer.from(files.contents("/data/a")).toString(), "new");
   });
 
-  test("locks are free, calls under way are rejected, nothing of them is done", async () => {
+  test("a crash releases locks and rejects pending calls without completing them", async () => {
     const clock = new SimulatedClock();
     const files = new SimulatedFileSystem({ clock, directories: ["/data"], latencyMs: () => 5 });
     await clock.drive(files.lock("/data"));

@@ -1,4 +1,4 @@
-/** Faults of the simulated disk, its use of memory, and its watch over the contract of a file. */
+/** The simulated disk's faults, memory use, latency and checks of the file contract. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { loseAll } from "../../simulator/crash-chooser.ts";
@@ -6,7 +6,7 @@ import { get, put } from "../contract/file-system.ts";
 import { newDisk } from "../wal/wal-disk.ts";
 
 suite("errors of the simulated disk", () => {
-  test("after a failed sync the writes count as clean: a later sync does not save them", () => {
+  test("a failed sync marks the writes clean, so a later sync does not make them durable", () => {
     const { files } = newDisk();
     put(files, "/data/a", "first");
     const handle = files.openSync("/data/a", "write");
@@ -23,7 +23,7 @@ suite("errors of the simulated disk", () => {
     assert.equal(Buffer.from(files.contents("/data/a")).toString(), "first!".slice(0, 5) + "!");
   });
 
-  test("what is written again after a failed sync is durable by the next", async () => {
+  test("data that is rewritten after a failed sync becomes durable with the next sync", async () => {
     const { clock, files } = newDisk();
     put(files, "/data/a", "first");
     const handle = files.openSync("/data/a", "write");
@@ -36,7 +36,7 @@ suite("errors of the simulated disk", () => {
     assert.equal(Buffer.from(files.contents("/data/a")).toString(), "first");
   });
 
-  test("a full disk takes what fits, then ENOSPC; what is removed makes room when it is closed", () => {
+  test("a full disk writes what fits and throws ENOSPC; a deleted file frees space when closed", () => {
     const { files } = newDisk({ capacityBytes: 10_000 });
     put(files, "/data/a", "x".repeat(6_000));
     assert.equal(files.freeBytesSync("/data"), 4_000);
@@ -59,7 +59,7 @@ suite("errors of the simulated disk", () => {
     assert.throws(() => handle.writeSync(Buffer.alloc(1), 5_000), { code: "ENOSPC" });
   });
 
-  test("planted errors hit the kind, path, range and count that they name", () => {
+  test("injected errors match the given operation, path, range and count", () => {
     const { files } = newDisk();
     put(files, "/data/a", "0123456789");
     put(files, "/data/b", "0123456789");
@@ -83,8 +83,8 @@ suite("errors of the simulated disk", () => {
   });
 });
 
-suite("damage of what is at rest", () => {
-  test("a flipped bit, other bytes, a cut and a lost file last", () => {
+suite("corruption of stored files", () => {
+  test("bit flips, overwrites, truncations and lost files persist across a power loss", () => {
     const { files } = newDisk();
     for (const name of ["flip", "bytes", "cut", "lost"]) put(files, `/data/${name}`, "abcdef");
     for (const name of ["flip", "bytes", "cut", "lost"]) {
@@ -108,8 +108,8 @@ suite("damage of what is at rest", () => {
   });
 });
 
-suite("the memory of the simulated disk", () => {
-  test("64 MiB of zeros take none, and a record in them one page", () => {
+suite("memory use of the simulated disk", () => {
+  test("64 MiB of zeros use no memory, and a record among them uses one page", () => {
     const { files } = newDisk();
     const handle = files.openSync("/data/segment", "create");
     const zeros = Buffer.alloc(1_048_576);
@@ -149,8 +149,8 @@ suite("the memory of the simulated disk", () => {
   });
 });
 
-suite("the time that the simulated disk takes", () => {
-  test("a synchronous sync moves the clock, an asynchronous one waits for it", async () => {
+suite("latency of the simulated disk", () => {
+  test("a synchronous sync advances the clock, and an asynchronous sync waits for it", async () => {
     const { clock, files } = newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? 8 : 0) });
     put(files, "/data/a", "abc");
     const handle = files.openSync("/data/a", "write");
@@ -162,7 +162,7 @@ suite("the time that the simulated disk takes", () => {
     assert.equal(clock.monotonicMs(), 16);
   });
 
-  test("an asynchronous sync covers what was written before it, not what came during it", async () => {
+  test("an asynchronous sync does not cover writes made while it is in progress", async () => {
     const { clock, files } = newDisk({ latencyMs: () => 8 });
     put(files, "/data/a", "abc");
     files.syncDirectorySync("/data");
@@ -175,8 +175,8 @@ suite("the time that the simulated disk takes", () => {
   });
 });
 
-suite("the simulated disk watches over the contract of a file", () => {
-  test("calls on one handle that overlap are refused, except reads", async () => {
+suite("contract checks of the simulated disk", () => {
+  test("rejects overlapping calls on one handle, unless all are reads", async () => {
     const { clock, files } = newDisk();
     put(files, "/data/a", "abc");
     const handle = files.openSync("/data/a", "write");
@@ -193,7 +193,7 @@ suite("the simulated disk watches over the contract of a file", () => {
     handle.closeSync();
   });
 
-  test("a buffer that is changed before its write is over is found", async () => {
+  test("detects a buffer that is modified before its write completes", async () => {
     const { clock, files } = newDisk();
     const handle = files.openSync("/data/a", "create");
     const bytes = Buffer.from("abc");

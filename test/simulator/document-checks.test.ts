@@ -1,4 +1,4 @@
-/** The checks of documents see what they are for: hand-made histories, good ones and bad ones. */
+/** The simulator's document checks, run on correct and faulty hand-written histories. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { checkDocument } from "../../simulator/cluster/checkers/document-checks.ts";
@@ -26,7 +26,7 @@ function set(word: string): PlacedTransaction["operations"] {
 }
 
 function end(host: number, history: readonly PlacedTransaction[], text: string): DocumentAtEnd {
-  // The checks do not look at it.
+  // The checks do not read the status.
   const status = {} as DocumentStatus;
   return { host, text, status, history };
 }
@@ -47,7 +47,7 @@ function written(word: string, more: Partial<DocumentWrite> = {}): DocumentWrite
 const history = [placed(1, "a", 1, set("w-1")), placed(2, "b", 1, set("w-2"))];
 const text = '{"k1":"w-2"}';
 
-/** Two writes at two nodes, all well. */
+/** A correct history of two writes on two nodes. */
 function story(changes: Partial<DocumentStory> = {}): DocumentStory {
   return {
     name: "notes",
@@ -69,12 +69,12 @@ function both(of: readonly PlacedTransaction[], document = text): readonly Docum
   return [end(0, of, document), end(1, of, document)];
 }
 
-suite("the checks of documents", () => {
-  test("a history in which all is well passes", () => {
+suite("the simulator's document checks", () => {
+  test("accepts a correct document history", () => {
     checkDocument(story());
   });
 
-  test("a write of which nothing is known may be there or not", () => {
+  test("accepts a write with an unknown outcome whether it is present or not", () => {
     checkDocument(
       story({ writes: [written("w-1", { fate: "unknown" }), written("w-2", { fate: "open" })] }),
     );
@@ -82,59 +82,59 @@ suite("the checks of documents", () => {
     checkDocument(story({ writes: [...story().writes, unknown] }));
   });
 
-  test("I1: two nodes have another order", () => {
+  test("I1: detects nodes with different orders", () => {
     const swapped = [placed(1, "b", 1, set("w-2")), placed(2, "a", 1, set("w-1"))];
     const ends = [end(0, history, text), end(1, swapped, '{"k1":"w-1"}')];
     assert.throws(() => checkDocument(story({ ends })), /I1: in notes there is #1 a:1/);
   });
 
-  test("I1: two nodes have other verdicts", () => {
+  test("I1: detects nodes with different verdicts", () => {
     const rejected = { kind: "rejected", operation: 0, op: "add", path: "", reason: "", text: "" };
     const other = placed(2, "b", 1, set("w-2"), { verdict: { ...rejected, kind: "rejected" } });
     const ends = [end(0, history, text), end(1, [history[0] ?? other, other], text)];
     assert.throws(() => checkDocument(story({ ends })), /I1/);
   });
 
-  test("I2: an Id is missing", () => {
+  test("I2: detects a gap in a source's Ids", () => {
     const gap = [placed(1, "a", 2, set("w-1")), placed(2, "b", 1, set("w-2"))];
     assert.throws(() => checkDocument(story({ ends: both(gap) })), /I2: a:2 comes/);
   });
 
-  test("I3: the places do not follow the order", () => {
+  test("I3: detects positions that contradict the stamps", () => {
     const late = [placed(1, "a", 1, set("w-1"), { stamp: { ms: 9_000, counter: 0 } })];
     const ends = both([...late, ...history.slice(1)]);
     assert.throws(() => checkDocument(story({ ends })), /I3/);
   });
 
-  test("P6: the document is not what its history gives", () => {
+  test("P6: detects a document that differs from the fold of its history", () => {
     const ends = both(history, '{"k1":"w-1"}');
     assert.throws(() => checkDocument(story({ ends })), /P6: notes is/);
   });
 
-  test("P6: a patch that fails was taken for done", () => {
+  test("P6: detects a failing patch with the verdict ok", () => {
     const operations = [{ op: "replace", path: "/none", value: "w-1" }];
     const ends = both([placed(1, "a", 1, operations)], "{}");
     assert.throws(() => checkDocument(story({ ends })), /P6: #1 a:1/);
   });
 
-  test("P1: an acknowledged write is not there", () => {
+  test("P1: detects a missing acknowledged write", () => {
     const lost = written("w-3", { source: "a", id: 2 });
     const writes = [...story().writes, lost];
     assert.throws(() => checkDocument(story({ writes })), /P1: acknowledged and not there: w-3/);
     checkDocument(story({ writes, isLost: () => true }));
   });
 
-  test("P1: another one stands under the Id of an acknowledged write", () => {
+  test("P1: detects a different transaction under an acknowledged write's Id", () => {
     const writes = [written("w-1", { source: "b", id: 1 }), written("w-2", { fate: "unknown" })];
     assert.throws(() => checkDocument(story({ writes })), /P1: acknowledged and not there: w-1/);
   });
 
-  test("an Id is given out twice", () => {
+  test("I7: detects an Id that was assigned twice", () => {
     const writes = [...story().writes, written("w-3", { source: "a", id: 1 })];
-    assert.throws(() => checkDocument(story({ writes })), /I7: one Id for two/);
+    assert.throws(() => checkDocument(story({ writes })), /I7: two writes share one Id/);
   });
 
-  test("a write is there twice; above the cut of an eviction it may be, under another name", () => {
+  test("P3: detects a duplicate write, but accepts one that was reissued after an eviction", () => {
     const again = [...history, placed(3, "c", 1, set("w-1"))];
     const ends = both(again, '{"k1":"w-1"}');
     assert.throws(() => checkDocument(story({ ends })), /P3: .* is there 2 times/);
@@ -145,7 +145,7 @@ suite("the checks of documents", () => {
     checkDocument(story({ ends: out, evicted: new Set(["a"]) }));
   });
 
-  test("a write that was refused is there; one that nobody wrote is there", () => {
+  test("detects a rejected write, or a write that no client sent, in the history", () => {
     const [, second] = story().writes;
     assert.ok(second !== undefined);
     const refused = [written("w-1", { fate: "failed" }), second];
@@ -153,7 +153,7 @@ suite("the checks of documents", () => {
     assert.throws(() => checkDocument(story({ writes: [second] })), /nobody wrote #1/);
   });
 
-  test("I6: what was told to be final has become otherwise", () => {
+  test("I6: detects a final verdict that changed", () => {
     const rejection = { kind: "rejected", operation: 0, op: "add", path: "/k1" } as const;
     const finalVerdict = { ...rejection, reason: "missing", text: "" };
     const [, second] = story().writes;
@@ -163,7 +163,7 @@ suite("the checks of documents", () => {
     checkDocument(story({ writes, finalsHold: false }));
   });
 
-  test("a transaction of the plain peer is not there", () => {
+  test("detects a missing transaction of the plain peer", () => {
     const plain = ['[{"op":"add","path":"/k2","value":1}]'];
     const patches = story({ name: "default", plain });
     assert.throws(() => checkDocument(patches), /plain:1 is .* there is nothing/);

@@ -11,7 +11,7 @@ import { byRound } from "../round.ts";
 const seeds = byRound({ short: [2], long: [1, 2, 4] });
 const options = { documents: true, adjust: faultsFor(3_000) };
 
-suite("documents of a simulated cluster", () => {
+suite("documents in a simulated cluster", () => {
   const reports = new Map<number, SeedReport>();
   async function firstRunOf(seed: number): Promise<SeedReport> {
     const report = reports.get(seed) ?? (await runSeed(seed, options));
@@ -20,20 +20,20 @@ suite("documents of a simulated cluster", () => {
   }
 
   for (const seed of seeds)
-    test(`seed ${seed}: all nodes come to one order, one document and one verdict for each`, async () => {
+    test(`all nodes converge on one order, one document and the same verdicts: seed ${seed}`, async () => {
       const { violation, patches } = await firstRunOf(seed);
       assert.equal(violation?.text, undefined);
       assert.ok(patches > 0);
     });
 
-  test("the same seed is the same run", async () => {
+  test("a seed reproduces a run with documents exactly", async () => {
     const seed = must(seeds[0]);
     const [one, other] = [await firstRunOf(seed), await runSeed(seed, options)];
     assert.equal(one.hash, other.hash);
     assert.equal(one.events, other.events);
   });
 
-  test("about two runs in five have documents, a third of these a plain peer", () => {
+  test("about two in five runs use documents, and about a third of those have a plain peer", () => {
     const shapes = Array.from({ length: 1_000 }, (_, seed) =>
       drawDocuments(new SeededRandom(seed), 3),
     ).filter((shape) => shape !== undefined);

@@ -1,4 +1,4 @@
-/** A few seeds with handlers; `npm run test:long` plays hundreds. */
+/** A few seeds with handlers; `npm run test:long` runs hundreds. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";
@@ -6,7 +6,7 @@ import { faultsFor } from "./run-length.ts";
 import { byRound } from "../round.ts";
 
 suite("simulated nodes that deliver to a handler", () => {
-  test("P4: every job is finished, each step is recorded once, and none comes early", async () => {
+  test("P4: every job finishes, and each step is recorded once and never delivered early", async () => {
     let jobs = 0;
     for (let seed = 1; seed <= byRound({ short: 1, long: 6 }); seed++) {
       const { violation, writes } = await runSeed(seed, {
@@ -19,7 +19,7 @@ suite("simulated nodes that deliver to a handler", () => {
     assert.ok(jobs > byRound({ short: 10, long: 100 }), `${jobs} jobs`);
   });
 
-  test("among outages and restarts only poison work dies, and good work goes on", async () => {
+  test("during outages and restarts, only poison jobs become dead and other jobs complete", async () => {
     for (let seed = 1; seed <= byRound({ short: 1, long: 3 }); seed++) {
       const { violation, writes } = await runSeed(seed, {
         attempts: true,

@@ -10,7 +10,7 @@ import type {
   TimedAction,
 } from "../../simulator/cluster/checkers/linearizability.ts";
 
-/** A register that is written, read, and compared and set. `undefined` as answer: not known. */
+/** An operation on a register: write, read, or compare-and-set. `ok: undefined` is unknown. */
 type Action =
   | { readonly kind: "write"; readonly value: number }
   | { readonly kind: "read"; readonly value: number }
@@ -58,58 +58,58 @@ const ranked = (value: number, rank: number, invoked: number): TimedAction<Actio
 const verdictOf = (history: readonly TimedAction<Action>[]): string =>
   checkLinearizable(register, history).kind;
 
-suite("linearizability (P2), by hand", () => {
-  test("operations that overlap may happen in either order", () => {
+suite("linearizability (P2) on hand-written histories", () => {
+  test("overlapping operations may take effect in either order", () => {
     for (const seen of [1, 2])
       assert.equal(verdictOf([write(1, 1, 4), write(2, 2, 3), read(seen, 5, 6)]), "linearizable");
   });
 
-  test("a stale read is found: the newer value was there before it was asked for", () => {
+  test("detects a stale read that starts after a newer write has completed", () => {
     assert.equal(verdictOf([write(1, 1, 2), write(2, 3, 4), read(1, 5, 6)]), "violated");
   });
 
-  test("two reads that see two writes in different orders are found", () => {
+  test("detects reads that see two writes in different orders", () => {
     const history = [write(1, 1, 9), write(2, 2, 10), read(1, 3, 4), read(2, 5, 6), read(1, 7, 8)];
     assert.equal(verdictOf(history), "violated");
   });
 
-  test("a lost update is found: two that compared the same value both succeeded", () => {
+  test("detects a lost update: two successful swaps from the same value", () => {
     assert.equal(verdictOf([swap(1, 1, 4), swap(2, 2, 3)]), "violated");
   });
 
-  test("a write of which nobody knows may have happened late, early or never", () => {
+  test("a write with an unknown outcome may take effect early, late or never", () => {
     const late = [write(1, 1), write(2, 2, 3), read(2, 4, 5), read(1, 6, 7)];
     assert.equal(verdictOf(late), "linearizable");
     assert.equal(verdictOf([write(1, 1), read(0, 2, 3)]), "linearizable");
     assert.equal(verdictOf([...late, read(2, 8, 9)]), "violated");
   });
 
-  test("a write that happened twice is found", () => {
+  test("detects a write that took effect twice", () => {
     const history = [write(1, 1), read(1, 2, 3), write(2, 4, 5), read(1, 6, 7)];
     assert.equal(verdictOf(history), "violated");
   });
 
-  test("a write is not read before it is asked for", () => {
+  test("detects a read of a value whose write has not started yet", () => {
     assert.equal(verdictOf([read(1, 1, 2), write(1, 3)]), "violated");
   });
 
-  test("ranks are kept: what they say happened first must be possible first", () => {
+  test("ranked operations must take effect in the order of their ranks", () => {
     assert.equal(verdictOf([ranked(1, 1, 1), ranked(2, 2, 2), read(2, 20, 21)]), "linearizable");
     assert.equal(verdictOf([ranked(1, 2, 1), ranked(2, 1, 2), read(2, 20, 21)]), "violated");
   });
 
-  test("what cannot go on is said: how far it went and what had to be next", () => {
+  test("a violation reports how far the search got and which operations had to come next", () => {
     const verdict = checkLinearizable(register, [write(1, 1, 2), read(7, 3, 4), read(1, 5, 6)]);
     assert.deepEqual(verdict, { kind: "violated", done: 1, state: "1", next: [1] });
   });
 
-  test("a search that takes too long says so", () => {
+  test("a search that exceeds its budget returns undecided", () => {
     const history = Array.from({ length: 12 }, (_, i) => write(i + 1, i + 1, 100 + i));
     const verdict = checkLinearizable(register, [...history, read(99, 200, 201)], 500);
     assert.equal(verdict.kind, "undecided");
   });
 
-  test("hundreds of writes of which nobody knows do not slow it down, whether the history is right or wrong", () => {
+  test("decides histories that contain hundreds of writes with unknown outcomes", () => {
     const history: TimedAction<Action>[] = [];
     for (let i = 0; i < 2_000; i++) {
       history.push(i % 4 === 0 ? write(9, 3 * i) : write(1 + (i % 3), 3 * i, 3 * i + 1));
@@ -120,7 +120,7 @@ suite("linearizability (P2), by hand", () => {
   });
 });
 
-/** Every order there is, in the simplest way. */
+/** The reference: tries every possible order. */
 function isLinearizable(history: readonly TimedAction<Action>[], state = 0): boolean {
   const known = history.filter(({ returned }) => returned !== Infinity);
   if (known.length === 0) return true;
@@ -154,8 +154,8 @@ function randomAction(random: SeededRandom, unknown: boolean): Action {
   return { kind: "swap", from: value, to: randomBelow(random, 3), ok };
 }
 
-suite("linearizability (P2), all orders", () => {
-  test("the search says what trying every order says, for random small histories", () => {
+suite("linearizability (P2) against an exhaustive search", () => {
+  test("the checker agrees with an exhaustive search on small random histories", () => {
     const counts = { linearizable: 0, violated: 0 };
     for (let seed = 1; seed <= 4_000; seed++) {
       const history = randomHistory(new SeededRandom(seed));

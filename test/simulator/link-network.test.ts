@@ -1,4 +1,4 @@
-/** The links between simulated nodes: texts in order or the end, whatever happens on the way. */
+/** Links between simulated nodes either deliver texts in order or close, under any fault. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -71,8 +71,8 @@ function newWorld() {
 
 const many = Array.from({ length: 50 }, (_, at) => `text ${at}`);
 
-suite("the links of a simulated cluster", () => {
-  test("texts arrive whole and in order, also if the path is blocked for a while", async () => {
+suite("links in a simulated cluster", () => {
+  test("texts arrive complete and in order, even if the path is blocked for a while", async () => {
     const { time, near, far, blocked } = await linked();
     for (const text of many.slice(0, 25)) near.link.send(text, false);
     time.advance(5);
@@ -86,7 +86,7 @@ suite("the links of a simulated cluster", () => {
     assert.deepEqual(near.ends, []);
   });
 
-  test("what is more than the window waits at the sender until the other side reads", async () => {
+  test("texts beyond the window stay buffered at the sender until the receiver reads", async () => {
     const { time, near, far } = await linked();
     far.link.pause();
     const large = "x".repeat(20_000);
@@ -101,7 +101,7 @@ suite("the links of a simulated cluster", () => {
     assert.ok(near.drains > 1);
   });
 
-  test("a side that closes is heard behind what it sent before; both are told once", async () => {
+  test("a close arrives after earlier texts, and both ends are notified once", async () => {
     const { time, near, far } = await linked();
     near.link.send("last words", false);
     near.link.close(1000, "done");
@@ -112,7 +112,7 @@ suite("the links of a simulated cluster", () => {
     assert.equal(near.ends.length, 1);
   });
 
-  test("a process that is killed ends its links at the other side", async () => {
+  test("killing a process closes its links at the other end", async () => {
     const { time, near, farClock, network } = await linked();
     farClock.kill();
     network.gone(1, false);
@@ -120,7 +120,7 @@ suite("the links of a simulated cluster", () => {
     assert.equal(near.ends.length, 1);
   });
 
-  test("after a power loss the other side hears nothing, until it sends to the machine that is back", async () => {
+  test("a peer notices a power loss when it sends to the restarted machine", async () => {
     const { time, near, farClock, network, listen } = await linked();
     farClock.kill();
     network.gone(1, true);
@@ -133,7 +133,7 @@ suite("the links of a simulated cluster", () => {
     assert.equal(near.ends.length, 1);
   });
 
-  test("of half a cut one side is told, and the other only when it sends", async () => {
+  test("a half-open cut notifies one end immediately and the other when it sends", async () => {
     const { time, near, far, network } = await linked();
     network.cut(true);
     time.advance(10_000);
@@ -144,7 +144,7 @@ suite("the links of a simulated cluster", () => {
     assert.equal(deaf.ends.length, 1);
   });
 
-  test("a side that sends nothing finds out by the questions of TCP", async () => {
+  test("an idle end detects a dead link through TCP keepalive", async () => {
     const cut = await linked();
     cut.network.cut(true);
     const dead = await linked();
@@ -156,7 +156,7 @@ suite("the links of a simulated cluster", () => {
     assert.equal(dead.near.ends.length, 1);
   });
 
-  test("nobody there: a dial is refused; no machine there: it times out; given up: at once", async () => {
+  test("a dial fails if no process listens, if the machine is down, or if it is aborted", async () => {
     const { network, dial, listen, time, clock } = newWorld();
     await assert.rejects(dial(), /h1 refuses/);
     listen(() => {});

@@ -1,4 +1,7 @@
-/** Each bug of simulator/mutants/ fits the source. `npm run mutants` shows that it is found. */
+/**
+ * Each mutant in simulator/mutants/ applies to the source. `npm run mutants` checks that the
+ * simulator catches it.
+ */
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +14,7 @@ const folder = join(root, "simulator", "mutants");
 
 suite("planted bugs", () => {
   for (const name of readdirSync(folder)) {
-    test(`${name} fits the source`, (t) => {
+    test(`the mutant ${name} applies to the source`, (t) => {
       const mutant = parseMutant(name, readFileSync(join(folder, name), "utf8"));
       const copy = mkdtempSync(join(tmpdir(), "truba-mutant-"));
       t.after(() => rmSync(copy, { recursive: true }));
@@ -28,12 +31,12 @@ suite("planted bugs", () => {
     });
   }
 
-  test("one that no longer fits is an error that names it and the lines", () => {
+  test("a mutant that does not match the source fails with its name and the match count", () => {
     const text = "nothing\n=== package.json\n--- find\nthis is not in it\n--- replace\nthat";
     assert.throws(() => applyMutant(parseMutant("old.patch", text), root), /old\.patch.*0 times/);
   });
 
-  test("what is no patch is an error that names the line", () => {
+  test("a malformed mutant file fails with its name and line number", () => {
     assert.throws(() => parseMutant("a.patch", "title"), /a\.patch: the patch changes nothing/);
     assert.throws(() => parseMutant("a.patch", "title\nloose"), /a\.patch:2/);
     assert.throws(() => parseMutant("a.patch", "title\n--- find\nx"), /a\.patch:2: no file/);

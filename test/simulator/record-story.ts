@@ -1,4 +1,4 @@
-/** Histories of records as a test writes them by hand, one call after the other. */
+/** A builder for scripted histories of record operations. */
 import type { RecordStatus } from "../../src/machines/outcome.ts";
 import type {
   ActionAnswer,
@@ -49,7 +49,7 @@ export class Story {
   readonly final: RecordCall[] = [];
   #moment = 0;
 
-  /** Asked and answered before anything else is asked. */
+  /** Adds a call that completes before the next one starts. */
   did(action: RecordAction, answer: ActionAnswer, more: Partial<RecordCall> = {}): this {
     return this.group([action], [answer], { group: false, ...more });
   }
@@ -62,7 +62,7 @@ export class Story {
     return this.#add(actions, [{ kind: "done", answers }], { group: true, ...more });
   }
 
-  /** Asked, and nobody told. */
+  /** Adds a call that gets no response, so its outcome is unknown. */
   lost(actions: readonly RecordAction[], more: Partial<RecordCall> = {}): this {
     return this.#add(actions, [], { group: actions.length > 1, fate: "unknown", ...more });
   }
@@ -71,7 +71,7 @@ export class Story {
     return this.#add([action], [], { fate: "refused" });
   }
 
-  /** Answered more than once. */
+  /** Adds a retried call that gets several responses. */
   repeated(action: RecordAction, answers: readonly ActionAnswer[]): this {
     const all = answers.map((answer) => ({ kind: "done", answers: [answer] }) as const);
     return this.#add([action], all, { requestId: "id-1", attempts: 2 });
@@ -122,7 +122,7 @@ export class Story {
     return this;
   }
 
-  /** The last one was asked at this moment already, and so ran beside what came between. */
+  /** Moves the start of the last call back to `invoked`, so that it overlaps the calls since. */
   since(invoked: number): this {
     const last = this.calls.pop();
     if (last !== undefined) this.calls.push({ ...last, invoked });

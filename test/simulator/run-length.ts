@@ -1,7 +1,7 @@
-/** How long a simulated cluster runs under faults, by the round of the tests. */
+/** How long a simulated cluster runs under faults in the short and long test rounds. */
 import { byRound } from "../round.ts";
 
-/** An `adjust` option that limits the time of faults to `shortMs` in the short round. */
+/** An `adjust` option that limits the fault phase to `shortMs` in the short round. */
 export function faultsFor(shortMs: number) {
   const maxMs = byRound({ short: shortMs, long: Infinity });
   return <Swarm extends { readonly safetyMs: number }>(swarm: Swarm): Swarm => ({

@@ -1,4 +1,4 @@
-/** The checkers of sessions against scripted histories, good and bad. */
+/** The session checker, run on correct and faulty scripted histories. */
 import { suite } from "node:test";
 import type { StateCall } from "../../simulator/cluster/workloads/state-call.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -58,11 +58,11 @@ const dead = (number: number, byOperation: number): Outcome => session("dead", n
 
 /** Session 1 with record 1, opened by operation 1. */
 const one = (): StateStory => new StateStory().did(open(1), session("created", 1, 1));
-/** And put off by operation 2, until 1,000. */
+/** The same session, stored by operation 2 and due at 1,000 ms. */
 const away = (): StateStory => one().did(store(1, 1), stored(1, 2, 1_000));
 
-suite("the checkers of sessions", () => {
-  accepts("a session that is written, put off, taken and deleted", one())
+suite("the session checker", () => {
+  accepts("a session that is written, stored, taken and deleted", one())
     .did(append(1, 1, 2), appended(1, 1, 2))
     .did(store(1, 1), stored(1, 3, 1_000))
     .did(take(), given(10, [1, 1, 1, 2]), everywhere)
@@ -71,38 +71,40 @@ suite("the checkers of sessions", () => {
     .did(store(1, 10), stored(1, 13, 2_000))
     .did(take(), given(20, [1, 2, 3, 4]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
-  accepts("an owner that is silent, and fenced when it comes back", one())
+  accepts("a silent session owner that is fenced when it returns", one())
     .did(take(), given(20, [1, 1, 1]), everywhere)
     .did(append(1, 1, 2), fenced)
     .did(remove(1, 20), deleted(1, 20));
-  accepts("an owner whose connection ends", one())
+  accepts("a session that is taken again after its owner disconnects", one())
     .leaves()
     .did(take(), given(3, [1, 1, 1]), everywhere)
     .did(remove(1, 3), deleted(1, 3));
-  accepts("appends of which nobody knows: one was done, one was not", one())
+  accepts("two appends with unknown outcomes, of which one took effect", one())
     .lost(append(1, 1, 2))
     .lost(append(1, 1, 3))
     .did(append(1, 1, 4), appended(1, 1, 3))
     .did(store(1, 1), stored(1, 5, 1_000))
     .did(take(), given(20, [1, 1, 1, 3, 4]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
-  accepts("an opening of which only a take tells")
+  accepts("an unacknowledged new session that a take reveals")
     .lost(open(1))
     .did(take(), given(20, [1, 1, 1]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
-  accepts("an opening of which nobody hears again").lost(open(1)).did(take(), given(0), everywhere);
-  accepts("a take of which nobody knows", away())
+  accepts("an unacknowledged new session that never appears")
+    .lost(open(1))
+    .did(take(), given(0), everywhere);
+  accepts("a session take with an unknown outcome", away())
     .lost(take())
     .did(take(), given(40, [1, 2, 1]), everywhere)
     .did(remove(1, 40), deleted(1, 40));
-  accepts("dead after the last repeat", away())
+  accepts("a session that is dead after its last repeat", away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(store(1, 10), stored(1, 11, 2_000))
     .did(take(), given(20, [1, 2, 1]), everywhere)
     .did(store(1, 20), dead(1, 21))
     .did(append(1, 20, 2), refused("REPEATLIMIT", ""))
     .leftSession(1, "dead", 2, 1);
-  accepts("dead, revived, and counted anew", away())
+  accepts("a revived session whose repeat count restarts", away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(store(1, 10), stored(1, 11, 2_000))
     .did(take(), given(20, [1, 2, 1]), everywhere)
@@ -110,7 +112,7 @@ suite("the checkers of sessions", () => {
     .did({ verb: "session.revive", request: { session: id(1) } }, stored(1, 22, 2_200))
     .did(take(), given(23, [1, 1, 1]), everywhere)
     .did(remove(1, 23), deleted(1, 23));
-  accepts("several that are due in one second, in the order in which they were put off", one())
+  accepts("sessions due in the same second, taken in the order they were stored", one())
     .did(open(2), session("created", 2, 2))
     .did(store(2, 2), stored(2, 3, 1_000))
     .did(store(1, 1), stored(1, 4, 1_000))
@@ -118,13 +120,10 @@ suite("the checkers of sessions", () => {
     .did(take(), given(11, [1, 1, 1]), everywhere)
     .did(remove(1, 11), deleted(1, 11))
     .did(remove(2, 10), deleted(2, 10));
-  accepts("records that would be too long", one())
+  accepts("an append that is rejected with SESSIONTOOLONG", one())
     .did(append(1, 1, 2), refused("SESSIONTOOLONG", ""))
     .did(remove(1, 1), deleted(1, 1));
-  accepts(
-    "a group that appends, pushes and writes a record, of which nobody knows until a take",
-    one(),
-  )
+  accepts("an unacknowledged group of append, push and set that a take reveals", one())
     .lostGroup(append(1, 1, 2), push(q, 11), setMarker(21))
     .did(store(1, 1), stored(1, 6, 2_000))
     .did(take(), given(20, [1, 1, 1, 2]), everywhere)
@@ -132,51 +131,47 @@ suite("the checkers of sessions", () => {
     .leftTask(q, 4, 11, "waiting")
     .leftMarker(5, 21);
 
-  finds("a session that is gone", /P4: orphan: session/, one());
-  finds("a session that is gone after a store", /P4: orphan: session/, away());
-  finds("a deleted session that comes back", /P4: deleted, and back/, one())
+  finds("a lost session", /P4: orphan: session/, one());
+  finds("a session that is lost after a store", /P4: orphan: session/, away());
+  finds("a deleted session that is taken again", /P4: deleted, and back/, one())
     .did(remove(1, 1), deleted(1, 1))
     .did(take(), given(20, [1, 1, 1]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
-  finds("a deleted session that is there at the end", /P4: deleted, and back/, one())
+  finds("a deleted session that still exists at the end", /P4: deleted, and back/, one())
     .did(remove(1, 1), deleted(1, 1))
     .leftSession(1, "stored", 0, 1);
-  finds("a session that comes early", /P4: early/, away())
+  finds("a session that is taken before it is due", /P4: early/, away())
     .did(take(), given(9, [1, 1, 1]), everywhere)
     .did(remove(1, 9), deleted(1, 9));
-  finds("a delay that is too short", /P4: .* it must be a whole second/, one())
+  finds("a stored session whose delay is too short", /P4: .* it must be a whole second/, one())
     .did(store(1, 1), stored(1, 6, 1_000))
     .leftSession(1, "stored", 0, 1);
-  finds("a time that is no whole second", /P4: .* it must be a whole second/, one())
+  finds("a due time that is not a whole second", /P4: .* it must be a whole second/, one())
     .did(store(1, 1), stored(1, 2, 1_100))
     .leftSession(1, "stored", 0, 1);
-  finds("a session with a live owner, given to another", /P4: two owners/, one())
+  finds("a session that is taken from a live owner", /P4: two owners/, one())
     .did(take(), given(9, [1, 1, 1]), everywhere)
     .did(remove(1, 9), deleted(1, 9));
-  finds(
-    "a session whose owner has just told that it lives, given to another",
-    /P4: two owners/,
-    one(),
-  )
+  finds("a session that is taken right after its owner's touch", /P4: two owners/, one())
     .did(touch(1, 1), session("touched", 1, 1, { dueAtMs: 1_900 }))
     .did(take(), given(17, [1, 1, 1]), everywhere)
     .did(remove(1, 17), deleted(1, 17));
-  finds("one epoch given twice", /P4: two owners|P2/, away())
+  finds("an epoch that is granted twice", /P4: two owners|P2/, away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(take(), given(10, [1, 2, 1]), everywhere)
     .did(remove(1, 10), deleted(1, 10));
-  finds("a write of an old owner that is done", /P4: not fenced/, away())
+  finds("a successful write by a session's former owner", /P4: not fenced/, away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(append(1, 1, 2), appended(1, 1, 2))
     .leftSession(1, "active", 1, 1, 2);
-  finds("a write after its own store", /P4: not fenced/, away())
+  finds("a successful write after the owner stored the session", /P4: not fenced/, away())
     .did(touch(1, 1), session("touched", 1, 1))
     .leftSession(1, "stored", 0, 1);
-  finds("two stores with one epoch", /P4: .* given up twice/, away())
+  finds("two stores with one epoch", /P4: .* released twice/, away())
     .meanwhile(store(1, 1), stored(1, 3, 1_000))
     .leftSession(1, "stored", 0, 1);
   finds(
-    "an owner that is refused though nobody else has come",
+    "an owner that is fenced although the session has no new owner",
     /P4: .* a write with it was refused/,
     one(),
   )
@@ -189,16 +184,20 @@ suite("the checkers of sessions", () => {
     .did(store(1, 10), stored(1, 11, 2_000))
     .did(take(), given(20, [1, 1, 1]), everywhere)
     .did(remove(1, 20), deleted(1, 20));
-  finds("more repeats than the kind allows", /P4: .* is stored after it was put off/, away())
+  finds("more repeats than the kind allows", /P4: .* is stored after it was stored/, away())
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(store(1, 10), stored(1, 11, 2_000))
     .did(take(), given(20, [1, 2, 1]), everywhere)
     .did(store(1, 20), stored(1, 21, 3_000))
     .leftSession(1, "stored", 2, 1);
-  finds("dead before its last repeat", /P4: .* is dead after it was put off/, one())
+  finds(
+    "a session that is dead before its last repeat",
+    /P4: .* is dead after it was stored/,
+    one(),
+  )
     .did(store(1, 1), dead(1, 2))
     .leftSession(1, "dead", 0, 1);
-  finds("dead, and back", /P4: .* as repeat 3|P4: dead, and back/, away())
+  finds("a dead session that is taken again", /P4: .* as repeat 3|P4: dead, and back/, away())
     .lost(take())
     .did(take(), given(10, [1, 2, 1]), everywhere)
     .did(store(1, 10), dead(1, 11))
@@ -210,22 +209,28 @@ suite("the checkers of sessions", () => {
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .did(remove(1, 10), deleted(1, 10));
   finds(
-    "records in another order",
+    "session records in the wrong order",
     /P4: records .* is record 2|P4: records .* was written before/,
     one(),
   )
     .did(append(1, 1, 2), appended(1, 1, 2))
     .did(append(1, 1, 3), appended(1, 1, 3))
     .leftSession(1, "active", 0, 1, 3, 2);
-  finds("a record that stands there twice", /P4: records .* twice/, one())
+  finds("a duplicate session record", /P4: records .* twice/, one())
     .did(append(1, 1, 2), appended(1, 1, 2))
     .leftSession(1, "active", 0, 1, 2, 2);
-  finds("a record that nobody wrote", /P1: phantom/, one()).leftSession(1, "active", 0, 1, 9);
-  finds("a record that was refused", /P1: phantom/, one())
+  finds("a session record that was never written", /P1: phantom/, one()).leftSession(
+    1,
+    "active",
+    0,
+    1,
+    9,
+  );
+  finds("a session record from a rejected append", /P1: phantom/, one())
     .did(append(1, 1, 2), refused("SESSIONTOOLONG", ""))
     .leftSession(1, "active", 0, 1, 2);
   finds(
-    "a record of an unknown outcome that comes in later, with an old epoch",
+    "an unacknowledged append that takes effect after its epoch ended",
     /P4: records .* nobody can have appended #2/,
     one(),
   )
@@ -233,13 +238,13 @@ suite("the checkers of sessions", () => {
     .did(store(1, 1), stored(1, 4, 1_000))
     .did(take(), given(10, [1, 1, 1]), everywhere)
     .leftSession(1, "active", 1, 1, 2);
-  finds("what was replaced is still there", /P4: records/, one())
+  finds("session records that survive a replace", /P4: records/, one())
     .did(replace(1, 1, 2), session("replaced", 1, 1))
     .leftSession(1, "active", 0, 1, 2);
-  finds("a count of records that was told wrong", /P4: records .* was told 3/, one())
+  finds("a response with the wrong record count", /P4: records .* was told 3/, one())
     .did(append(1, 1, 2), appended(1, 1, 3))
     .leftSession(1, "active", 0, 1, 2);
-  finds("due in one second, in the wrong order", /start order/, one())
+  finds("sessions due in the same second that are taken out of order", /start order/, one())
     .did(open(2), session("created", 2, 2))
     .did(store(2, 2), stored(2, 3, 1_000))
     .did(store(1, 1), stored(1, 4, 1_000))
@@ -247,25 +252,21 @@ suite("the checkers of sessions", () => {
     .did(take(), given(11, [2, 1, 2]), everywhere)
     .did(remove(1, 10), deleted(1, 10))
     .did(remove(2, 11), deleted(2, 11));
-  finds("one take in the wrong order", /start order/, one())
+  finds("a take that returns sessions in the wrong order", /start order/, one())
     .did(open(2), session("created", 2, 2))
     .did(store(2, 2), stored(2, 3, 1_000))
     .did(store(1, 1), stored(1, 4, 1_000))
     .did(take(2), given(10, [1, 1, 1], [2, 1, 2]), everywhere)
     .did(remove(1, 10), deleted(1, 10))
     .did(remove(2, 10), deleted(2, 10));
-  finds("one session for two openings", /P3: one session for two|P2/, one())
+  finds("two new sessions with the same id", /P3: two calls opened the same session|P2/, one())
     .did(open(2), session("created", 1, 1))
     .did(remove(1, 1), deleted(1, 1));
-  finds(
-    "half a group: nobody knows, the record is there and the append is not",
-    /half group/,
-    one(),
-  )
+  finds("a group whose record was written without its append", /half group/, one())
     .lostGroup(append(1, 1, 2), setMarker(21))
     .leftSession(1, "active", 0, 1)
     .leftMarker(4, 21);
-  finds("half a group: aborted, and its append is there", /half group/, one())
+  finds("an aborted group whose append took effect", /half group/, one())
     .aborted(1, append(1, 1, 2), setMarker(21))
     .leftSession(1, "active", 0, 1, 2);
 });

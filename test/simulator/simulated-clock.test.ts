@@ -18,7 +18,7 @@ clockContract("ProcessClock", () => {
 });
 
 suite("SimulatedClock", () => {
-  test("time stands still until it is moved", () => {
+  test("simulated time passes only when the clock is advanced", () => {
     const clock = new SimulatedClock({ wallMs: 1_000_000 });
     assert.equal(clock.monotonicMs(), 0);
     clock.advance(7.5);
@@ -26,7 +26,7 @@ suite("SimulatedClock", () => {
     assert.equal(clock.wallMs(), 1_000_007);
   });
 
-  test("advance runs what falls due, each at its own time, soon tasks between timers", () => {
+  test("advance runs each timer at its due time, and soon tasks between timers", () => {
     const clock = new SimulatedClock();
     const seen: string[] = [];
     const note = (text: string): void => void seen.push(`${text}@${clock.monotonicMs()}`);
@@ -42,7 +42,7 @@ suite("SimulatedClock", () => {
     assert.equal(clock.timerCount, 1);
   });
 
-  test("timers of many random times and cancels run in the order of (due, creation)", () => {
+  test("randomly scheduled and cancelled timers run in order of due time, then creation", () => {
     for (let seed = 0; seed < 50; seed++) {
       const random = new SeededRandom(seed);
       const clock = new SimulatedClock();
@@ -63,7 +63,7 @@ suite("SimulatedClock", () => {
     }
   });
 
-  test("the wall clock jumps and drifts by itself", () => {
+  test("the wall clock can jump and drift without affecting the monotonic clock", () => {
     const clock = new SimulatedClock({ wallMs: 0 });
     clock.jumpWall(5_000);
     clock.driftWall(0.1);
@@ -76,7 +76,7 @@ suite("SimulatedClock", () => {
     assert.equal(clock.monotonicMs(), 2_000);
   });
 
-  test("time that elapses in a blocking call makes timers late, not lost", () => {
+  test("a timer that comes due during a blocking call runs late instead of being lost", () => {
     const clock = new SimulatedClock();
     const seen: number[] = [];
     clock.after(10, () => seen.push(clock.monotonicMs()));
@@ -86,7 +86,7 @@ suite("SimulatedClock", () => {
     assert.deepEqual(seen, [25]);
   });
 
-  test("runUntilIdle ends at its limit when work never ends", () => {
+  test("runUntilIdle stops at its time limit if work never ends", () => {
     const clock = new SimulatedClock();
     const again = (): void => void clock.after(10, again);
     again();
@@ -103,7 +103,7 @@ suite("SimulatedClock", () => {
     assert.equal(await clock.drive(work()), 100_000);
   });
 
-  test("drive says so when a promise can never settle", async () => {
+  test("drive rejects if the promise can never settle or exceeds the time limit", async () => {
     const clock = new SimulatedClock();
     await assert.rejects(clock.drive(new Promise(() => {})), /nothing is left to run/);
     await assert.rejects(clock.drive(delay(clock, 20), { maxMs: 10 }), /after the limit/);
@@ -111,7 +111,7 @@ suite("SimulatedClock", () => {
 });
 
 suite("ProcessClock", () => {
-  test("a paused process runs nothing; resumed it runs all, in order", () => {
+  test("a paused process runs nothing, and runs all pending tasks in order when resumed", () => {
     const time = new SimulatedClock();
     const clock = new ProcessClock(time);
     const seen: string[] = [];
@@ -126,7 +126,7 @@ suite("ProcessClock", () => {
     assert.deepEqual(seen, ["soon", "timer", "after"]);
   });
 
-  test("a killed process runs nothing more, others do; each has its own wall clock", () => {
+  test("killing a process stops only its own tasks, and each process has its own wall clock", () => {
     const time = new SimulatedClock({ wallMs: 0 });
     const [dead, alive] = [new ProcessClock(time), new ProcessClock(time, { wallOffsetMs: 50 })];
     const seen: string[] = [];

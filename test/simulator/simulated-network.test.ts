@@ -53,7 +53,7 @@ class World {
 }
 
 suite("SimulatedNetwork", () => {
-  test("one seed cuts the stream alike, others differ, the bytes are the same", async () => {
+  test("the seed determines how a stream is split into chunks, but never its bytes", async () => {
     const shapes = new Set<string>();
     for (let seed = 0; seed < 10; seed++) {
       const first = await shapeOfStream(seed);
@@ -63,7 +63,7 @@ suite("SimulatedNetwork", () => {
     assert.equal(shapes.size, 10);
   });
 
-  test("a partition holds what is sent; healed, all of it arrives in order", async () => {
+  test("a partition holds back data, which arrives in order once it heals", async () => {
     const world = new World(1);
     const { client, server } = await world.pair();
     client.connection.writeText("under way ");
@@ -79,7 +79,7 @@ suite("SimulatedNetwork", () => {
     assert.equal(server.text, "under way held held too after");
   });
 
-  test("a one-way partition lets the other way through", async () => {
+  test("a one-way partition does not block the opposite direction", async () => {
     const world = new World(2);
     const { client, server } = await world.pair();
     world.network.partitionOneWay("a", "b");
@@ -92,7 +92,7 @@ suite("SimulatedNetwork", () => {
     assert.equal(server.text, "up");
   });
 
-  test("a connect over a partition times out; others are not touched", async () => {
+  test("connecting across a partition times out, and other hosts are unaffected", async () => {
     const world = new World(3, { connectTimeoutMs: 2_000 });
     await world.listen("b");
     world.network.partition("a", "b");
@@ -104,7 +104,7 @@ suite("SimulatedNetwork", () => {
     assert.equal(world.accepted.at(-1)?.text, "x");
   });
 
-  test("a cut tells both ends at once and loses what was under way", async () => {
+  test("a cut closes both ends and drops the data in flight", async () => {
     const world = new World(4);
     const { client, server } = await world.pair();
     client.connection.writeText("lost");
@@ -115,7 +115,7 @@ suite("SimulatedNetwork", () => {
     assert.equal(server.text, "");
   });
 
-  test("connects are refused without a listener, by wish, and unknown hosts are not found", async () => {
+  test("connecting fails if there is no listener, the host refuses, or the host is unknown", async () => {
     const world = new World(5);
     await world.listen("b");
     world.network.refuse("b", true);
@@ -126,7 +126,7 @@ suite("SimulatedNetwork", () => {
     await assert.rejects(world.connect("a", "nobody"), { code: "ENOTFOUND" });
   });
 
-  test("connections break at random while they send, and both ends learn it", async () => {
+  test("connections break at random while sending, and both ends are notified", async () => {
     let cut = 0;
     for (let seed = 0; seed < 30; seed++) {
       const world = new World(seed, { cutProbability: 0.1 });
@@ -143,8 +143,8 @@ suite("SimulatedNetwork", () => {
   });
 });
 
-suite("the death of a simulated host", () => {
-  test("peers of a killed process learn it; it is told nothing; a next one can listen", async () => {
+suite("failures of a simulated host", () => {
+  test("a kill closes connections at the peers only, and frees the port for a new process", async () => {
     const world = new World(6);
     world.network.host("b", new ProcessClock(world.clock));
     const { client, server } = await world.pair();
@@ -161,7 +161,7 @@ suite("the death of a simulated host", () => {
     assert.equal(world.accepted.at(-1)?.text, "y");
   });
 
-  test("peers of a machine without power learn nothing until it is back and they send", async () => {
+  test("peers notice a power loss only when they send to the restarted machine", async () => {
     const world = new World(7, { connectTimeoutMs: 1_000 });
     const { client } = await world.pair();
     world.network.host("b").powerOff();
@@ -175,7 +175,7 @@ suite("the death of a simulated host", () => {
     assert.deepEqual(client.told, ["closed"]);
   });
 
-  test("a paused process gets what came when it is resumed", async () => {
+  test("a paused process receives pending data when it resumes", async () => {
     const world = new World(8);
     const clock = new ProcessClock(world.clock);
     world.network.host("b", clock);
@@ -192,7 +192,7 @@ suite("the death of a simulated host", () => {
   });
 });
 
-/** How the bytes came to the receiver over time. */
+/** Describes the times and chunks in which a stream's bytes reached the receiver. */
 async function shapeOfStream(seed: number): Promise<string> {
   const world = new World(seed);
   const { client, server } = await world.pair();

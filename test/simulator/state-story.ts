@@ -1,6 +1,6 @@
 /**
- * Scripted histories of queues and sessions on one partition. Log time is 100 ms for each number,
- * so operation 7 was applied at 700.
+ * Scripted histories of queues and sessions on one partition. Log time advances 100 ms with each
+ * operation number, so operation 7 was applied at 700 ms.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,12 +25,12 @@ import type {
 } from "../../src/protocol/requests.ts";
 
 export const numberMs = 100;
-/** Each lends for 1,000 ms unless the pop says otherwise. */
+/** All queues lease tasks for 1,000 ms unless the pop overrides it. */
 export const q = "{t}q";
 export const mortal = "{t}mortal";
 export const letters = "{t}mortal.dead";
 export const small = "{t}small";
-/** Dead after one delivery, and stays. */
+/** A queue whose tasks are dead after one delivery, and stay in it. */
 export const buried = "{t}buried";
 export const marker = "{t}00000000-0000-4000-8000-000000000001";
 
@@ -79,7 +79,7 @@ export const settled = (count = 1, leaseEndsAtMs = 0): Outcome => ({
 export const refused = errorOutcome;
 export const nothing: Outcome = { kind: "tasks", tasks: [] };
 
-/** One pop's answer: by its number, and of each task at least number and stamp. */
+/** The outcome of the pop numbered `lease`. Each task needs at least its number and stamp. */
 export function tasks(
   lease: number,
   ...each: (Partial<DeliveredTask> & { readonly task: number; readonly stamp: number })[]
@@ -157,7 +157,7 @@ function plan(name: string, more: Partial<QueuePlan>): QueuePlan {
   };
 }
 
-/** Hung after 1,000 ms, put off for 500 ms, dead after two repeats. */
+/** Sessions of this kind hang after 1,000 ms, wait 500 ms when stored, and allow two repeats. */
 export const kind: KindSettings = {
   name: "kind",
   number: 1,
@@ -174,10 +174,10 @@ export class StateStory {
   readonly #sessions: FinalSession[] = [];
   readonly #markers = new Map<string, { version: number; value: Buffer }>();
   #moment = 0;
-  /** When the connections of all clients end. */
+  /** The moment at which all clients disconnect. */
   #left = Infinity;
 
-  /** Asked and answered before anything else is asked. */
+  /** Adds a call that completes before the next one starts. */
   did(step: AnyRequest, outcome: Outcome, more: Partial<StateCall> = {}): this {
     return this.#add([step], outcome, more);
   }
@@ -187,7 +187,7 @@ export class StateStory {
     return this.#add(steps, { kind: "group", outcomes }, { group: true });
   }
 
-  /** Nobody knows whether it was done. */
+  /** Adds a call whose outcome is unknown. */
   lost(step: AnyRequest): this {
     return this.#add([step], undefined, { fate: "unknown" });
   }
@@ -201,7 +201,7 @@ export class StateStory {
     return this.#add(steps, outcome, { group: true });
   }
 
-  /** The one before is answered only after the next one was asked. */
+  /** Adds a call that starts before the previous one gets its response. */
   meanwhile(step: AnyRequest, outcome: Outcome): this {
     const before = this.calls.at(-1);
     this.#add([step], outcome, { invoked: (before?.invoked ?? 0) + 0.5 });
@@ -229,7 +229,7 @@ export class StateStory {
     return this;
   }
 
-  /** Throws SimulationError. */
+  /** @throws SimulationError if the history violates a guarantee. */
   check(): void {
     const times = new LogTimes();
     for (let number = 1; number <= 200; number++) times.note(0, number, number * numberMs);
@@ -272,7 +272,7 @@ export class StateStory {
 
 /** Adds a test that the story passes. The test runs later, so the caller can add the steps. */
 export function accepts(title: string, story = new StateStory()) {
-  test(`nothing is found in: ${title}`, () => story.check());
+  test(`the checker accepts ${title}`, () => story.check());
   return story;
 }
 
@@ -282,7 +282,7 @@ export const finds = (title: string, fault: RegExp, story = new StateStory()) =>
 
 export function testFault<S extends { check(): unknown }>(title: string, fault: RegExp, story: S) {
   const isFault = (error: unknown) => error instanceof SimulationError && fault.test(error.message);
-  test(`found: ${title}`, () => assert.throws(() => story.check(), isFault));
+  test(`the checker detects ${title}`, () => assert.throws(() => story.check(), isFault));
   return story;
 }
 
@@ -290,5 +290,5 @@ export function testFault<S extends { check(): unknown }>(title: string, fault: 
 export const two = (queue: string): StateStory =>
   new StateStory().did(push(queue, 1), pushed(1)).did(push(queue, 2), pushed(2));
 
-/** Two tasks in `q`, the first one under the lease 3. */
+/** Two tasks in `q`; the first is held under lease 3. */
 export const firstLeased = (): StateStory => two(q).did(pop(q), tasks(3, { task: 1, stamp: 1 }));

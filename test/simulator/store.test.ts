@@ -1,4 +1,4 @@
-/** Nodes on the simulated database: some seeds, and cases that need exact or long times. */
+/** Nodes on the simulated database: a few seeds, and cases that need exact timing or long waits. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Trace } from "../../simulator/cluster/trace.ts";
@@ -38,7 +38,7 @@ async function calm() {
 }
 
 suite("nodes on a simulated database", () => {
-  test("seeds hold under faults, and play the same way twice", async () => {
+  test("seeded runs on the database pass all checks under faults, and are reproducible", async () => {
     const reports = [];
     for (const seed of byRound({ short: [1, 1, 2], long: [1, 1, 2, 3, 4, 5, 6, 7] }))
       reports.push(await runStoreSeed(seed));
@@ -54,13 +54,13 @@ suite("nodes on a simulated database", () => {
       );
   });
 
-  test("no client is told NOKIND after a failover has lost the kinds", async () => {
+  test("no client gets NOKIND after a database failover has lost the session kinds", async () => {
     const { violation, losses } = await runStoreSeed(1_798_193_976);
     assert.equal(violation, undefined);
     assert.ok(losses > 0);
   });
 
-  test("without notifications another node has an entry after one poll", async () => {
+  test("without notifications, another node sees a new entry after one poll", async () => {
     const { cluster, copy, write } = await calm();
     const { number } = copy(1);
     write(0);
@@ -68,7 +68,7 @@ suite("nodes on a simulated database", () => {
     assert.equal(copy(1).number, number + 1);
   });
 
-  test("a long outage stops no node, and the first one back takes nobody for dead", async () => {
+  test("a long database outage stops no node, and no node is declared dead afterwards", async () => {
     const { cluster, copy, write, cut } = await calm();
     const { number } = copy(0);
     for (const host of [0, 1]) cut(host, true);
@@ -82,7 +82,7 @@ suite("nodes on a simulated database", () => {
     assert.deepEqual([cluster.counts.deaths, copy(1).number], [0, number + 1]);
   });
 
-  test("log time goes on when the database's clock is set back", async () => {
+  test("log time keeps advancing when the database's clock is set back", async () => {
     const { cluster, copy, write } = await calm();
     const startMs = cluster.database.wallMs;
     cluster.database.offsetMs = -3_600_000;

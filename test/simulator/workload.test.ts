@@ -1,4 +1,4 @@
-/** The simulator's workload finds nothing on a correct node, and finds planted faults. */
+/** The simulator's workload reports no violation on a correct node, and detects planted faults. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -39,7 +39,7 @@ const kinds = [
   },
 ];
 
-/** Independent nodes with a disk each. Several of them are a cluster with a split brain. */
+/** Independent nodes, each with its own disk. Several of them imitate a split-brain cluster. */
 class LoneNodes implements ClusterPort {
   readonly partitions = partitions;
   readonly hosts: readonly number[];
@@ -93,12 +93,12 @@ class LoneNodes implements ClusterPort {
     this.#nodes[host] = node;
   }
 
-  /** The disk as it is now. */
+  /** A snapshot of the host's disk. */
   diskOf(host: number): SimulatedFileSystem {
     return must(this.#disks[host]).clone();
   }
 
-  /** The power goes, and comes back; with another disk if one is given. */
+  /** Cuts the power and restarts the node, on the disk `other` if it is given. */
   async crash(host: number, other?: SimulatedFileSystem): Promise<void> {
     this.#nodes[host] = undefined;
     this.#processes[host]?.kill();
@@ -120,7 +120,7 @@ interface Run {
   readonly seed: number;
   readonly hosts?: number;
   readonly crashes?: number;
-  /** A power loss takes away the writes of this last span of time. */
+  /** Simulates a power loss that discards the writes of the last `losesMs`, even synced ones. */
   readonly losesMs?: number;
   readonly options?: Partial<WorkloadOptions>;
   readonly cluster?: (nodes: LoneNodes) => ClusterPort;
@@ -154,8 +154,8 @@ async function play(run: Run): Promise<CheckReport & { readonly lines: readonly 
   return { ...workload.check(), lines };
 }
 
-suite("the load of the cluster simulator, on a node that is right", () => {
-  test("runs of all shapes, with crashes, end without anything found (P1, P2, P3)", async () => {
+suite("the simulator's workload on a correct node", () => {
+  test("workloads of all shapes find no violation on a node that crashes (P1, P2, P3)", async () => {
     let calls = 0;
     let unknown = 0;
     for (let seed = 1; seed <= byRound({ short: 4, long: 16 }); seed++) {
@@ -171,7 +171,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
     );
   });
 
-  test("queues and sessions only, in all shapes, with crashes (P1, P3, P4)", async () => {
+  test("queue and session workloads find no violation on a node that crashes (P1, P3, P4)", async () => {
     let answered = 0;
     for (let seed = 101; seed <= byRound({ short: 102, long: 108 }); seed++) {
       const options = { shape: { states: 1 } };
@@ -181,7 +181,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
     assert.ok(answered > byRound({ short: 150, long: 1_000 }), `${answered} answers`);
   });
 
-  test("two runs of one seed are the same, line for line", async () => {
+  test("two workload runs with the same seed produce identical traces", async () => {
     const [first, second] = [
       await play({ seed: 3, crashes: 1 }),
       await play({ seed: 3, crashes: 1 }),
@@ -193,7 +193,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
   });
 });
 
-/** The cluster with a fault planted in each node. */
+/** Wraps the cluster so that `change` plants a fault in each node. */
 function withNodes(nodes: LoneNodes, change: (node: Node) => Node): ClusterPort {
   return withOther(nodes, "nodeOn", (host: number) => {
     const node = nodes.nodeOn(host);
@@ -201,7 +201,7 @@ function withNodes(nodes: LoneNodes, change: (node: Node) => Node): ClusterPort 
   });
 }
 
-/** The cluster with one member of each partition replaced. */
+/** Wraps the cluster so that one property of each partition is replaced. */
 function broken(nodes: LoneNodes, member: keyof Partition, make: (real: Partition) => unknown) {
   const changed = new WeakMap<Partition, Partition>();
   const wrap = (real: Partition) => {
@@ -220,7 +220,7 @@ const forgetsIds = (nodes: LoneNodes): ClusterPort =>
     return withOther(writer, "begin", (code: number) => writer.begin(code, undefined));
   });
 
-/** The same fault in requests to nodes. */
+/** Like `forgetsIds`, but drops the ids of requests submitted to the node. */
 const dropsIds = (nodes: LoneNodes) =>
   withNodes(nodes, (node) => {
     const { requests } = node;
@@ -244,7 +244,7 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
     const { records } = partition.stack;
     return {
       records: {
-        // Sees each record as it was when it was looked at first.
+        // Always returns the first version of a record that it saw.
         find: (key: Buffer) => {
           const hex = `${partition.id} ${key.toString("hex")}`;
           const address = records.find(key, 0, key.length);
@@ -264,13 +264,13 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
   });
 };
 
-suite("the load of the cluster simulator, on what is broken", () => {
-  test("found: two nodes that both lead (P2)", async () => {
+suite("the simulator's workload on faulty nodes", () => {
+  test("the record workload detects two leaders (P2)", async () => {
     const shape = { ...busy, loyalty: 0 };
     await finds(/P2: |P1: phantom/, { seed: 1, hosts: 2, options: { shape, records: fewKeys } });
   });
 
-  test("found: a disk that loses what was synced (P1)", async () => {
+  test("the record workload detects a disk that loses synced writes (P1)", async () => {
     for (const seed of byRound({ short: [2], long: [2, 3, 4] })) {
       await assert.rejects(
         play({ seed, losesMs: 300, options: { shape: { ...busy, loss: 0 }, records: fewKeys } }),
@@ -280,13 +280,13 @@ suite("the load of the cluster simulator, on what is broken", () => {
     }
   });
 
-  test("found: request ids that are forgotten, so that a repeat is done again (P3)", async () => {
+  test("the record workload detects a retry that is applied twice because its id was lost (P3)", async () => {
     const shape = { ...busy, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const records = { ...fewKeys, groups: 0, ids: 1 };
     await finds(/P3: /, { seed: 3, cluster: forgetsIds, options: { shape, records } });
   });
 
-  test("found: reads behind a barrier that does not wait (P2)", async () => {
+  test("the record workload detects stale reads after a read barrier (P2)", async () => {
     await finds(/P2: .* is not linearizable/, {
       seed: 4,
       cluster: readsOld,
@@ -294,17 +294,17 @@ suite("the load of the cluster simulator, on what is broken", () => {
     });
   });
 
-  test("found in queues: two nodes that both lead (P2)", async () => {
+  test("the queue workload detects two leaders (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
     await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 0 } });
   });
 
-  test("found in sessions: two nodes that both lead (P2)", async () => {
+  test("the session workload detects two leaders (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
     await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 1 } });
   });
 
-  test("found: a disk that loses what was synced of queues and sessions (P1, P4)", async () => {
+  test("the queue and session workloads detect a disk that loses synced writes (P1, P4)", async () => {
     for (const sessionShare of [0, 1]) {
       await finds(/P[1-4]: |log time: /, {
         seed: 2,
@@ -314,7 +314,7 @@ suite("the load of the cluster simulator, on what is broken", () => {
     }
   });
 
-  test("found: request ids that are forgotten, so that a push is done again (P3)", async () => {
+  test("the queue workload detects a push that is applied twice because its id was lost (P3)", async () => {
     const shape = { ...busyStates, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const queues = { ids: 1, pushes: 0.7, dedups: 0, expiries: 0, pauses: 0 };
     const options = { shape, queues, sessionShare: 0 };

@@ -1,4 +1,4 @@
-/** One story through the whole log, with many kinds of power loss at every disk operation. */
+/** A workload that exercises the entire WAL, with many kinds of power loss at every operation. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -12,14 +12,14 @@ import type { Operation } from "./wal-model.ts";
 import { labelled } from "../labelled.ts";
 import { byRound } from "../round.ts";
 
-/** Operations of the disk from one cut to the next. */
+/** The number of disk operations between the crash points that are tried. */
 const stride = byRound({ short: 11, long: 1 });
 
 function entry(group: number, index: number, term: number, bytes: number): Operation {
   return { kind: "entry", group, index, term, body: bodyOf(group, index, term, bytes) };
 }
 
-/** Batches that append, rotate, overwrite, trim, recycle, reset, remove and return. */
+/** Batches that append, rotate, overwrite, trim, recycle, reset, remove and re-create a group. */
 function story(): Operation[][] {
   const batches: Operation[][] = [];
   batches.push([
@@ -52,12 +52,12 @@ function story(): Operation[][] {
 
 interface Cut {
   readonly disk: WalDisk;
-  /** All that may be there, in the words of the model; the first is what was confirmed. */
+  /** The allowed states, as the model describes them. The first is the last confirmed state. */
   readonly allowed: string[];
   readonly finished: boolean;
 }
 
-/** Plays the story on a fresh disk until `operations` have been done. */
+/** Runs the workload on a fresh disk, and cuts the power after `operations` disk operations. */
 async function play(
   operations: number,
   plant?: (disk: WalDisk) => void,
@@ -94,15 +94,15 @@ async function play(
 const choosers: readonly (readonly [string, CrashChooser | Random])[] = [
   ["nothing unsynced survives", loseAll],
   ["all survives", keepAll],
-  ["the first sector", keepFirst(1)],
-  ["the first two, the second torn", keepFirst(1, 100)],
-  ["all but the first sector", { keep: (index) => index > 0 }],
+  ["the first sector survives", keepFirst(1)],
+  ["the first sector survives and the second is torn", keepFirst(1, 100)],
+  ["all but the first sector survives", { keep: (index) => index > 0 }],
   ["the first sector is torn inside a header", keepFirst(0, 60)],
-  ["every other sector", { keep: (index) => index % 2 === 0 }],
-  ["all but the names", { keep: () => true, keepName: () => false }],
-  ["drawn 1", new SeededRandom(1)],
-  ["drawn 2", new SeededRandom(2)],
-  ["drawn 3", new SeededRandom(3)],
+  ["every other sector survives", { keep: (index) => index % 2 === 0 }],
+  ["data survives but directory entries do not", { keep: () => true, keepName: () => false }],
+  ["random seed 1", new SeededRandom(1)],
+  ["random seed 2", new SeededRandom(2)],
+  ["random seed 3", new SeededRandom(3)],
 ];
 
 function crashed(disk: WalDisk, chooser: CrashChooser | Random): WalDisk {
@@ -122,7 +122,7 @@ async function recover(disk: WalDisk, allowed: readonly string[], where: string)
 
 suite("P1, P7: power loss at every operation", () => {
   for (const directWrites of [true, false])
-    test(`what was confirmed is there, whole batches only, and the log goes on: ${directWrites ? "direct" : "buffered"} writes`, async () => {
+    test(`recovery keeps confirmed batches and drops partial ones: ${directWrites ? "direct" : "buffered"} writes`, async () => {
       let cuts = 0;
       for (let operations = 0; ; operations += stride) {
         const { disk, allowed, finished } = await play(
@@ -136,14 +136,14 @@ suite("P1, P7: power loss at every operation", () => {
           const copy = crashed(disk, chooser);
           const where = `after ${operations} operations, ${name}`;
           const run = await recover(copy, allowed, where);
-          if (operations % 3 === 0) await goOn(run, where);
+          if (operations % 3 === 0) await appendAndReopen(run, where);
           else await run.close();
         }
       }
       assert.ok(cuts * stride > 100, `the story has only ${cuts * stride} operations`);
     });
 
-  test("the same on a disk that fills up within writes again and again, and has room later", async () => {
+  test("recovery keeps confirmed batches on a disk that repeatedly fills up during writes", async () => {
     for (let first = 0; first < byRound({ short: 1, long: 3 }); first++) {
       const plant = ({ files }: WalDisk): void => {
         for (let i = 1; i < 20; i++)
@@ -163,7 +163,7 @@ suite("P1, P7: power loss at every operation", () => {
     }
   });
 
-  test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
+  test("a power loss at any operation of recovery loses no confirmed batch", async () => {
     const { disk, allowed } = await play(60);
     for (const [name, chooser] of choosers) {
       for (let operations = 0; operations < 30; operations += byRound({ short: 7, long: 1 })) {
@@ -186,8 +186,8 @@ suite("P1, P7: power loss at every operation", () => {
   });
 });
 
-/** A recovered log takes more, and holds it. */
-async function goOn(run: WalRun, where: string): Promise<void> {
+/** Checks that a recovered log accepts another entry and keeps it across a restart. */
+async function appendAndReopen(run: WalRun, where: string): Promise<void> {
   const { wal } = run;
   const next = wal.group(9).lastIndex + 1;
   wal.stageEntry(9, next, 9, bodyOf(9, next, 9, 2_000));

@@ -1,4 +1,4 @@
-/** Damage in every bit of a log at rest: harmless, or refused; never fewer or other records. */
+/** Damage to any bit of a stored log is harmless or detected. It never drops or alters records. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -10,10 +10,10 @@ import { copyOf, directory, nodeId, openRun, segmentBytes } from "./wal-disk.ts"
 import type { WalDisk } from "./wal-disk.ts";
 import { byRound } from "../round.ts";
 
-/** Bits of a log from one flip to the next. */
+/** The distance between flipped bits. */
 const stride = byRound({ short: 13, long: 1 });
 
-/** All groups of a log at rest, with their entries, as text; or the code of the refusal. */
+/** Returns all groups of a stored log and their entries as text, or the error code. */
 function outcome(disk: WalDisk): string {
   try {
     const { replay, segments } = readLog(disk.files, directory, nodeId);
@@ -55,12 +55,8 @@ async function smallLog(): Promise<WalDisk> {
   return run.disk;
 }
 
-suite("P7: damage at rest", () => {
-  const flipped = byRound({
-    short: "sampled bits of a small sealed log",
-    long: "every bit of a small sealed log",
-  });
-  test(`${flipped}: refused, or not used`, async () => {
+suite("P7: damage to a stored log", () => {
+  test("a flipped bit in a small sealed log is detected or harmless", async () => {
     const disk = await smallLog();
     const whole = outcome(disk);
     const batches = batchesOf(disk);
@@ -82,7 +78,7 @@ suite("P7: damage at rest", () => {
       }
     }
     assert.ok(refused > 7_000 / stride, `only ${refused} flips were refused`);
-    // Padding behind bodies, the seal itself, and what stands behind it: all else is guarded.
+    // Only body padding, the seal and the bytes after it are not protected by a checksum.
     const padding = batches.flatMap(({ records }) =>
       records.flatMap(({ offset, bodyBytes }) => {
         const end = offset + recordHeaderBytes + bodyBytes;
@@ -91,11 +87,11 @@ suite("P7: damage at rest", () => {
     );
     const unused = harmless.filter((offset) => offset < seal.offset && !padding.includes(offset));
     const inCommits = new Set(unused.map((offset) => offset));
-    // What is left are the zeros that round a commit record's body up.
+    // The remaining harmless bytes are the zeros that pad a commit record's body.
     assert.ok(inCommits.size <= 4 * batches.length, [...inCommits].join());
   });
 
-  test("one bit of every byte of a log of several segments", async () => {
+  test("bit flips throughout a log of several segments are detected or harmless", async () => {
     const run = await openRun();
     for (let i = 1; run.wal.liveSegments < 3; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(2_000, i));
@@ -115,7 +111,7 @@ suite("P7: damage at rest", () => {
     }
   });
 
-  test("every sector of a sealed log lost, one at a time", async () => {
+  test("the loss of any one sector of a sealed log is detected or harmless", async () => {
     const run = await openRun();
     for (let i = 1; i <= 5; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(900, i));
@@ -134,7 +130,7 @@ suite("P7: damage at rest", () => {
     assert.ok(refusals.length > 9);
   });
 
-  test("read checks what it reads, and names where and what is damaged", async () => {
+  test("read verifies checksums, and names the damaged entry, file and offset", async () => {
     await using run = await openRun();
     for (let i = 1; i <= 3; i++) run.wal.stageEntry(6, i, 1, Buffer.alloc(100, i));
     await run.flush();

@@ -1,4 +1,4 @@
-/** Ways to look at a log at rest and to damage it. */
+/** Functions that inspect and damage a stored log. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -16,7 +16,7 @@ export function pathOfSegment(id: number): string {
   return `${directory}/${segmentFile(id)}`;
 }
 
-/** The whole batches of a log, in order. */
+/** The intact batches of a log, in order. */
 export function batchesOf(disk: WalDisk): ScannedBatch[] {
   return [...scanWal(disk.files, directory, { nodeId })].flatMap((event) =>
     event.type === "batch" ? [event] : [],
@@ -33,7 +33,7 @@ export function findingsOf(disk: WalDisk): Finding[] {
   );
 }
 
-/** Contents of all files of the log's directory, to see that nothing changed. */
+/** The contents of all files on the disk, for checking that nothing changed. */
 export function snapshot(disk: WalDisk): string {
   return disk.files
     .paths()
@@ -41,7 +41,7 @@ export function snapshot(disk: WalDisk): string {
     .join("\n");
 }
 
-/** The log must be refused by this row, with nothing on disk changed; gives the message. */
+/** Asserts that this recovery row rejects the log without changing it. Returns the message. */
 export async function mustRefuse(disk: WalDisk, row: number, code: ErrorCode = "DATADAMAGED") {
   assert.equal(findingsOf(disk).at(-1)?.row.row, row, findingsOf(disk).at(-1)?.text);
   const before = snapshot(disk);
@@ -59,7 +59,7 @@ export async function mustRefuse(disk: WalDisk, row: number, code: ErrorCode = "
   return error.message;
 }
 
-/** The log must be opened by this row and go on; gives the open log. */
+/** Asserts that this recovery row accepts the log. Returns the open log. */
 export async function mustOpen(disk: WalDisk, row: number): Promise<WalRun> {
   assert.equal(findingsOf(disk).at(-1)?.row.row, row, findingsOf(disk).at(-1)?.text);
   return openRun(disk);
@@ -69,12 +69,12 @@ export function zero(disk: WalDisk, segment: number, from: number, to: number): 
   disk.files.overwrite(pathOfSegment(segment), from, Buffer.alloc(to - from));
 }
 
-/** Turns a bit of one byte over. */
+/** Flips one bit of the byte at `offset`. */
 export function flip(disk: WalDisk, segment: number, offset: number): void {
   disk.files.flipBit(pathOfSegment(segment), offset, offset % 8);
 }
 
-/** Writes a valid batch of our own making at a place. */
+/** Writes a fabricated batch with valid checksums at the given position. */
 export function forge(
   disk: WalDisk,
   place: { segment: number; offset: number; sequence: number },

@@ -12,7 +12,7 @@ async function settledRun(...options: Parameters<typeof openRun>) {
   return run;
 }
 
-/** A closed log that has to make its next segment when it is opened. */
+/** A closed log without a spare segment, so that it must create one when it is opened. */
 async function withoutSpare(): Promise<WalRun> {
   const run = await settledRun();
   await run.close();
@@ -22,14 +22,14 @@ async function withoutSpare(): Promise<WalRun> {
   return run;
 }
 
-suite("P1, P7: errors of write and sync are final", () => {
+suite("P1, P7: write and sync errors are fatal", () => {
   for (const [on, code] of [
     ["sync", "EIO"],
     ["write", "EIO"],
     ["sync", "ENOSPC"],
   ] as const) {
     for (const slow of [false, true]) {
-      test(`${code} on ${on} of a batch, ${slow ? "in the thread pool" : "synchronous"}`, async () => {
+      test(`${code} on a batch's ${on} stops the log, ${slow ? "in the thread pool" : "in synchronous mode"}`, async () => {
         let ms = 0;
         const run = await settledRun(
           newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
@@ -46,7 +46,7 @@ suite("P1, P7: errors of write and sync are final", () => {
         });
         await run.disk.clock.advanceSettled(5_000);
         assert.equal(done, false, "nothing is confirmed");
-        assert.equal(run.failures.length, 1, "the failure is told once");
+        assert.equal(run.failures.length, 1, "the failure is reported once");
         assert.match(String(run.failures[0]), new RegExp(code));
         assert.equal(run.wal.busy, false);
         assert.throws(() => run.wal.flush(() => {}), { code: "STOPPED" });
@@ -59,7 +59,7 @@ suite("P1, P7: errors of write and sync are final", () => {
     }
   }
 
-  test("what fails when a write has ended in the thread pool, as a read of a damaged entry does, is told", async () => {
+  test("an error thrown by a flush callback in thread pool mode is reported as a failure", async () => {
     await using run = await openRun(
       newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? 30 : 0) }),
     );
@@ -75,7 +75,7 @@ suite("P1, P7: errors of write and sync are final", () => {
     assert.match(String(run.failures), /EIO/);
   });
 
-  test("an error at each step of a rotation", async () => {
+  test("an I/O error at any step of a segment rotation loses no confirmed entry", async () => {
     for (const on of ["write", "sync", "rename", "syncDirectory", "open"] as const) {
       for (let skip = 0; skip < 3; skip++) {
         const run = await settledRun();
@@ -96,7 +96,7 @@ suite("P1, P7: errors of write and sync are final", () => {
     }
   });
 
-  test("an error while the next segment is made, other than of space, is fatal, too", async () => {
+  test("an I/O error while creating the next segment is fatal", async () => {
     const { disk } = await withoutSpare();
     disk.files.fail({ on: "sync", code: "EIO", path: /spare/ });
     await using run = await settledRun(disk);
@@ -104,9 +104,9 @@ suite("P1, P7: errors of write and sync are final", () => {
   });
 });
 
-suite("P1, P8: what the system refuses for a while is done again", () => {
+suite("P1, P8: transient errors are retried", () => {
   for (const slow of [false, true]) {
-    test(`a write that finds no space, ${slow ? "in the thread pool" : "synchronous"}: the same bytes at the same place`, async () => {
+    test(`a write that fails with ENOSPC is retried in place, ${slow ? "in the thread pool" : "in synchronous mode"}`, async () => {
       let ms = 0;
       const run = await settledRun(
         newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
@@ -134,7 +134,7 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
       const again = await openRun(run.disk);
       assert.equal(again.wal.group(1).lastIndex, 2);
       await again.close();
-      // Had it died while it waited, half a batch would stand at the end of the log.
+      // A crash during the wait would leave a partial batch at the end of the log.
       meanwhile.files.crash(keepAll);
       meanwhile.files.restart();
       meanwhile.files.clearFaults();
@@ -145,7 +145,7 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
     });
   }
 
-  test("no space and no descriptors at each step into the next segment", async () => {
+  test("ENOSPC and EMFILE are retried at every step of a segment rotation", async () => {
     for (const code of ["ENOSPC", "EMFILE"])
       for (const on of ["write", "rename", "open", "create", "syncDirectory"] as const) {
         if (code === "ENOSPC" && on === "syncDirectory") continue;
@@ -166,7 +166,7 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
       }
   });
 
-  test("close gives up a write that waits", async () => {
+  test("close abandons a write that is waiting for a retry", async () => {
     const run = await settledRun();
     run.disk.files.fail({ on: "write", code: "EDQUOT", path: /\.wal$/, times: Infinity });
     run.wal.stageEntry(1, 1, 1, Buffer.alloc(100));
@@ -177,8 +177,8 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
   });
 });
 
-suite("P8: low disk", () => {
-  test("there is a word when space is short, and one when it is back; what was staged waits and is kept", async () => {
+suite("P8: low disk space", () => {
+  test("reports when disk space runs out and returns, and keeps staged records meanwhile", async () => {
     const disk = newDisk({ capacityBytes: 3 * segmentBytes });
     const run = await settledRun(disk);
     assert.deepEqual(run.space, []);
@@ -196,7 +196,7 @@ suite("P8: low disk", () => {
     assert.equal(run.wal.liveSegments, 3);
     assert.ok(flushed >= 6);
     await disk.clock.advanceSettled(10_000);
-    assert.equal(run.wal.busy, true, "it goes on waiting");
+    assert.equal(run.wal.busy, true, "the flush is still waiting");
     assert.deepEqual(run.failures, []);
     disk.files.capacityBytes = 10 * segmentBytes;
     await disk.clock.advanceSettled(3_000);
@@ -208,7 +208,7 @@ suite("P8: low disk", () => {
     assert.equal(again.wal.group(1).lastIndex, flushed);
   });
 
-  test("a trim that waited in a log on a full disk frees segments for it", async () => {
+  test("a trim on a full disk frees segments for further writes", async () => {
     const disk = newDisk({ capacityBytes: 4 * segmentBytes });
     await using run = await settledRun(disk);
     for (let i = 1; run.space.length === 0; i++) {
@@ -227,7 +227,7 @@ suite("P8: low disk", () => {
     }
   });
 
-  test("space below the low-water mark is told while a spare is still there, and the reserve is used for what is staged", async () => {
+  test("reports low disk space before the disk is full, and still writes staged records", async () => {
     const disk = newDisk({ capacityBytes: 8 * segmentBytes });
     await using run = await settledRun(disk, { reserveBytes: 5 * segmentBytes });
     for (let i = 1; i <= 9; i++) {
@@ -237,7 +237,7 @@ suite("P8: low disk", () => {
     assert.equal(run.space[0], true);
   });
 
-  test("ENOSPC while a segment is made leaves no half of one, and is tried again", async () => {
+  test("ENOSPC while creating a segment leaves no partial file, and is retried", async () => {
     const { disk } = await withoutSpare();
     disk.files.fail({ on: "write", code: "ENOSPC", path: /spare/, times: 3 });
     await using run = await settledRun(disk);
@@ -248,7 +248,7 @@ suite("P8: low disk", () => {
     assert.equal(run.disk.files.paths().length, 2);
   });
 
-  test("no room for the first segment is told by name", async () => {
+  test("opening fails with DISKFULL if there is no space for the first segment", async () => {
     const disk = newDisk({ capacityBytes: 5_000 });
     await assert.rejects(openRun(disk), { code: "DISKFULL" });
     assert.deepEqual(disk.files.paths(), []);
@@ -257,7 +257,7 @@ suite("P8: low disk", () => {
     assert.equal(run.wal.empty, true);
   });
 
-  test("close ends, too, when the segment that it waits for cannot be made", async () => {
+  test("close returns even if the segment that it needs cannot be created", async () => {
     const { disk } = await withoutSpare();
     const run = new WalRun(disk);
     const wal = await run.open({ segmentBytes: 16_384 });
@@ -272,7 +272,7 @@ suite("P8: low disk", () => {
     assert.equal(run.failures.length, 1);
   });
 
-  test("close gives up a flush that waits for space, and nothing of it was confirmed", async () => {
+  test("close abandons a flush that is waiting for space, and does not confirm it", async () => {
     const disk = newDisk({ capacityBytes: 2 * segmentBytes });
     const run = new WalRun(disk);
     const wal = await run.open();
@@ -295,7 +295,7 @@ suite("P8: low disk", () => {
 });
 
 suite("P8: a slow disk", () => {
-  test("a stall of seconds holds up the event loop once at most; after it others run while the disk takes its time", async () => {
+  test("repeated disk stalls block the event loop at most once", async () => {
     let stalls = false;
     const slow: ReadonlySet<string> = new Set(["sync", "write", "syncDirectory", "rename"]);
     const latencyMs = ({ kind }: { kind: string }): number =>
@@ -312,14 +312,14 @@ suite("P8: a slow disk", () => {
     };
     tick();
     for (let i = 1; i <= 40; i++) {
-      // Three batches in ten meet a stall, some during a rotation.
+      // Three in ten batches hit a stall, some during a rotation.
       stalls = i % 10 < 3;
       run.wal.stageEntry(1, i, 1, Buffer.alloc(3_000));
       run.wal.stageTrim(1, i, 1);
       assert.ok(await run.flush());
       await clock.advanceSettled(50);
     }
-    assert.ok(late.length <= 1, `the event loop stood still for ${late.join(", ")} ms`);
+    assert.ok(late.length <= 1, `the event loop was blocked for ${late.join(", ")} ms`);
     assert.deepEqual(run.failures, []);
   });
 });

@@ -1,4 +1,4 @@
-/** Logs with known contents after a kill or a stop, and ways to find their batches. */
+/** Stored logs with known contents, after a kill or a stop, and functions to find their batches. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { recordBytes } from "../../src/wal/format.ts";
@@ -20,7 +20,7 @@ export async function unsealedLog(): Promise<WalDisk> {
   return run.disk;
 }
 
-/** The same, closed in peace. */
+/** The same log after a clean close, which seals it. */
 export async function sealedLog(): Promise<WalDisk> {
   await using run = await openRun(await unsealedLog());
   return run.disk;
@@ -55,18 +55,18 @@ export async function die(run: WalRun): Promise<void> {
   files.restart();
 }
 
-/** The batch with this sequence. */
+/** Finds the batch with this sequence number. */
 export function batch(disk: WalDisk, sequence: number) {
   return must(batchesOf(disk).find((one) => one.sequence === sequence));
 }
 
-/** Where the commit record of a batch stands. */
+/** The offset of a batch's commit record. */
 export function commitOf({ offset, records }: ReturnType<typeof batch>): number {
   const last = records.at(-1);
   return last === undefined ? offset : last.offset + recordBytes(last.bodyBytes);
 }
 
-/** The indexes of group 4. Also checks that the log takes more entries and survives a restart. */
+/** Returns the indexes of group 4, and checks that a further entry survives a restart. */
 export async function indexesAndOn(run: WalRun): Promise<number[]> {
   const indexes = run.wal.read(4, 1, 10_000).map(({ index }) => index);
   const next = run.wal.group(4).lastIndex + 1;

@@ -14,17 +14,17 @@ const seeds = Number(process.env["SEEDS"] ?? byRound({ short: 10, long: 150 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);
 
 suite("P1, P7: the log against a plain model", () => {
-  test(`${seeds} seeds from ${firstSeed} on: after any crash the log holds all that was confirmed and nothing that was not staged`, async () => {
+  test("after random crashes the log holds all confirmed records and only staged ones", async () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       await labelled(`SEED=${seed} SEEDS=1`, runSeed(seed));
     }
   });
 });
 
-/** What the log may hold after a crash, in the words of the model. */
+/** The model states that the log may hold after a crash. */
 interface Expected {
   readonly confirmed: WalModel;
-  /** States on the way from what was confirmed to all that was staged. */
+  /** The states between the last confirmed one and the last staged one. */
   possible: WalModel[];
 }
 
@@ -41,7 +41,7 @@ async function runSeed(seed: number): Promise<void> {
   }
 }
 
-/** Opens the log, compares, works until the power goes or the life is over, and crashes. */
+/** Opens and checks the log, runs random operations, then crashes or closes it. */
 async function runLife(random: SeededRandom, disk: WalDisk, before: Expected): Promise<Expected> {
   const { files } = disk;
   if (chance(random, 0.2)) files.failAfter(randomBelow(random, 30));
@@ -73,16 +73,16 @@ async function runLife(random: SeededRandom, disk: WalDisk, before: Expected): P
       states.push(staged.clone());
     }
     for (const operation of operations) stageOperation(run.wal, operation);
-    // One batch comes back whole or not at all; several may be cut between two.
+    // A batch is recovered entirely or not at all, but a flush of several may stop between two.
     const several = run.wal.stagedBytes > segmentBytes / 2 - 200;
     expected = { ...expected, possible: several ? states : states.slice(-1) };
     if (!(await run.flush())) break;
     expected = { confirmed: staged, possible: [] };
-    // The power may have gone in background work.
+    // The power may have failed during background work.
     if (!files.alive) break;
     if (chance(random, 0.1)) {
       const text = describeWal(run.wal, randomBelow(random, 3_000));
-      assert.equal(text, staged.describe(), "while it runs, the log shows what is durable");
+      assert.equal(text, staged.describe(), "a running log shows its durable state");
     }
     if (chance(random, 0.05) && !(await run.seal())) break;
   }
@@ -95,7 +95,7 @@ async function runLife(random: SeededRandom, disk: WalDisk, before: Expected): P
   return expected;
 }
 
-/** The state among the possible ones that the log holds. */
+/** Finds the allowed state that the recovered log holds. */
 function match(run: WalRun, { confirmed, possible }: Expected): WalModel {
   const text = describeWal(run.wal);
   const candidates = [...possible, confirmed];
@@ -108,7 +108,7 @@ async function die(random: SeededRandom, run: WalRun): Promise<void> {
   const { files, clock } = run.disk;
   if (chance(random, 0.2)) files.kill();
   else files.crash(random);
-  // What the dead process still had under way comes to its end before the next one begins.
+  // Lets the dead process's pending calls end before the next process starts.
   await clock.advanceSettled(5_000);
   files.restart();
 }

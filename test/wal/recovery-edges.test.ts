@@ -1,4 +1,4 @@
-/** Recovery beyond the table's rows: its evidence, and its work before the first confirmation. */
+/** Edge cases of recovery: the search for evidence, and repairs before the first confirmation. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -17,7 +17,7 @@ import { copyOf, directory, newDisk, openRun } from "./wal-disk.ts";
 import { byRound } from "../round.ts";
 
 suite("P7: recovery", () => {
-  test("a first batch of the oldest segment that is damaged is no unfinished write: its predecessor is gone", async () => {
+  test("damage to the oldest segment's first batch is not mistaken for an unfinished write", async () => {
     const run = await openRun();
     for (let i = 1; i < 12 || run.wal.liveSegments > 1; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
@@ -29,10 +29,10 @@ suite("P7: recovery", () => {
     assert.ok(oldest.segment > 1);
     const { length } = run.disk.files.contents(pathOfSegment(oldest.segment));
     zero(run.disk, oldest.segment, oldest.offset, length);
-    assert.match(await mustRefuse(run.disk, 3), /the segment before it is already gone/);
+    assert.match(await mustRefuse(run.disk, 3), /the previous segment was already recycled/);
   });
 
-  test("what a lost log has left in spares is not taken for a part of the new one", async () => {
+  test("recovery ignores batches that a lost log left in spare segments", async () => {
     const disk = await longLog();
     for (const segment of [2, 3]) disk.files.loseFile(pathOfSegment(segment));
     for (const path of disk.files.paths()) {
@@ -47,7 +47,7 @@ suite("P7: recovery", () => {
     assert.equal(again.wal.empty, true);
   });
 
-  test("evidence is seen once, also where two windows of the search meet", async () => {
+  test("evidence at the boundary of two search windows is counted once", async () => {
     const run = await openRun(newDisk(), { segmentBytes: 4_194_304 });
     await die(run);
     const { offset, bytes } = lastBatch(run.disk);
@@ -55,11 +55,11 @@ suite("P7: recovery", () => {
       const disk = copyOf(run.disk);
       const at = offset + bytes + 1_048_576 + distance;
       forge(disk, { segment: 1, offset: at, sequence: 7 }, []);
-      assert.match(await mustRefuse(disk, 3), /: 1 whole batches with 0 records are known/);
+      assert.match(await mustRefuse(disk, 3), /: 1 intact batches with 0 records are known/);
     }
   });
 
-  test("what follows the damage is counted, also in a segment of many windows", async () => {
+  test("recovery counts the batches after the damage across many search windows", async () => {
     const run = await openRun(newDisk(), { segmentBytes: 4_194_304 });
     for (let i = 1; i <= 3_000; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(1_016, i));
@@ -67,10 +67,13 @@ suite("P7: recovery", () => {
     }
     await run.close();
     flip(run.disk, 1, batch(run.disk, 3).offset + 100);
-    assert.match(await mustRefuse(run.disk, 7), /: 2999 whole batches with 2999 records are known/);
+    assert.match(
+      await mustRefuse(run.disk, 7),
+      /: 2999 intact batches with 2999 records are known/,
+    );
   });
 
-  test("the last batch is written again before anything is confirmed: its sync may have failed", async () => {
+  test("recovery rewrites the last batch before confirming anything, in case its sync failed", async () => {
     const run = await openRun();
     run.wal.stageEntry(4, 1, 1, Buffer.from("was it synced?"));
     run.disk.files.fail({ on: "sync", code: "EIO" });
@@ -83,11 +86,11 @@ suite("P7: recovery", () => {
     await run.disk.clock.advanceSettled(3_000);
     run.disk.files.restart();
     await using again = await openRun(run.disk);
-    assert.equal(again.wal.group(4).lastIndex, 1, "what a start has shown, the next one shows");
+    assert.equal(again.wal.group(4).lastIndex, 1, "a recovered entry survives a power loss");
     assert.equal(again.disk.files.existsSync(`${directory}/0000000000000001.wal`), true);
   });
 
-  test("a log on a fresh disk is not asked for its past", async () => {
+  test("scanning a fresh disk reports no findings", async () => {
     assert.deepEqual(findingsOf(newDisk()), []);
   });
 });

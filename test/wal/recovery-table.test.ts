@@ -1,4 +1,4 @@
-/** The table that recovery decides by and the page that people read say the same. */
+/** The recovery table in the code agrees with the one in the documentation. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
@@ -7,7 +7,7 @@ import { decide, recoveryTable } from "../../src/wal/recovery-table.ts";
 const page = readFileSync(new URL("../../docs/inside/wal-format.md", import.meta.url), "utf8");
 
 suite("the recovery table", () => {
-  test("has the rows of docs/inside/wal-format.md, both ways, word for word", () => {
+  test("the recovery table matches docs/inside/wal-format.md word for word", () => {
     const recovery = page.slice(page.indexOf("## Recovery"));
     const written = [...recovery.matchAll(/^\| (\d+) \| (.+) \| (.+) \| (.+) \| (.+) \|$/gm)].map(
       (match) => match.slice(1),
@@ -22,7 +22,7 @@ suite("the recovery table", () => {
     assert.deepEqual(known, written);
   });
 
-  test("numbers its rows without a gap and decides each case once", () => {
+  test("the recovery table numbers its rows consecutively and decides each case once", () => {
     assert.deepEqual(
       recoveryTable.map(({ row }) => row),
       recoveryTable.map((_, i) => i + 1),
@@ -39,7 +39,7 @@ suite("the recovery table", () => {
     }
   });
 
-  test("names the test of each row", () => {
+  test("every row of the recovery table has a test", () => {
     const tests = readFileSync(new URL("./recovery.test.ts", import.meta.url), "utf8");
     for (const { row } of recoveryTable) {
       assert.match(tests, new RegExp(`test\\("row ${row}:`), `row ${row} has no test`);

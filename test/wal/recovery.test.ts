@@ -34,7 +34,7 @@ import {
 import { copyOf, nodeId, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 
 suite("P7: the rows of the recovery table", () => {
-  test("row 1: a whole batch is accepted, sealed or not", async () => {
+  test("row 1: accepts an intact batch, whether the log is sealed or not", async () => {
     for (const disk of [await sealedLog(), await unsealedLog()]) {
       const run = await mustOpen(disk, 2);
       assert.deepEqual(run.wal.group(4).hardState, { term: 3, votedFor: 1, commit: 0 });
@@ -42,26 +42,26 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 2: zeros and stale bytes are the end of the log", async () => {
+  test("row 2: treats zeros and stale bytes as the end of the log", async () => {
     const disk = await unsealedLog();
     const end = lastBatch(disk).offset + lastBatch(disk).bytes;
-    // Records of the life of the segment before this one, as recycling leaves them.
+    // Records from the segment's previous use, as recycling leaves them.
     const stale = disk.files.contents(pathOfSegment(1)).slice(64, end);
     stale.fill(7, 32, 40);
     disk.files.overwrite(pathOfSegment(1), end, stale);
     assert.deepEqual(await indexesAndOn(await mustOpen(disk, 2)), [1, 2, 3, 4]);
   });
 
-  test("row 3: a batch of which nothing is left, before a later one, is lost", async () => {
+  test("row 3: rejects a log in which an erased batch precedes a later one", async () => {
     const disk = await sealedLog();
     const { offset, bytes } = batch(disk, 3);
     zero(disk, 1, offset, offset + bytes);
     const text = await mustRefuse(disk, 3);
     assert.match(text, new RegExp(`0000000000000001.wal at offset ${offset}: `));
-    assert.match(text, /1 whole batches with 1 records are known to follow/);
+    assert.match(text, /1 intact batches with 1 records are known to follow/);
   });
 
-  test("row 4: records without their commit record are an unfinished write", async () => {
+  test("row 4: discards trailing records without a commit record as an unfinished write", async () => {
     const whole = await unsealedLog();
     const last = lastBatch(whole);
     for (const cut of [last.offset + 64, last.offset + 200, last.offset + last.bytes - 8]) {
@@ -73,7 +73,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 4: the remains are overwritten, so that they cannot be evidence against a later start", async () => {
+  test("row 4: zeroes an unfinished write, so that a later start cannot take it for evidence", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = lastBatch(disk);
     // The first sector did not reach the disk, the rest did.
@@ -84,7 +84,7 @@ suite("P7: the rows of the recovery table", () => {
     assert.ok(left.every((byte) => byte === 0));
   });
 
-  test("row 5: a commit record whose batch is cut before it is an unfinished write", async () => {
+  test("row 5: discards a last batch with a damaged record as an unfinished write", async () => {
     const whole = await unsealedLog();
     const last = lastBatch(whole);
     for (const damaged of last.records.flatMap(({ offset }) => [offset, offset + 58])) {
@@ -94,7 +94,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 6: a damaged commit record before a later batch refuses the log, and says what is readable", async () => {
+  test("row 6: rejects a damaged commit record before a later batch, and names the last record", async () => {
     const whole = await sealedLog();
     const commit = commitOf(batch(whole, 3));
     for (const damaged of [commit, commit + 17, commit + 52, commit + 60, commit + 150]) {
@@ -105,7 +105,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 7: a damaged record before a later batch refuses the log, and is named from its commit record", async () => {
+  test("row 7: rejects a damaged record before a later batch, and names it from its commit record", async () => {
     const whole = await sealedLog();
     const { records } = batch(whole, 3);
     for (const record of records) {
@@ -122,7 +122,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 7: the header of a record written later is evidence, even without its commit record", async () => {
+  test("row 7: a later record's header proves damage, even without its commit record", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = batch(disk, 3);
     const next = offset + bytes;
@@ -133,10 +133,10 @@ suite("P7: the rows of the recovery table", () => {
     const whole = copyOf(disk);
     assert.deepEqual(await indexesAndOn(await mustOpen(whole, 4)), [1, 2, 3, 4]);
     flip(disk, 1, offset + 8);
-    assert.match(await mustRefuse(disk, 7), /records that were written after it stand behind it/);
+    assert.match(await mustRefuse(disk, 7), /acknowledged: later records follow it/);
   });
 
-  test("row 7: a record header that is valid and not the one that was committed", async () => {
+  test("row 7: rejects valid record headers that differ from the committed ones", async () => {
     const disk = await sealedLog();
     const { offset, sequence } = batch(disk, 3);
     const commit = commitOf(batch(disk, 3));
@@ -153,18 +153,18 @@ suite("P7: the rows of the recovery table", () => {
     await mustRefuse(disk, 7);
   });
 
-  test("row 8: a whole batch with another sequence is out of place", async () => {
+  test("row 8: rejects an intact batch with an unexpected sequence number", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = lastBatch(disk);
     for (const sequence of [3, 5, 2]) {
       const copy = copyOf(disk);
       forge(copy, { segment: 1, offset: offset + bytes, sequence }, []);
       const text = await mustRefuse(copy, 8);
-      assert.match(text, new RegExp(`batch ${sequence} stands where batch 4 should`));
+      assert.match(text, new RegExp(`found batch ${sequence} where batch 4 was expected`));
     }
   });
 
-  test("row 9: what a newer Truba wrote is refused as such", async () => {
+  test("row 9: rejects records and segments from a newer Truba with DATAVERSION", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = lastBatch(disk);
     const at = offset + bytes;
@@ -189,7 +189,7 @@ suite("P7: the rows of the recovery table", () => {
     await mustRefuse(disk, 9, "DATAVERSION");
   });
 
-  test("row 10: a lost tail segment, and a damaged header, refuse the log", async () => {
+  test("row 10: rejects a log with a missing last segment or a damaged segment header", async () => {
     const whole = await longLog();
     const lost = copyOf(whole);
     lost.files.loseFile(pathOfSegment(3));
@@ -203,7 +203,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 11: a segment that was made and never linked to becomes a spare", async () => {
+  test("row 11: turns a segment that was created but never linked into a spare", async () => {
     const disk = await unsealedLog();
     const spare = must(disk.files.paths().find((path) => path.includes("spare")));
     disk.files.renameSync(spare, pathOfSegment(2));
@@ -218,7 +218,7 @@ suite("P7: the rows of the recovery table", () => {
     assert.deepEqual(await indexesAndOn(run), [1, 2, 3, 4]);
   });
 
-  test("row 3: the header of a segment without a link to it proves the batches before the link", async () => {
+  test("row 3: an unlinked segment's header proves that the preceding batches were synced", async () => {
     const disk = await unsealedLog();
     const spare = must(disk.files.paths().find((path) => path.includes("spare")));
     disk.files.renameSync(spare, pathOfSegment(2));
@@ -227,12 +227,12 @@ suite("P7: the rows of the recovery table", () => {
     const { offset, bytes } = lastBatch(disk);
     const torn = copyOf(disk);
     zero(torn, 1, offset, offset + bytes);
-    assert.match(await mustRefuse(torn, 3), /names batch 3 as synced/);
+    assert.match(await mustRefuse(torn, 3), /shows that batch 3 was synced/);
     flip(disk, 1, offset);
     await mustRefuse(disk, 7);
   });
 
-  test("row 6: a damaged link batch is proved by the segment that it names", async () => {
+  test("row 6: the next segment proves that a damaged link batch was synced", async () => {
     const disk = await longLog();
     const link = must(batchesOf(disk).find(({ records }) => records[0]?.kind === kinds.link));
     for (const part of [3, 60, 120]) {
@@ -242,13 +242,13 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 12: a lost middle segment", async () => {
+  test("row 12: rejects a log with a missing middle segment", async () => {
     const disk = await longLog();
     disk.files.loseFile(pathOfSegment(2));
     assert.match(await mustRefuse(disk, 12), /0000000000000002.wal is missing/);
   });
 
-  test("row 13: a log without segments is empty, and stays so until something is staged, for the node to judge", async () => {
+  test("row 13: a log without segments opens as empty and stays empty until a record is staged", async () => {
     const disk = await longLog();
     for (const segment of [1, 2, 3]) disk.files.loseFile(pathOfSegment(segment));
     assert.deepEqual(findingsOf(disk), []);
@@ -258,7 +258,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 14: an entry behind a gap", async () => {
+  test("row 14: rejects an entry that follows a gap in its group's indexes", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = lastBatch(disk);
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 4 }, [
@@ -267,19 +267,19 @@ suite("P7: the rows of the recovery table", () => {
     assert.match(await mustRefuse(disk, 14), /group 4 has entries up to index 4, .* index 6/);
   });
 
-  test("row 15: a lost front segment, whose entries are still needed", async () => {
+  test("row 15: rejects a log whose missing first segment held entries that are still needed", async () => {
     const disk = await longLog();
     disk.files.loseFile(pathOfSegment(1));
-    assert.match(await mustRefuse(disk, 15), /group 1 needs the entries from index 1 on/);
+    assert.match(await mustRefuse(disk, 15), /group 1 needs entries 1 to \d+/);
   });
 
-  test("row 15: also when the group has no later entry", async () => {
+  test("row 15: detects a missing first segment even if the group has no later entry", async () => {
     const disk = await pinnedLog();
     disk.files.loseFile(pathOfSegment(1));
-    assert.match(await mustRefuse(disk, 15), /group 8 needs the entries from index 1 on/);
+    assert.match(await mustRefuse(disk, 15), /group 8 needs entries 1 to \d+/);
   });
 
-  test("row 16: restated metadata that contradicts the records before it", async () => {
+  test("row 16: rejects restated metadata that contradicts earlier records", async () => {
     const disk = await longLog();
     const first = must(batchesOf(disk).find(({ segment }) => segment === 2));
     const { sequence, offset } = first;
@@ -290,13 +290,13 @@ suite("P7: the rows of the recovery table", () => {
     assert.match(await mustRefuse(disk, 16), /last of group 1, index 99/);
   });
 
-  test("row 16: a term below that of the entry before, and a trim of another term than its entry", async () => {
+  test("row 16: rejects a decreasing term, and a trim whose term differs from its entry's", async () => {
     const disk = await unsealedLog();
     const { offset, bytes } = lastBatch(disk);
     for (const [kind, index, text] of [
       [kinds.entry, 5, /index 5, term 2, follows an entry of term 3/],
       [kinds.entry, 3, /index 3, term 0, follows an entry of term 1/],
-      [kinds.trim, 4, /index 4, term 2, is of an entry of term 3/],
+      [kinds.trim, 4, /index 4, term 2, refers to an entry of term 3/],
     ] as const) {
       const copy = copyOf(disk);
       const record = { kind, group: 4, index, term: index === 3 ? 0 : 2 };
@@ -305,7 +305,7 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 17: a segment that was cut short", async () => {
+  test("row 17: rejects a truncated segment", async () => {
     for (const segment of [1, 2, 3]) {
       const disk = await longLog();
       disk.files.truncateFile(pathOfSegment(segment), segmentBytes - 1);
@@ -313,12 +313,12 @@ suite("P7: the rows of the recovery table", () => {
     }
   });
 
-  test("row 18: a segment of another node, or under another's name", async () => {
+  test("row 18: rejects a segment from another node or with the wrong file name", async () => {
     const disk = await longLog();
     const foreign = copyOf(disk);
     const header = encodeSegmentHeader({ length: segmentBytes, id: 2, sequence: 4, nodeId: 77 });
     foreign.files.overwrite(pathOfSegment(2), 0, header);
-    assert.match(await mustRefuse(foreign, 18), /of segment 2 of node 77/);
+    assert.match(await mustRefuse(foreign, 18), /belongs to segment 2 of node 77/);
     const swapped = copyOf(disk);
     swapped.files.overwrite(pathOfSegment(3), 0, disk.files.contents(pathOfSegment(2)));
     await mustRefuse(swapped, 18);

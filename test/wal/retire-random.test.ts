@@ -1,4 +1,4 @@
-/** Damage in every bit, and of several kinds at once, never shortens a healthy group. */
+/** Damage to any bit, or several kinds of damage at once, never shortens a healthy group. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -65,7 +65,7 @@ async function largeLog(random: SeededRandom): Promise<WalDisk> {
   return run.disk;
 }
 
-/** Checks the healthy groups. Gives the damaged ones, or `undefined` for a refused log. */
+/** Checks the healthy groups. Returns the damaged ones, or `undefined` if the log is rejected. */
 async function compare(run: WalRun, whole: ReadonlyMap<number, string>) {
   try {
     await run.open(retire);
@@ -73,7 +73,7 @@ async function compare(run: WalRun, whole: ReadonlyMap<number, string>) {
     if (error instanceof TrubaError && error.code !== "STOPPED") return undefined;
     throw error;
   }
-  // Also a group that the log has forgotten is damaged, when it is asked for.
+  // A group whose records are all lost is marked as damaged only when it is requested.
   for (const group of whole.keys()) run.wal.group(group);
   const { damaged } = run.wal;
   const found = groupLines(run.wal);
@@ -90,7 +90,7 @@ async function opened(disk: WalDisk, whole: ReadonlyMap<number, string>) {
   return found;
 }
 
-/** The same without opening the log, which takes longer. */
+/** Like `opened`, but faster because it only reads the log. */
 function atRest(disk: WalDisk, whole: ReadonlyMap<number, string>): number[] | undefined {
   try {
     const { healthy, damaged } = readAtRest(disk);
@@ -124,8 +124,8 @@ function readAtRest(disk: WalDisk): { healthy: Map<number, string>; damaged: num
   return { healthy, damaged };
 }
 
-suite("P7: damage that retires", () => {
-  test(`${byRound({ short: "sampled bits", long: "every bit" })} of a small sealed log: the group concerned is damaged, or nobody, or the log refused`, async () => {
+suite("P7: retiring groups after random damage", () => {
+  test("a flipped bit retires at most its own group; only a damaged header rejects the log", async () => {
     const disk = await smallLog();
     const first = await openRun(copyOf(disk));
     const whole = groupLines(first.wal);
@@ -133,7 +133,7 @@ suite("P7: damage that retires", () => {
     const read = readAtRest(disk).healthy;
     const batches = batchesOf(disk);
     const seal = lastBatch(disk);
-    /** Whose entry or token a byte is of. */
+    /** The group whose entry or reset token contains this byte. */
     const ownerOf = (offset: number): number | undefined =>
       batches
         .flatMap(({ records }) => records)
@@ -148,7 +148,7 @@ suite("P7: damage that retires", () => {
     const stride = byRound({ short: 11, long: 1 });
     for (let offset = 0; offset < seal.offset + seal.bytes; offset += stride) {
       for (let bit = 0; bit < 8; bit++) {
-        // Two bits of each byte that is tried; `TRUBA_TEST_WHOLE=1` flips all eight.
+        // Flips two bits of each sampled byte; `TRUBA_TEST_WHOLE=1` flips all eight.
         if (bit % 4 !== offset % 4 && process.env["TRUBA_TEST_WHOLE"] !== "1") continue;
         const damaged = copyOf(disk);
         damaged.files.flipBit(pathOfSegment(1), offset, bit);
@@ -157,7 +157,7 @@ suite("P7: damage that retires", () => {
         const where = `bit ${bit} of byte ${offset}`;
         if (found === undefined) {
           counts.refused += 1;
-          assert.ok(offset < 64, `${where}: only the header of the only segment refuses`);
+          assert.ok(offset < 64, `${where}: only damage to the segment header rejects the log`);
           continue;
         }
         assert.deepEqual(found, owner === undefined ? [] : [owner], where);
@@ -170,7 +170,7 @@ suite("P7: damage that retires", () => {
     );
   });
 
-  test(`${seeds} seeds from ${firstSeed} on: several damages, starts that are cut off, new copies, restarts`, async () => {
+  test("healthy groups survive random damage, interrupted starts and replaced replicas", async () => {
     let refused = 0;
     let some = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
@@ -213,17 +213,21 @@ async function runSeed(seed: number): Promise<number[] | undefined> {
     run.wal.stageReset(group, 70, 9, Buffer.from("new copy"));
   }
   assert.ok(await run.flush());
-  await goOn(run, [...whole.keys()]);
+  await appendMore(run, [...whole.keys()]);
   const after = groupLines(run.wal);
   await die(run);
   const again = await compare(run, after);
-  assert.deepEqual(again, [], `after the new copies came: ${[...run.wal.damaged].join("; ")}`);
+  assert.deepEqual(
+    again,
+    [],
+    `after the replicas were replaced: ${[...run.wal.damaged].join("; ")}`,
+  );
   await run.close();
   return damaged;
 }
 
-/** More entries, into another segment. */
-async function goOn(run: WalRun, groups: readonly number[]): Promise<void> {
+/** Appends enough entries to reach another segment. */
+async function appendMore(run: WalRun, groups: readonly number[]): Promise<void> {
   for (let i = 0; i < 12; i++) {
     for (const group of groups) {
       const { lastIndex, lastTerm } = run.wal.group(group);
@@ -235,8 +239,8 @@ async function goOn(run: WalRun, groups: readonly number[]): Promise<void> {
 }
 
 /**
- * Not in the last two batches: they prove each other, and without either the end of a log cannot be
- * told from a torn write.
+ * Spares the last two batches. They are evidence for each other, and without either one the end of
+ * the log is indistinguishable from a torn write.
  */
 function damageAtRandom(random: SeededRandom, disk: WalDisk): void {
   const batches = batchesOf(disk);

@@ -1,4 +1,4 @@
-/** Each row of the recovery table, when damage retires groups instead of refusing the log. */
+/** Each row of the recovery table when damage retires groups instead of rejecting the log. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -22,9 +22,12 @@ import { byRound } from "../round.ts";
 
 const retire = { onDamage: "retire" } as const;
 
-/** Exactly these groups must be damaged, also after a kill, until they are removed. */
+/** Asserts that exactly these groups are damaged, even after a kill, until they are removed. */
 async function retires(disk: WalDisk, damaged: readonly number[], reason?: RegExp): Promise<void> {
-  const healthy = must(wholes.get(disk), "the log was not looked at before it was damaged");
+  const healthy = must(
+    intactGroups.get(disk),
+    "the log's contents were not recorded before the damage",
+  );
   await using run = await openRun(disk, retire);
   for (const text of run.wal.damaged.values()) if (reason) assert.match(text, reason);
   mustHold(run, damaged, healthy);
@@ -37,21 +40,21 @@ async function retires(disk: WalDisk, damaged: readonly number[], reason?: RegEx
   for (const group of damaged) assert.equal(run.wal.group(group).reset?.index, 70);
 }
 
-/** The groups of each log before its damage. */
-const wholes = new WeakMap<WalDisk, Map<number, string>>();
+/** The groups of each log before it was damaged. */
+const intactGroups = new WeakMap<WalDisk, Map<number, string>>();
 
-/** Remembers what a whole log holds. */
-async function looked(disk: WalDisk): Promise<WalDisk> {
+/** Records the contents of an intact log, for comparison after damage. */
+async function remembered(disk: WalDisk): Promise<WalDisk> {
   const run = await openRun(copyOf(disk));
-  wholes.set(disk, groupLines(run.wal));
+  intactGroups.set(disk, groupLines(run.wal));
   await die(run);
   return disk;
 }
 
-/** A copy to be damaged. */
+/** Copies a disk with its recorded contents, so that the copy can be damaged. */
 function another(disk: WalDisk): WalDisk {
   const copy = copyOf(disk);
-  wholes.set(copy, must(wholes.get(disk)));
+  intactGroups.set(copy, must(intactGroups.get(disk)));
   return copy;
 }
 
@@ -61,7 +64,7 @@ function mustHold(run: WalRun, damaged: readonly number[], whole: Map<number, st
   for (const [group, text] of whole)
     if (!damaged.includes(group)) assert.equal(found.get(group), text, `group ${group}`);
   for (const group of damaged) {
-    assert.throws(() => run.wal.read(group, 1, 100), /nothing of a damaged group can be read/);
+    assert.throws(() => run.wal.read(group, 1, 100), /cannot read from a damaged group/);
     assert.throws(() => run.wal.stageEntry(group, 1, 9, Buffer.alloc(1)), /only be removed/);
     assert.throws(() => run.wal.stageReset(group, 1, 9, Buffer.alloc(1)), /only be removed/);
   }
@@ -71,7 +74,7 @@ function sorted(groups: Iterable<number>): number[] {
   return [...groups].sort((a, b) => a - b);
 }
 
-/** What the node does: the damaged copies leave, keeping the last hard state, and others come. */
+/** Replaces the damaged replicas as the node does, keeping their last hard state. */
 async function replaceDamaged(run: WalRun): Promise<void> {
   for (const group of run.wal.damaged.keys()) {
     const { term, votedFor } = run.wal.group(group).hardState ?? { term: 9, votedFor: 0 };
@@ -92,7 +95,7 @@ async function mustRefuse(disk: WalDisk, row: number): Promise<void> {
   assert.equal(snapshot(disk), before, "a refused start changes nothing");
 }
 
-/** Groups 1 to 3 in each of three segments; group 3 has batches of its own. Sealed. */
+/** A sealed log with groups 1 to 3 in each of three segments. Group 3 has its own batches. */
 async function mixedLog(): Promise<WalDisk> {
   const run = await openRun();
   for (let i = 1; run.wal.liveSegments < 3; i++) {
@@ -104,12 +107,12 @@ async function mixedLog(): Promise<WalDisk> {
     await run.commit();
   }
   await run.close();
-  return looked(run.disk);
+  return remembered(run.disk);
 }
 
-suite("P7: damage that retires, by the rows of the recovery table", () => {
-  test("rows 1, 2, 4 and 5 are the same in both ways", async () => {
-    const whole = await looked(await unsealedLog());
+suite("P7: retiring groups, by row of the recovery table", () => {
+  test("rows 1, 2, 4 and 5: an intact log or an unfinished write retires no group", async () => {
+    const whole = await remembered(await unsealedLog());
     const { offset, bytes, records } = lastBatch(whole);
     await retires(another(whole), []);
     for (const damaging of [
@@ -125,7 +128,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     }
   });
 
-  test("row 3: a lost batch may have been of any group, also of one that is not known", async () => {
+  test("row 3: a lost batch retires every group, including unknown ones", async () => {
     const disk = await mixedLog();
     const { segment, offset, bytes } = batch(disk, 4);
     zero(disk, segment, offset, offset + bytes);
@@ -137,7 +140,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await retires(disk, [1, 2, 3], /row 3\)/);
   });
 
-  test("row 3: a group of which only later records are found is damaged, too: its vote may be lost", async () => {
+  test("row 3: a group that first appears after a lost batch is retired, as its vote may be lost", async () => {
     const run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("one"));
     assert.ok(await run.flush());
@@ -146,13 +149,13 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     run.wal.stageEntry(6, 1, 3, Buffer.from("first"));
     assert.ok(await run.flush());
     await run.close();
-    const disk = await looked(run.disk);
+    const disk = await remembered(run.disk);
     const { offset, bytes } = batch(disk, 3);
     zero(disk, 1, offset, offset + bytes);
     await retires(disk, [1, 6], /row 3\)/);
   });
 
-  test("row 6: a damaged commit record of records that are all there concerns nobody", async () => {
+  test("row 6: a damaged commit record retires no group if all its records are intact", async () => {
     const whole = await mixedLog();
     for (const one of batchesOf(whole).slice(1, -1)) {
       const commit = commitOf(one);
@@ -163,7 +166,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     }
   });
 
-  test("row 6: records without their commit record, before a later batch, of which some are not readable", async () => {
+  test("row 6: unreadable records without their commit record retire every group", async () => {
     const whole = await mixedLog();
     const { segment, offset, bytes, records } = batch(whole, 4);
     for (const cut of [0, must(records.at(-1)).offset - offset + 8]) {
@@ -173,7 +176,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     }
   });
 
-  test("row 7: the group of a damaged entry, which is named, and only that", async () => {
+  test("row 7: a damaged entry retires only its own group, and the reason names the entry", async () => {
     const whole = await mixedLog();
     for (const one of batchesOf(whole)
       .slice(1, -1)
@@ -190,20 +193,20 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     }
   });
 
-  test("row 7: a reset whose token is damaged in the oldest segment", async () => {
+  test("row 7: a damaged reset token in the oldest segment retires its group", async () => {
     const run = await openRun();
     run.wal.stageReset(5, 10, 2, Buffer.from("token"));
     run.wal.stageEntry(1, 1, 1, Buffer.from("other"));
     await run.flush();
     await run.close();
-    const disk = await looked(run.disk);
+    const disk = await remembered(run.disk);
     const reset = must(batch(disk, 2).records.find(({ kind }) => kind === kinds.reset));
     flip(disk, 1, reset.offset + 57);
     await retires(disk, [5], /reset of group 5, index 10/);
   });
 
-  test("row 7: evidence that is only the remains of a later write is kept", async () => {
-    const disk = await looked(await unsealedLog());
+  test("row 7: keeps the remains of a later write as evidence of damage across restarts", async () => {
+    const disk = await remembered(await unsealedLog());
     const { offset, bytes, records } = batch(disk, 3);
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 4 }, [
       { kind: kinds.entry, group: 4, index: 5, term: 3 },
@@ -213,8 +216,8 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await retires(disk, [4]);
   });
 
-  test("row 7: damage at the end of the log that loses nothing: nobody is retired by it, at later starts neither", async () => {
-    const disk = await looked(await unsealedLog());
+  test("row 7: harmless damage to the log's tail retires no group, even after restarts", async () => {
+    const disk = await remembered(await unsealedLog());
     const { offset, bytes, records } = batch(disk, 3);
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 4 }, [
       { kind: kinds.entry, group: 4, index: 5, term: 3 },
@@ -224,17 +227,17 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await retires(disk, []);
   });
 
-  test("row 8: batches are lost before one that is whole", async () => {
-    const disk = await looked(await unsealedLog());
+  test("row 8: a skipped sequence number retires groups, and a repeated one rejects the log", async () => {
+    const disk = await remembered(await unsealedLog());
     const { offset, bytes } = lastBatch(disk);
     const lower = another(disk);
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 6 }, []);
-    await retires(disk, [4], /batch 6 stands where batch 4 should/);
+    await retires(disk, [4], /found batch 6 where batch 4 was expected/);
     forge(lower, { segment: 1, offset: offset + bytes, sequence: 3 }, []);
     await mustRefuse(lower, 8);
   });
 
-  test("row 9: what a newer Truba wrote is refused", async () => {
+  test("row 9: rejects a segment from a newer Truba instead of retiring groups", async () => {
     const disk = await longLog();
     const newer = encodeSegmentHeader({ length: segmentBytes, id: 2, sequence: 0, nodeId });
     newer.writeUInt32LE(2, 8);
@@ -243,7 +246,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await mustRefuse(disk, 9);
   });
 
-  test("row 10: a segment without its header is read nevertheless; the only one is refused", async () => {
+  test("row 10: reads a segment with a damaged header, unless it is the only segment", async () => {
     const whole = await mixedLog();
     for (const segment of [1, 2, 3]) {
       for (const offset of [0, 12, 16, 24, 32, 60]) {
@@ -257,21 +260,21 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await mustRefuse(alone, 10);
   });
 
-  test("row 10: the last segment is missing: all groups, in a new segment behind a gap", async () => {
+  test("row 10: a missing last segment retires every group, and the log continues after the gap", async () => {
     const disk = await mixedLog();
     disk.files.loseFile(pathOfSegment(3));
     await retires(disk, [1, 2, 3], /0000000000000003.wal/);
     assert.ok(disk.files.existsSync(pathOfSegment(4)));
   });
 
-  test("row 12: a middle segment is missing", async () => {
+  test("row 12: a missing middle segment retires every group", async () => {
     const disk = await mixedLog();
     disk.files.loseFile(pathOfSegment(2));
     await retires(disk, [1, 2, 3], /0000000000000002.wal at offset 0: .*row 12/);
   });
 
-  test("row 14: an entry behind a gap", async () => {
-    const disk = await looked(await unsealedLog());
+  test("row 14: an entry after a gap retires its group", async () => {
+    const disk = await remembered(await unsealedLog());
     const { offset, bytes } = lastBatch(disk);
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 4 }, [
       { kind: kinds.entry, group: 4, index: 6, term: 3 },
@@ -280,22 +283,22 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     await retires(disk, [4], /group 4 has entries up to index 4, .* index 6/);
   });
 
-  test("row 15: a lost front segment concerns the groups whose entries it held", async () => {
-    const disk = await looked(await pinnedLog());
+  test("row 15: a missing first segment retires the groups whose entries it held", async () => {
+    const disk = await remembered(await pinnedLog());
     disk.files.loseFile(pathOfSegment(1));
-    await retires(disk, [8], /group 8 needs the entries from index 1 on/);
+    await retires(disk, [8], /group 8 needs entries 1 to \d+/);
   });
 
-  test("row 16: a contradiction concerns its group", async () => {
+  test("row 16: contradictory metadata retires its group", async () => {
     const disk = await longLog();
-    await looked(disk);
+    await remembered(disk);
     const { sequence, offset } = must(batchesOf(disk).find(({ segment }) => segment === 2));
     const last = { kind: kinds.last, group: 1, index: 99, term: 1, flags: restatedFlag };
     forge(disk, { segment: 2, offset, sequence }, [last]);
     await retires(disk, [1], /last of group 1, index 99/);
   });
 
-  test("row 17: a middle segment cut short behind its link loses nothing; the last one may have lost anything", async () => {
+  test("row 17: truncation retires every group unless it spares the link to the next segment", async () => {
     const whole = await mixedLog();
     const link = must(batchesOf(whole).find(({ records }) => records[0]?.kind === kinds.link));
     for (const [segment, bytes, damaged] of [
@@ -310,7 +313,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     }
   });
 
-  test("row 18: another node's segment is refused, another segment's left out", async () => {
+  test("row 18: rejects another node's segment, and skips a misplaced one of its own", async () => {
     const whole = await mixedLog();
     const foreign = another(whole);
     const header = encodeSegmentHeader({ length: segmentBytes, id: 2, sequence: 4, nodeId: 77 });
@@ -322,11 +325,11 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     ] as const) {
       const disk = another(whole);
       disk.files.overwrite(pathOfSegment(place), 0, whole.files.contents(pathOfSegment(content)));
-      await retires(disk, [1, 2, 3], new RegExp(`of segment ${content} of node`));
+      await retires(disk, [1, 2, 3], new RegExp(`belongs to segment ${content} of node`));
     }
   });
 
-  test("a group that is damaged keeps its last hard state, and all segments until it is removed", async () => {
+  test("a damaged group keeps its last hard state, and pins all segments until it is removed", async () => {
     const disk = await mixedLog();
     const entry = must(batch(disk, 3).records.find(({ group }) => group === 3));
     const held = await openRun(copyOf(disk));

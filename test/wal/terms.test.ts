@@ -10,7 +10,7 @@ import type { Operation } from "./wal-model.ts";
 import { labelled } from "../labelled.ts";
 import { byRound } from "../round.ts";
 
-/** Another group fills the log until it goes on in a new segment. */
+/** Fills the log with entries of another group until it rotates to a new segment. */
 async function rotate(run: WalRun): Promise<void> {
   const before = run.wal.group(9).lastIndex;
   const segments = run.wal.liveSegments;
@@ -29,7 +29,7 @@ function entry(index: number, term: number): Operation {
   return { kind: "entry", group: 1, index, term, body: bodyOf(1, index, term, 30) };
 }
 
-/** Entries 1 to 20 of group 1, of terms 1 to 5, trimmed up to 4, and a new segment. */
+/** Writes entries 1 to 20 of group 1 in terms 1 to 5, trims up to 4, and rotates the segment. */
 async function begin(run: WalRun): Promise<void> {
   for (let i = 1; i <= 20; i++) stageOperation(run.wal, entry(i, Math.ceil(i / 4)));
   assert.ok(await run.flush());
@@ -37,8 +37,8 @@ async function begin(run: WalRun): Promise<void> {
   await rotate(run);
 }
 
-suite("P1: terms of the log", () => {
-  test("a trim to just below an entry that replaced others, both behind the oldest segment's beginning", async () => {
+suite("P1: terms in the WAL", () => {
+  test("terms survive an overwrite and a trim just below it after the old segment is recycled", async () => {
     await using run = await openRun();
     await begin(run);
     // Terms 3 and 7 follow term 3. The entries before them are in the old segment.
@@ -59,7 +59,7 @@ suite("P1: terms of the log", () => {
     }
   });
 
-  test("a trim of the last entry that only the oldest segment's beginning names", async () => {
+  test("keeps the term of a trimmed last entry whose segment was recycled", async () => {
     await using run = await openRun();
     await begin(run);
     run.wal.stageTrim(1, 20, 5);
@@ -71,7 +71,7 @@ suite("P1: terms of the log", () => {
     assert.deepEqual(run.wal.group(1).terms.runs.at(-1), { first: 21, term: 6 });
   });
 
-  test("only what is durable is in them", async () => {
+  test("the terms in memory reflect only durable records", async () => {
     await using run = await openRun();
     stageOperation(run.wal, entry(1, 2));
     assert.equal(run.wal.group(1).terms.last, 0);
@@ -85,14 +85,14 @@ suite("P1: terms of the log", () => {
       { first: 40, term: 8 },
       { first: 41, term: 9 },
     ]);
-    assert.throws(() => stageOperation(run.wal, entry(42, 8)), /terms never decrease/);
+    assert.throws(() => stageOperation(run.wal, entry(42, 8)), /terms must not decrease/);
     run.wal.stageRemoved(1, 9, 0);
     assert.ok(await run.flush());
     assert.deepEqual(run.wal.group(1).terms.runs, [{ first: 0, term: 0 }]);
   });
 
   const seeds = byRound({ short: 6, long: 60 });
-  test(`${seeds} seeds: replaced, trimmed, rotated and restarted at random`, async () => {
+  test("terms match the model under random overwrites, trims, rotations and restarts", async () => {
     for (let seed = 1; seed <= seeds; seed++) {
       await labelled(`seed ${seed}`, runSeed(seed));
     }
@@ -117,7 +117,7 @@ async function runSeed(seed: number): Promise<void> {
       const below = entries[randomBelow(random, entries.length)] ?? trimmedTo;
       const term = below.term + randomBelow(random, lastTerm - below.term + 2);
       stage(entry(below.index + 1, term));
-      // Just below the replaced one, or anywhere.
+      // Trims to just below the replaced entry, or to the first entry.
       const upTo = randomBelow(random, 2) === 0 ? below : (entries[0] ?? below);
       stage({ kind: "trim", group: 1, index: upTo.index, term: upTo.term });
     } else if (draw < 8) {

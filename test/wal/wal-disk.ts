@@ -22,12 +22,12 @@ export function newDisk(options: Partial<SimulatedFileSystemOptions> = {}): WalD
   return { clock, files: new SimulatedFileSystem({ clock, directories: ["/data"], ...options }) };
 }
 
-/** The same disk again, to be treated in another way. */
+/** Clones the disk, so that a test can treat the copy differently. */
 export function copyOf(disk: WalDisk): WalDisk {
   return { clock: disk.clock, files: disk.files.clone() };
 }
 
-/** One run of a process with a log. */
+/** One process that runs a log. */
 export class WalRun {
   readonly disk: WalDisk;
   readonly failures: Error[] = [];
@@ -68,7 +68,7 @@ export class WalRun {
     return this.#wal;
   }
 
-  /** Flushes; true when it is durable, false when the log failed. */
+  /** Flushes. Returns true once the batch is durable, or false if the log failed. */
   async flush(): Promise<boolean> {
     return this.#ended((done) => this.wal.flush(done));
   }
@@ -77,7 +77,7 @@ export class WalRun {
     return this.#ended((done) => this.wal.seal(done));
   }
 
-  /** Lets background work come to its end. */
+  /** Waits for background work to finish. */
   async settle(): Promise<void> {
     await this.disk.clock.settle();
   }
@@ -93,7 +93,7 @@ export class WalRun {
     await this.open(changed);
   }
 
-  /** Flushes, which must succeed, and lets background work end. */
+  /** Flushes, asserts success, and waits for background work to finish. */
   async commit(): Promise<void> {
     assert.ok(await this.flush());
     await this.settle();
@@ -116,7 +116,7 @@ export class WalRun {
   }
 }
 
-/** A disk with an open log on it. */
+/** Opens a log on the given disk, or on a new one. */
 export async function openRun(disk = newDisk(), changed: Partial<WalOptions> = {}) {
   const run = new WalRun(disk);
   await run.open(changed);

@@ -82,7 +82,7 @@ export class WalModel {
     }
   }
 
-  /** All of it as text that two equal models share. */
+  /** Serializes the model. Equal models produce equal text. */
   describe(): string {
     const lines = [...this.#groups]
       .map(([id, group]) => [id, describeGroup(group, this.last(id))] as const)
@@ -132,7 +132,7 @@ export function describeWal(wal: Wal, readBytes = 1_000): string {
     checkTerms(group, held.trimmedTo);
     for (let index = group.firstIndex; index <= group.lastIndex;) {
       const entries = wal.read(group.id, index, readBytes);
-      assert.ok(entries.length > 0, `group ${group.id} gives nothing at index ${index}`);
+      assert.ok(entries.length > 0, `group ${group.id} returns no entry at index ${index}`);
       for (const entry of entries) {
         assert.equal(entry.index, index);
         held.entries.push({ index, term: entry.term, body: entry.body.toString("latin1") });
@@ -146,7 +146,7 @@ export function describeWal(wal: Wal, readBytes = 1_000): string {
   return [model.describe(), ...lasts].join("\n");
 }
 
-/** The terms in memory reach from the trim point, inclusive, to the last entry. */
+/** Asserts that the terms in memory cover the trim point through the last entry. */
 function checkTerms(group: WalGroup, trimmedTo: { index: number; term: number }): void {
   const { terms } = group;
   assert.equal(terms.base, trimmedTo.index, `base of the terms of group ${group.id}`);
@@ -181,7 +181,7 @@ export function stageOperation(wal: Wal, operation: Operation): void {
   }
 }
 
-/** A body that says whose it is, padded to a length. */
+/** An entry body that names its group, index and term, padded to `bytes`. */
 export function bodyOf(group: number, index: number, term: number, bytes: number): Buffer {
   return Buffer.from(`${group}/${index}/${term};`.padEnd(bytes, "x"));
 }
@@ -212,7 +212,7 @@ export function drawOperation(random: Random, model: WalModel, groups: number): 
   if (draw < 29) return { kind: "removed", group, term, votedFor: randomBelow(random, 4) };
   const above = Math.min(last, state.trimmedTo.index + randomBelow(random, 30));
   if (randomBelow(random, 10) === 0) {
-    // A later leader's entry instead of that one: its term may lie below that of the last.
+    // A later leader overwrites an entry. Its term may be lower than that of the last entry.
     const least = termOf(state, above);
     const later = least + randomBelow(random, term - least + 1);
     return {
@@ -229,7 +229,7 @@ export function drawOperation(random: Random, model: WalModel, groups: number): 
   return { kind: "entry", group, index, term, body: bodyOf(group, index, term, bytes) };
 }
 
-/** What a log holds of each group that is not damaged, as text. */
+/** Describes each undamaged group of a log as a line of text. */
 export function groupLines(wal: Wal): Map<number, string> {
   const lines = new Map<number, string>();
   for (const line of describeWal(wal).split("\n")) {

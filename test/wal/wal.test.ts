@@ -1,4 +1,4 @@
-/** What the log does while nothing goes wrong, on the machine's disk and on the simulated one. */
+/** The WAL without faults, on the real disk and on the simulated one. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,8 +16,8 @@ import { Wal } from "../../src/wal/wal.ts";
 import { directory, newDisk, openRun, WalRun } from "./wal-disk.ts";
 import { describeWal, drawOperation, stageOperation, WalModel } from "./wal-model.ts";
 
-suite("the log", () => {
-  test("a new log is empty, also after a start in which nothing was staged", async () => {
+suite("the WAL", () => {
+  test("a new log is empty, and stays empty across a restart until a record is staged", async () => {
     const run = await openRun();
     assert.equal(run.wal.empty, true);
     await run.close();
@@ -30,7 +30,7 @@ suite("the log", () => {
     assert.equal(third.wal.empty, false);
   });
 
-  test("what is staged is not seen before it is durable", async () => {
+  test("staged records are not visible until they are durable", async () => {
     await using run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("a"));
     assert.equal(run.wal.group(1).lastIndex, 0);
@@ -43,7 +43,7 @@ suite("the log", () => {
     assert.equal(run.wal.stagedBytes, 0);
   });
 
-  test("a staged body may be changed by its owner afterwards", async () => {
+  test("the caller may modify an entry's body after staging it", async () => {
     await using run = await openRun();
     const body = Buffer.from("before");
     run.wal.stageEntry(1, 1, 1, body);
@@ -52,7 +52,7 @@ suite("the log", () => {
     assert.equal(run.wal.read(1, 1, 100)[0]?.body.toString(), "before");
   });
 
-  test("done runs before flush returns on a fast disk, later on a slow one, and comes back", async () => {
+  test("flush completes synchronously on a fast disk, and asynchronously while the disk is slow", async () => {
     let ms = 0;
     await using run = await openRun(
       newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
@@ -73,7 +73,7 @@ suite("the log", () => {
     assert.equal(append(), true, "the first slow sync blocks");
     assert.equal(run.wal.statistics.mode, "pool");
     assert.equal(append(), false);
-    // What is staged meanwhile belongs to the next batch, and what was durable can be read.
+    // During the flush, new records go into the next batch and durable ones stay readable.
     run.wal.stageEntry(2, 1, 1, Buffer.from("meanwhile"));
     assert.equal(run.wal.read(1, 1, 10_000).length, 2);
     await run.disk.clock.advanceSettled(100);
@@ -90,7 +90,7 @@ suite("the log", () => {
     assert.equal(run.wal.group(2).lastIndex, 1);
   });
 
-  test("a later entry hides all at or above its index, also after a restart", async () => {
+  test("an entry replaces all earlier entries at or above its index, even after a restart", async () => {
     await using run = await openRun();
     for (let i = 1; i <= 5; i++) run.wal.stageEntry(1, i, 1, Buffer.from(`old ${i}`));
     await run.flush();
@@ -104,7 +104,7 @@ suite("the log", () => {
     }
   });
 
-  test("read gives at least one entry, and no more than asked for otherwise", async () => {
+  test("read respects the byte limit, but always returns at least one entry", async () => {
     await using run = await openRun();
     for (let i = 1; i <= 4; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(100, i));
     await run.flush();
@@ -113,7 +113,7 @@ suite("the log", () => {
     assert.deepEqual(run.wal.read(1, 5, 100), []);
   });
 
-  test("P8: a record larger than half a segment is refused by name, and one of that size is kept", async () => {
+  test("P8: rejects a record over half a segment with TOOLARGE, and stores a slightly smaller one", async () => {
     await using run = await openRun();
     assert.throws(() => run.wal.stageEntry(1, 1, 1, Buffer.alloc(4_096)), { code: "TOOLARGE" });
     for (let i = 1; i <= 5; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(3_800, i));
@@ -122,7 +122,7 @@ suite("the log", () => {
       assert.deepEqual(run.wal.read(1, i, 1)[0]?.body, Buffer.alloc(3_800, i));
   });
 
-  test("segments whose entries nobody needs are used again; the group that holds on to them is named", async () => {
+  test("recycles fully trimmed segments, and reports the group that pins old ones", async () => {
     await using run = await openRun();
     const { wal } = run;
     wal.stageEntry(7, 1, 1, Buffer.from("old"));
@@ -150,7 +150,7 @@ suite("the log", () => {
     assert.ok(run.disk.files.paths().length <= 3, run.disk.files.paths().join());
   });
 
-  test("100 groups: each has its own", async () => {
+  test("keeps the records of 100 groups separate, even after a restart", async () => {
     await using run = await openRun(newDisk(), { segmentBytes: 131_072 });
     const model = new WalModel();
     const random = new SeededRandom(5);
@@ -167,7 +167,7 @@ suite("the log", () => {
     assert.equal(describeWal(run.wal), model.describe());
   });
 
-  test("a seal is written once, and not behind nothing", async () => {
+  test("seal writes one batch, and nothing if the log is already sealed", async () => {
     const run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("x"));
     await run.flush();
@@ -184,7 +184,7 @@ suite("the log", () => {
     );
   });
 
-  test("another segment size holds for new segments", async () => {
+  test("entries stay readable when the segment size changes between restarts", async () => {
     await using run = await openRun();
     for (let i = 1; i <= 10; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
     await run.flush();
@@ -195,7 +195,7 @@ suite("the log", () => {
     for (let i = 1; i <= 30; i++) assert.equal(run.wal.read(1, i, 1)[0]?.body[0], i);
   });
 
-  test("a closed log refuses every call by name", async () => {
+  test("a closed log rejects every call with STOPPED", async () => {
     const run = await openRun();
     await run.close();
     assert.throws(() => run.wal.stageEntry(1, 1, 1, Buffer.alloc(1)), { code: "STOPPED" });
@@ -204,14 +204,14 @@ suite("the log", () => {
     await run.wal.close();
   });
 
-  test("close writes what is still staged", async () => {
+  test("close flushes staged records", async () => {
     await using run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("late"));
     await run.reopen();
     assert.equal(run.wal.read(1, 1, 100)[0]?.body.toString(), "late");
   });
 
-  test("a scan for people gives the bodies of entries on request", async () => {
+  test("scanWal returns entry bodies only on request", async () => {
     const run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("body"));
     await run.close();
@@ -241,8 +241,8 @@ const openOn = (files: FileSystem, path: string, failures: Error[] = []): Promis
     onSpace: () => {},
   });
 
-suite("the log on the machine's disk", () => {
-  test("random operations over many segments come back after each restart", async (t) => {
+suite("the WAL on the real disk", () => {
+  test("random operations across many segments survive each restart", async (t) => {
     const root = mkdtempSync(join(tmpdir(), "truba-wal-"));
     t.after(() => rmSync(root, { recursive: true }));
     const files = new NodeFileSystem();
@@ -269,7 +269,7 @@ suite("the log on the machine's disk", () => {
   });
 });
 
-test("the index of entries grows, shrinks and forgets like a list", async () => {
+test("entries stay readable while the entry index grows, is trimmed and grows again", async () => {
   const run = new WalRun(newDisk());
   const wal = await run.open({ segmentBytes: 1_048_576 });
   const body = Buffer.alloc(8);

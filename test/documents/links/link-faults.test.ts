@@ -12,17 +12,17 @@ function loseNextBatch(link: MemoryLink): void {
   link.tamper = (text) => (text[0] === "[" && batches++ === 0 ? [] : [text]);
 }
 
-suite("peers that do what they should not", () => {
+suite("misbehaving peers", () => {
   const breaks: readonly (readonly [string, string, RegExp])[] = [
-    ["no JSON", "{", /not JSON/],
-    ["a number", "3", /neither an array nor has it a type/],
+    ["invalid JSON", "{", /not JSON/],
+    ["a message that is a number", "3", /neither an array nor an object with a type/],
     ["a transaction without an Id", '[{"Source":"b","Payload":"[]"}]', /Id is undefined/],
-    ["an Id that is no count", '[{"Source":"b","Id":-1,"Payload":"[]"}]', /Id is -1/],
+    ["a negative Id", '[{"Source":"b","Id":-1,"Payload":"[]"}]', /Id is -1/],
     ["an Id beyond 2^53", '[{"Source":"b","Id":9007199254740993,"Payload":"[]"}]', /Id is 9007/],
-    ["a payload that is no text", '[{"Source":"b","Id":1,"Payload":[]}]', /Payload is a list/],
+    ["a payload that is not a string", '[{"Source":"b","Id":1,"Payload":[]}]', /Payload is a list/],
     ["an empty source", '[{"Source":"","Id":1,"Payload":"[]"}]', /Source is ""/],
     [
-      "a document's name with a slash",
+      "a document name with a slash",
       '[{"Document":"a/b","Source":"b","Id":1,"Payload":"[]"}]',
       /Document is "a\/b"/,
     ],
@@ -34,45 +34,45 @@ suite("peers that do what they should not", () => {
     [
       "a clock beyond 2^48",
       '{"type":"have","documents":[{"document":"default","vclock":{},"clocks":{"b":[281474976710656,0,1]}}]}',
-      /have has not the form/,
+      /have is malformed/,
     ],
     [
-      "a hash that is none",
+      "a malformed hash",
       '{"type":"have","documents":[{"document":"default","vclock":{},"clocks":{},"hash":"x"}]}',
-      /have has not the form/,
+      /have is malformed/,
     ],
   ];
   for (const [what, text, problem] of breaks) {
-    test(`${what}: the link is closed, said, and tried again late`, async () => {
+    test(`closes the link, reports the error and redials late after ${what}`, async () => {
       const { nodes, a, near, far } = await linkedPair();
       far.send(text);
       await nodes.pass(50);
       assert.equal(near.closedWith?.code, 1002);
       assert.equal(a.only.state, "waiting");
-      assert.match(a.only.trouble, /^broke the protocol: /);
+      assert.match(a.only.trouble, /^protocol violation: /);
       assert.match(a.only.trouble, problem);
       assert.ok((a.only.retryInMs ?? 0) >= limits.documentRedialMaxMs / 2 - 100);
       assert.deepEqual(a.exchange.log(), []);
     });
   }
 
-  test("a message that is not text: closed with 1003", async () => {
+  test("closes the link with code 1003 after a binary message", async () => {
     const { near } = await linkedPair();
     near.arriveBinary(100);
     assert.equal(near.closedWith?.code, 1003);
   });
 
-  test("types of messages that it does not know are passed over: a later version may have them", async () => {
+  test("ignores unknown message types, which a later version may send", async () => {
     const { nodes, a, far } = await linkedPair();
     for (const type of ["later", "constructor", "__proto__"]) far.send(JSON.stringify({ type }));
     await nodes.pass(100);
     assert.equal(a.only.state, "up");
   });
 
-  test("duplicates are passed over, what comes out of order is put in order", async () => {
+  test("ignores duplicate transactions and reorders those that arrive out of order", async () => {
     const { nodes, a, b, near } = await linkedPair();
     let held: string | undefined;
-    // Every second batch comes behind the one after it, and all come twice.
+    // Swaps each pair of batches, and delivers every batch twice.
     near.tamper = (text) => {
       if (text[0] !== "[") return [text];
       if (held === undefined) {
@@ -92,7 +92,7 @@ suite("peers that do what they should not", () => {
     assert.ok(b.exchange.duplicateCount > 0);
   });
 
-  test("a gap is asked for at once: nobody waits for a heartbeat", async () => {
+  test("requests missing transactions immediately, without waiting for a heartbeat", async () => {
     const { nodes, a, b, near } = await linkedPair();
     loseNextBatch(near);
     a.exchange.write(3);
@@ -102,7 +102,7 @@ suite("peers that do what they should not", () => {
     assert.deepEqual(b.exchange.log(), idsOf("a", 4));
   });
 
-  test("what was lost with nothing behind it is sent again: unconfirmed for two heartbeats", async () => {
+  test("resends a lost last batch after it stays unconfirmed for two heartbeats", async () => {
     const { nodes, a, b, near } = await linkedPair();
     loseNextBatch(near);
     a.exchange.write(3);
@@ -112,23 +112,26 @@ suite("peers that do what they should not", () => {
     assert.deepEqual(b.exchange.log(), idsOf("a", 3));
   });
 
-  test("a payload forged for a known Id is refused and told", async () => {
+  test("rejects and reports a different payload for a known Id", async () => {
     const { nodes, a } = pair();
     a.exchange.write(3);
     await nodes.pass(100);
     must(nodes.network.links[0]).far.send('[{"Source":"a","Id":2,"Payload":"[1]"}]');
     await nodes.pass(100);
     assert.equal(a.exchange.forgedCount, 1);
-    assert.match(a.only.trouble, /another transaction under the Id 2 of a in default/);
+    assert.match(a.only.trouble, /a different transaction with the existing Id 2 of a in default/);
     assert.equal(a.only.state, "up");
   });
 
-  test("what cannot be stored is refused in words and sent again when it may be", async () => {
+  test("reports a peer that cannot store transactions, and resends them after its retry delay", async () => {
     const { nodes, a, b } = pair();
     b.exchange.refusal = new TrubaError("DISKFULL", "the disk is full", { retryAfterMs: 2_000 });
     a.exchange.write(3);
     await nodes.pass(1_000);
-    assert.match(a.only.trouble, /does not take default: DISKFULL: the disk is full/);
+    assert.match(
+      a.only.trouble,
+      /the peer rejects transactions for default: DISKFULL: the disk is full/,
+    );
     assert.ok(b.exchange.arrivals.length <= 2, `${b.exchange.arrivals.length} attempts`);
     assert.equal(a.only.backlog > 0 || b.exchange.log().length === 0, true);
     b.exchange.refusal = undefined;
@@ -136,16 +139,16 @@ suite("peers that do what they should not", () => {
     assert.deepEqual(b.exchange.log(), idsOf("a", 3));
   });
 
-  test("a node of another version is refused in words and tried late", async () => {
+  test("rejects a peer with another protocol version, reports both versions and redials late", async () => {
     const { nodes, a } = linked({ a: ["b"] });
     nodes.network.listen("b", { version: 2, accept: () => {} });
     await nodes.pass(1_000);
-    assert.match(a.only.trouble, /version 2 of the links' protocol; this node speaks version 1/);
+    assert.match(a.only.trouble, /link protocol version 2; this node uses version 1/);
     assert.ok((a.only.retryInMs ?? 0) > 10_000);
     assert.equal(a.exchange.expected, 1);
   });
 
-  test("one who connects as a Truba node and never says hello is let go after ten seconds", async () => {
+  test("disconnects a Truba peer that sends no hello within ten seconds", async () => {
     const { nodes, a } = linked({ a: ["b"] });
     nodes.network.listen("b", {
       version: 1,
@@ -158,8 +161,8 @@ suite("peers that do what they should not", () => {
   });
 });
 
-suite("history that was given up", () => {
-  test("a peer that holds nothing of the document gets its base, in pieces, and then what comes", async () => {
+suite("links and trimmed history", () => {
+  test("an empty peer receives the document's base in pieces, then the later transactions", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(1_000, "default", "x".repeat(1_000));
     a.exchange.trimmed = 900;
@@ -173,7 +176,7 @@ suite("history that was given up", () => {
     assert.ok(pieces.length > 3, `${pieces.length} pieces`);
   });
 
-  test("a peer that holds a part of it and lacks what is gone is told of as a trouble, and the rest goes on", async () => {
+  test("reports a peer that needs trimmed history, and still accepts its transactions", async () => {
     const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(2);
     await nodes.pass(500);
@@ -182,18 +185,18 @@ suite("history that was given up", () => {
     a.exchange.trimmed = 6;
     await nodes.pass(2_000);
     assert.deepEqual(b.exchange.log(), idsOf("a", 2));
-    assert.match(a.only.trouble, /cannot be sent default: HISTORYTRIMMED/);
+    assert.match(a.only.trouble, /cannot send default to the peer: HISTORYTRIMMED/);
     b.exchange.write(1);
     await nodes.pass(500);
     assert.ok(a.exchange.log().includes("b:1"));
   });
 
-  test("pieces in the wrong order are refused", async () => {
+  test("rejects pieces of a base that arrive out of order", async () => {
     const { nodes, a, far } = await linkedPair();
     const piece = { type: "base", document: "default", part: 2, parts: 2, text: "[]" };
     far.send(JSON.stringify(piece));
     await nodes.pass(100);
-    assert.match(a.only.trouble, /sends the base of default in the wrong order/);
+    assert.match(a.only.trouble, /sent the base of default out of order/);
     assert.deepEqual(a.exchange.log(), []);
   });
 });

@@ -1,4 +1,4 @@
-/** Nodes that are nothing but links, on one virtual clock. */
+/** Minimal nodes that consist only of links and share one virtual clock. */
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { Logger } from "../../../src/base/logger.ts";
@@ -27,7 +27,7 @@ export class LinkedNodes {
   #nodeIds = 0;
   #seeds = 0;
 
-  /** A node that listens at its name, and dials its peers when it is started. */
+  /** Starts a node that listens at its name and dials its peers. */
   node(name: string, parts: NodeParts = {}) {
     const { clock, network } = this;
     const { peers = [], source = name, nodeId = ++this.#nodeIds, logger = silentLogger } = parts;
@@ -53,7 +53,7 @@ export class LinkedNodes {
       exchange,
       links,
       status: () => links.status(),
-      /** The status of its only link. */
+      /** The status of the node's only link. */
       get only() {
         return must(links.status()[0], `${name} has no link`);
       },
@@ -91,11 +91,11 @@ export async function linkedPair() {
   return { ...made, near, far };
 }
 
-/** Records messages, and sends none. */
+/** A plain peer that records messages and sends none. */
 export class PlainListener {
   readonly texts: string[] = [];
   readonly link: MemoryLink;
-  /** The end of the node. */
+  /** The node's end of the link. */
   readonly far: MemoryLink;
   closedReason: string | undefined;
 
@@ -112,7 +112,7 @@ export class PlainListener {
     });
   }
 
-  /** As `source:id`. */
+  /** The received transactions, as `source:id`. */
   get ids(): readonly string[] {
     return this.texts.map((text) => {
       const { Source, Id } = JSON.parse(text) as { Source: string; Id: number };

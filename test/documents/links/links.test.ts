@@ -1,6 +1,5 @@
 /**
- * Links between Truba nodes: routing, and faults of network and peers
- * (docs/reference/documents.md#peers).
+ * Links between Truba nodes: routing, identity and relaying (docs/reference/documents.md#peers).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -8,7 +7,7 @@ import { limits } from "../../../src/base/limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { LinkedNodes, idsOf, pair, linked } from "./linked-nodes.ts";
 
-/** The link that has carried transactions. */
+/** Finds the link that has carried transactions. */
 function carrierOf({ network }: LinkedNodes) {
   return must(
     network.links.find(({ near, far }) =>
@@ -18,7 +17,7 @@ function carrierOf({ network }: LinkedNodes) {
 }
 
 suite("links between two Truba nodes", () => {
-  test("what either has, before and after they are linked, comes to the other, in order for each source", async () => {
+  test("two nodes exchange earlier and later transactions, in order for each source", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(3);
     const b = nodes.node("b", { peers: ["a"] });
@@ -41,7 +40,7 @@ suite("links between two Truba nodes", () => {
     assert.deepEqual(a.exchange.duplicateCount + b.exchange.duplicateCount, 0);
   });
 
-  test("all documents go over one link, also those that are made later", async () => {
+  test("one link carries all documents, including those created later", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(1, "notes");
     const b = nodes.node("b", { peers: ["a"] });
@@ -53,7 +52,7 @@ suite("links between two Truba nodes", () => {
     assert.equal(nodes.network.links.length, 1);
   });
 
-  test("the default document's transactions carry three fields, others their document", async () => {
+  test("transactions have three fields, plus Document if they are not for the default document", async () => {
     const { nodes, a } = pair();
     a.exchange.write(1);
     a.exchange.write(1, "notes");
@@ -68,7 +67,7 @@ suite("links between two Truba nodes", () => {
     );
   });
 
-  test("a peer becomes a member of every document of both, and says its clock and what it holds", async () => {
+  test("a linked peer becomes a known node and reports its clock and vector clock", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(1);
     const b = nodes.node("b", { peers: ["a"] });
@@ -81,7 +80,7 @@ suite("links between two Truba nodes", () => {
     assert.equal(a.exchange.clockOf("b", "notes")?.count, 1);
   });
 
-  test("whom one node has met, all know before they hear its clocks", async () => {
+  test("D10: all nodes learn of a new member before they receive its clocks", async () => {
     const { nodes, far } = linked({ far: [], middle: ["far"] });
     await nodes.pass(1_200);
     nodes.node("late", { peers: ["middle"] });
@@ -89,7 +88,7 @@ suite("links between two Truba nodes", () => {
     assert.deepEqual([...far.exchange.knownNodes].toSorted(), ["late", "middle"]);
   });
 
-  test("a clock that only a node two links away can tell is asked for through the one between", async () => {
+  test("requests the clock of a node two links away through the node in between", async () => {
     const { nodes, far, near } = linked({ far: [], middle: ["far"], near: ["middle"] });
     await nodes.pass(3_000);
     near.exchange.tentative = true;
@@ -97,7 +96,7 @@ suite("links between two Truba nodes", () => {
     const writtenMs = nodes.clock.wallMs();
     await nodes.pass(8_000);
     const { clock } = must(near.exchange.clockOf("far"));
-    assert.ok(clock.ms > writtenMs + 3_000, "far, at rest, was asked, and goes on answering");
+    assert.ok(clock.ms > writtenMs + 3_000, "the idle node far keeps sending its clock");
     near.exchange.tentative = false;
     await nodes.pass(15_000);
     const haves = (): number =>
@@ -106,10 +105,10 @@ suite("links between two Truba nodes", () => {
         .filter((text) => text.includes('"have"')).length;
     const count = haves();
     await nodes.pass(10_000);
-    assert.equal(haves(), count, "and nobody asks any more");
+    assert.equal(haves(), count, "no node requests clocks once all is final");
   });
 
-  test("while something is tentative clocks come with every heartbeat; a document at rest costs nothing", async () => {
+  test("sends clocks with every heartbeat while a change is tentative, and none when idle", async () => {
     const { nodes, a, b } = pair();
     a.exchange.write(1);
     a.exchange.tentative = true;
@@ -127,7 +126,7 @@ suite("links between two Truba nodes", () => {
     assert.equal(b.exchange.log().length, 1);
   });
 
-  test("both name each other: two links, transactions go over one, and over the other when that is lost", async () => {
+  test("nodes that dial each other use one of the two links, and the other if it breaks", async () => {
     const { nodes, a, b } = linked({ a: ["b"], b: ["a"] });
     await nodes.pass(2_000);
     assert.equal(a.status().filter(({ state }) => state === "up").length, 2);
@@ -143,7 +142,7 @@ suite("links between two Truba nodes", () => {
     assert.deepEqual(b.exchange.log(), idsOf("a", 10));
   });
 
-  test("what the lost one of two links had not sent goes over the other at once", async () => {
+  test("when one of two links breaks, its unsent transactions move to the other immediately", async () => {
     const { nodes, a, b } = linked({ a: ["b"], b: ["a"] });
     await nodes.pass(2_000);
     for (const { near, far } of nodes.network.links) near.stuck = far.stuck = true;
@@ -158,7 +157,7 @@ suite("links between two Truba nodes", () => {
     assert.deepEqual(b.exchange.log(), idsOf("a", 5));
   });
 
-  test("round trip and difference of clocks are measured; a clock that is off is no reason to refuse", async () => {
+  test("measures round trip time and clock skew, and keeps the link despite a large skew", async () => {
     const { nodes, a } = pair();
     await nodes.pass(1_500);
     assert.equal(a.only.roundTripMs, 2);
@@ -172,8 +171,8 @@ suite("links between two Truba nodes", () => {
   });
 });
 
-suite("who is who", () => {
-  test("a node that dials itself lets it be, quietly, and waits for nobody", async () => {
+suite("peer identity", () => {
+  test("a node that dials itself stops dialing, logs no warning and waits for no peer", async () => {
     const nodes = new LinkedNodes();
     const told: string[] = [];
     const logger = {
@@ -191,20 +190,23 @@ suite("who is who", () => {
     assert.deepEqual(a.exchange.members(), []);
   });
 
-  test("another node with our name is refused on both sides: SOURCECONFLICT", async () => {
+  test("two nodes with the same source name reject each other with SOURCECONFLICT", async () => {
     const nodes = new LinkedNodes();
     const a = nodes.node("a", { peers: ["b"], source: "same" });
     const b = nodes.node("b", { source: "same" });
     a.exchange.write(2);
     await nodes.pass(1_000);
-    assert.match(a.only.trouble, /SOURCECONFLICT: another node is named same like this one/);
+    assert.match(
+      a.only.trouble,
+      /SOURCECONFLICT: another node has the same name as this node, same/,
+    );
     assert.match(b.only.trouble, /SOURCECONFLICT/);
     assert.deepEqual(b.exchange.log(), []);
     assert.ok(nodes.network.dials <= 2);
     assert.equal(a.exchange.expected, 1);
   });
 
-  test("a copied data directory is a conflict too: the same node in another process", async () => {
+  test("reports SOURCECONFLICT for a peer that runs on a copy of the data directory", async () => {
     const nodes = new LinkedNodes();
     const a = nodes.node("a", { peers: ["b"], source: "same", nodeId: 7 });
     nodes.node("b", { source: "same", nodeId: 7 });
@@ -212,7 +214,7 @@ suite("who is who", () => {
     assert.match(a.only.trouble, /SOURCECONFLICT: .*a data directory must not be copied/);
   });
 
-  test("two peers of one name: the second is refused", async () => {
+  test("rejects the second of two peers with the same source name", async () => {
     const { nodes, a } = linked({ a: ["b", "c"] });
     nodes.node("b", { source: "same" });
     nodes.node("c", { source: "same" });
@@ -224,11 +226,11 @@ suite("who is who", () => {
     );
   });
 
-  test("a node that has restarted replaces its old links at once", async () => {
+  test("a restarted node replaces its old links immediately", async () => {
     const { nodes, b } = linked({ b: [] });
     const first = nodes.node("a", { peers: ["b"], nodeId: 9 });
     await nodes.pass(500);
-    // It dies silently, and comes back with its data.
+    // Node a dies without closing its link, and restarts with its data.
     nodes.network.cut("a", "b");
     nodes.network.heal("a", "b");
     const again = nodes.node("a", { peers: ["b"], exchange: first.exchange });
@@ -240,8 +242,8 @@ suite("who is who", () => {
   });
 });
 
-suite("three nodes", () => {
-  test("in a chain: what either end has comes to the other through the middle, clocks too", async () => {
+suite("relaying between nodes", () => {
+  test("the middle node of a chain relays transactions and clocks in both directions", async () => {
     const { nodes, a, b, c } = linked({ a: [], b: ["a"], c: ["b"] });
     a.exchange.tentative = b.exchange.tentative = c.exchange.tentative = true;
     a.exchange.write(3);
@@ -254,7 +256,7 @@ suite("three nodes", () => {
     assert.equal(c.exchange.clockOf("a")?.count, 3);
   });
 
-  test("in a chain nobody gets back what it has sent", async () => {
+  test("no node in a chain receives its own transactions back", async () => {
     const { nodes, a, b, c, d } = linked({ a: [], b: ["a"], c: ["b"], d: ["c"] });
     await nodes.pass(500);
     a.exchange.write(5);
@@ -267,7 +269,7 @@ suite("three nodes", () => {
     );
   });
 
-  test("a link that comes later is known to those that were there: what goes over it is not relayed", async () => {
+  test("stops relaying a source once the peer has gained a direct link to it", async () => {
     const { nodes, b, c } = linked({ b: [], c: ["b"] });
     await nodes.pass(500);
     const a = nodes.node("a", { peers: ["b", "c"] });
@@ -280,7 +282,7 @@ suite("three nodes", () => {
     }
   });
 
-  test("in a triangle nobody relays what a peer gets first hand", async () => {
+  test("no node in a triangle relays transactions that the peer receives directly", async () => {
     const { nodes, a, b, c } = linked({ a: [], b: ["a"], c: ["a", "b"] });
     await nodes.pass(500);
     a.exchange.write(50);
@@ -291,11 +293,11 @@ suite("three nodes", () => {
     }
   });
 
-  test("a first-hand link that brings nothing is helped out by the others after two heartbeats", async () => {
+  test("relays a source after two heartbeats if the peer's direct link delivers nothing", async () => {
     const { nodes, a, c } = linked({ a: [], b: ["a"], c: ["a", "b"] });
     await nodes.pass(500);
     const [direct] = nodes.network.between("a", "c");
-    // Transactions of a never come to c over their own link.
+    // The direct link drops all transactions from a to c.
     must(direct).far.tamper = (text) => (text[0] === "[" ? [] : [text]);
     a.exchange.write(5);
     await nodes.pass(1_500);

@@ -1,4 +1,4 @@
-/** A member's address gets documents only if a node of this cluster answers there. */
+/** Documents are sent to a member's address only if a node of this cluster responds there. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { MemberWorld, Roster } from "./member-world.ts";
@@ -6,27 +6,27 @@ import { MemberWorld, Roster } from "./member-world.ts";
 suite("the address of a member (D17)", () => {
   for (const isOld of [false, true]) {
     const version = isOld ? "version 0.4.0" : "this version";
-    test(`exchanges nothing with a stranger of ${version}, even one with the member's name`, async () => {
+    test(`D17: exchanges nothing with another cluster's node (${version}) under a member's name`, async () => {
       await using world = new MemberWorld();
       const [a, , c] = await world.three();
       await a.writeFinal("customers", "count");
       await c.stop();
-      const stranger = await world.join("c", { roster: new Roster("staging"), isOld });
-      await stranger.write("settings", "ofStaging");
+      const foreign = await world.join("c", { roster: new Roster("staging"), isOld });
+      await foreign.write("settings", "ofStaging");
       await world.pass(60_000);
       assert.equal(a.documents.head("settings"), undefined);
-      assert.equal(stranger.documents.head("customers"), undefined);
-      assert.deepEqual([...stranger.documents.knownNodes], [], "its finality waits for nobody");
+      assert.equal(foreign.documents.head("customers"), undefined);
+      assert.deepEqual([...foreign.documents.knownNodes], [], "the foreign node knows no member");
       const link = a.links.status().find(({ address }) => address === "c");
-      assert.match(link?.trouble ?? "", /a node of another cluster answers/);
-      assert.match(a.warnings.join(), /a node of another cluster answers/);
-      await stranger.stop();
+      assert.match(link?.trouble ?? "", /a node of another cluster is listening/);
+      assert.match(a.warnings.join(), /a node of another cluster is listening/);
+      await foreign.stop();
       await c.start();
       await a.writeFinal("customers", "more", 3_000);
     });
   }
 
-  test("accepts nothing from a server that is not a Truba node", async () => {
+  test("accepts nothing from a server at a member's address that is not a Truba node", async () => {
     await using world = new MemberWorld();
     const [a, , c] = await world.three();
     await c.stop();
@@ -41,7 +41,7 @@ suite("the address of a member (D17)", () => {
     assert.match(link?.trouble ?? "", /not a Truba node/);
   });
 
-  test("links with a member of version 0.4.0, which is known by its node id", async () => {
+  test("links with a member of version 0.4.0, which is identified by its node id", async () => {
     await using world = new MemberWorld();
     const old = await world.join("old", { isOld: true });
     const fresh = await world.join("new");
@@ -50,7 +50,7 @@ suite("the address of a member (D17)", () => {
     assert.deepEqual(await fresh.keys("notes"), ["ofNew", "ofOld"]);
   });
 
-  test("does not restrict configured peers, which may belong to another cluster", async () => {
+  test("links with a configured peer that belongs to another cluster", async () => {
     await using world = new MemberWorld();
     const [, b] = await world.three();
     const edge = await world.join("edge", { roster: new Roster("edge"), peers: ["a"] });

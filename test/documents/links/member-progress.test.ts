@@ -7,8 +7,8 @@ import { MemberWorld } from "./member-world.ts";
 
 const stallMs = limits.documentCatchUpStallMs;
 
-suite("a member's documents are drained (D15)", () => {
-  test("when another member has them on disk, long before the next heartbeat", async () => {
+suite("draining a member's documents (D15)", () => {
+  test("D15: a node is drained once another member has its changes on disk, before any heartbeat", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     assert.equal(a.links.isDrained(), true, "there is nothing to hand over");
@@ -19,7 +19,7 @@ suite("a member's documents are drained (D15)", () => {
     assert.deepEqual([await b.keys("notes"), await c.keys("notes")], [["one"], ["one"]]);
   });
 
-  test("not while only a leaving member has them, and that includes relayed transactions", async () => {
+  test("a node is not drained while only leaving members hold a transaction, even a relayed one", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await c.stop();
@@ -34,7 +34,7 @@ suite("a member's documents are drained (D15)", () => {
     assert.deepEqual(await c.keys("notes"), ["ofB"]);
   });
 
-  test("not while the others refuse them", async () => {
+  test("a node is not drained while the other members reject its transactions", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     b.documents.refusal = c.documents.refusal = new TrubaError("DISKFULL", "the disk is full");
@@ -43,7 +43,7 @@ suite("a member's documents are drained (D15)", () => {
     assert.equal(a.links.isDrained(), false);
   });
 
-  test("on the last node of a cluster that stops, unless it wrote after the others stopped", async () => {
+  test("the last running node is drained unless it wrote after the others stopped", async () => {
     await using world = new MemberWorld();
     const [a, b, c] = await world.three();
     await a.writeFinal("notes", "one");
@@ -55,7 +55,7 @@ suite("a member's documents are drained (D15)", () => {
     assert.equal(a.links.isDrained(), false);
   });
 
-  test("on a node without other members", async () => {
+  test("a node without other members is drained and caught up", async () => {
     await using world = new MemberWorld();
     const a = await world.join("a");
     await a.write("notes", "one");
@@ -63,8 +63,8 @@ suite("a member's documents are drained (D15)", () => {
   });
 });
 
-suite("a member's documents are caught up (D15)", () => {
-  test("when it has what the others had, although they go on writing", async () => {
+suite("catching up a member's documents (D15)", () => {
+  test("D15: a new member catches up although the other members keep writing", async () => {
     await using world = new MemberWorld();
     const [a, b] = await world.three();
     for (let n = 0; n < 20; n++) await b.write(`d${n}`, "early", "x".repeat(50_000));
@@ -79,7 +79,7 @@ suite("a member's documents are caught up (D15)", () => {
     for (let n = 0; n < 20; n++) assert.deepEqual(d.documents.head(`d${n}`)?.vclock, { b: 1 });
   });
 
-  test("without a member that is down or has no HTTP port, and with one of version 0.4.0", async () => {
+  test("catching up skips members that are down or have no HTTP port, and works with 0.4.0", async () => {
     await using world = new MemberWorld();
     await (await world.join("down")).stop();
     await world.join("closed", { listens: false });
@@ -90,7 +90,7 @@ suite("a member's documents are caught up (D15)", () => {
     assert.deepEqual(fresh.documents.head("notes")?.vclock, { old: 1 });
   });
 
-  test("after a bounded time and with a warning, if a link cannot be made", async () => {
+  test("catching up times out with a warning if a link cannot be established", async () => {
     await using world = new MemberWorld();
     await world.join("a");
     world.network.cut("a", "b");
@@ -98,10 +98,13 @@ suite("a member's documents are caught up (D15)", () => {
     assert.ok((await world.until(() => b.links.isCaughtUp(), stallMs + 100)) >= stallMs - 100);
     await world.pass(3 * stallMs);
     assert.equal(b.warnings.length, 1);
-    assert.match(b.warnings.join(), /no link to the HTTP port of a member.*check --http/);
+    assert.match(
+      b.warnings.join(),
+      /a member is up, but .* no link to its HTTP port.*check --http/,
+    );
   });
 
-  test("after a bounded time and with a warning, if a document does not arrive", async () => {
+  test("catching up times out with a warning if a document does not arrive", async () => {
     await using world = new MemberWorld();
     await (await world.join("a")).write("notes", "one");
     const b = await world.join("b");
@@ -110,7 +113,7 @@ suite("a member's documents are caught up (D15)", () => {
     assert.match(b.warnings.join(), /a document has not caught up/);
   });
 
-  test("at once when a member comes up that was dialed in vain for long", async () => {
+  test("redials a member immediately when it comes up, even after a long backoff", async () => {
     await using world = new MemberWorld();
     const a = await world.join("a", { listens: false });
     const b = await world.join("b");
@@ -123,7 +126,7 @@ suite("a member's documents are caught up (D15)", () => {
 });
 
 suite("members without an HTTP port", () => {
-  test("hold finality back while documents cannot reach them, and the log names the remedy (D10)", async () => {
+  test("members without an HTTP port block finality, and the log names the remedy (D10)", async () => {
     await using world = new MemberWorld();
     const a = await world.join("a", { listens: false });
     await world.join("b", { listens: false });
@@ -132,10 +135,10 @@ suite("members without an HTTP port", () => {
     await world.pass(stallMs + 1_000);
     const { agreement, view } = await a.status("plan");
     assert.deepEqual([agreement, view.final], ["not heard", 0]);
-    assert.match(a.warnings.join(), /no HTTP port.*no change of a document becomes final.*--http/);
+    assert.match(a.warnings.join(), /no HTTP port.*no document change can become final.*--http/);
   });
 
-  test("exchange documents through a member that has one, without a warning", async () => {
+  test("members without an HTTP port sync through a member that has one, without a warning", async () => {
     await using world = new MemberWorld();
     await world.join("hub");
     const a = await world.join("a", { listens: false });

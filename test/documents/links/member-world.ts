@@ -1,4 +1,4 @@
-/** Whole nodes with document links in memory, and a list of members that the test changes. */
+/** Complete nodes with in-memory document links, and a member list that the test controls. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { systemErrorCode } from "../../../src/base/errors.ts";
@@ -16,7 +16,7 @@ import { add } from "../documents-world.ts";
 import { peerAt } from "./linked-nodes.ts";
 import { MemoryNetwork } from "./memory-links.ts";
 
-/** A list of members. */
+/** A cluster's member list. */
 export class Roster {
   members: Machine[] = [];
   readonly removed: string[] = [];
@@ -38,7 +38,7 @@ export interface MachineSetup {
   readonly address?: string;
   readonly listens?: boolean;
   readonly peers?: readonly string[];
-  /** It links as version 0.4.0 does: no cluster id, and members like configured peers. */
+  /** Links like version 0.4.0: sends no cluster id, and treats members as configured peers. */
   readonly isOld?: boolean;
 }
 
@@ -62,7 +62,7 @@ export class MemberWorld {
     return machine;
   }
 
-  /** The members `a`, `b` and `c`, linked. */
+  /** Starts the members `a`, `b` and `c`, and waits for their links. */
   async three(): Promise<[Machine, Machine, Machine]> {
     const all = [await this.join("a"), await this.join("b"), await this.join("c")] as const;
     await this.pass(1_500);
@@ -73,7 +73,7 @@ export class MemberWorld {
     return this.clock.advance(ms);
   }
 
-  /** Polls as the cluster does, and resolves with the time that it took. */
+  /** Polls the condition as the cluster does, and resolves with the elapsed time. */
   async until(condition: () => boolean, maxMs: number): Promise<number> {
     for (let ms = 0; ms <= maxMs; ms += 20) {
       if (condition()) return ms;
@@ -82,7 +82,7 @@ export class MemberWorld {
     return assert.fail(`not within ${maxMs} ms: ${String(condition)}`);
   }
 
-  /** The result of work that must end within that time. */
+  /** Advances the clock until `work` settles, and fails after `maxMs`. */
   async within<T>(maxMs: number, work: Promise<T>): Promise<T> {
     let isOver = false;
     const over = (): boolean => (isOver = true);
@@ -100,7 +100,7 @@ export class Machine {
   files = new MemoryFileSystem();
   isLeaving = false;
   nodeId = 0;
-  /** Warnings and errors. */
+  /** Logged warnings and errors. */
   readonly warnings: string[] = [];
   readonly source: string;
   readonly address: string;
@@ -177,12 +177,12 @@ export class Machine {
     return to;
   }
 
-  /** Sets a member of the document, and waits until that is durable here. */
+  /** Sets a key of the document, and waits until the change is durable on this node. */
   write(name: string, key: string, value: unknown = true): Promise<Accepted> {
     return this.#world.within(3_000, this.documents.patch(name, add(`/${key}`, value)));
   }
 
-  /** Sets a member of the document, and waits until that is final. */
+  /** Sets a key of the document, and waits until the change is final. */
   writeFinal(name: string, key: string, maxMs = 6_000): Promise<Accepted> {
     const patch = this.documents.patch(name, add(`/${key}`, true), { untilFinal: true });
     return this.#world.within(maxMs, patch);
@@ -213,7 +213,7 @@ export class Machine {
   }
 }
 
-/** All have these keys, the same history, and nothing tentative. */
+/** Asserts that all machines have these keys, the same history, and no tentative change. */
 export async function assertSettled(
   machines: readonly Machine[],
   name: string,

@@ -1,4 +1,7 @@
-/** A `DocumentExchange` in memory, without a fold: FIFO by source, with gaps and forgeries told. */
+/**
+ * An in-memory `DocumentExchange` without a fold. It keeps each source's transactions in order, and
+ * reports gaps and forgeries.
+ */
 import { TrubaError } from "../../../src/base/errors.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import type {
@@ -30,13 +33,13 @@ export class MemoryExchange implements DocumentExchange {
   /** The calls of `receive`, in order. */
   readonly arrivals: { document: string; ids: string[]; from: Sender }[] = [];
   expected = -1;
-  /** Members are waited for. */
+  /** Whether documents report tentative transactions, which wait for other members. */
   tentative = false;
-  /** While set, `receive` fails with it. */
+  /** While set, `receive` throws this error. */
   refusal: TrubaError | undefined;
-  /** So many transactions of each source have no history any more. */
+  /** The number of leading transactions of each source whose history is trimmed. */
   trimmed = 0;
-  /** How long it takes until something is durable. */
+  /** The time that `receive` takes to make transactions durable. */
   durableMs = 0;
   forgedCount = 0;
   duplicateCount = 0;
@@ -51,14 +54,14 @@ export class MemoryExchange implements DocumentExchange {
     this.nodeId = nodeId;
   }
 
-  /** Makes transactions of this node's own. */
+  /** Issues `count` local transactions. */
   write(count: number, document = "default", payload = "[]"): void {
     const held = this.#of(document);
     for (let made = 0; made < count; made++) {
       const id = (held.bySource.get(this.source)?.length ?? 0) + 1;
       this.#keep(held, { source: this.source, id, payload });
     }
-    this.#told(document);
+    this.#notify(document);
   }
 
   /** Every transaction of the document as `source:id`, in arrival order. */
@@ -105,7 +108,7 @@ export class MemoryExchange implements DocumentExchange {
   async after(name: string, source: Source, count: number, maxBytes: number) {
     await this.#turn();
     if (count < this.trimmed)
-      throw new TrubaError("HISTORYTRIMMED", `history begins behind ${this.trimmed}`);
+      throw new TrubaError("HISTORYTRIMMED", `history begins after ${this.trimmed}`);
     return within(this.#documents.get(name)?.bySource.get(source) ?? [], count, maxBytes);
   }
 
@@ -153,7 +156,7 @@ export class MemoryExchange implements DocumentExchange {
     }
     this.forgedCount += forged.length;
     this.duplicateCount += duplicates;
-    if (accepted > 0) this.#told(name);
+    if (accepted > 0) this.#notify(name);
     return { accepted, duplicates, missing: gaps(held), forged, evicted: 0, malformed: 0 };
   }
 
@@ -202,7 +205,7 @@ export class MemoryExchange implements DocumentExchange {
     this.links = links;
   }
 
-  /** All that is held, as text. */
+  /** Serializes all transactions as the base, if history is trimmed. */
   base(name: string): Promise<string | undefined> {
     const order = this.#documents.get(name)?.order ?? [];
     return Promise.resolve(this.trimmed === 0 ? undefined : JSON.stringify(order));
@@ -212,7 +215,7 @@ export class MemoryExchange implements DocumentExchange {
     const held = this.#of(name);
     if (held.order.length > 0) return Promise.resolve(false);
     for (const transaction of JSON.parse(base) as WireTransaction[]) this.#keep(held, transaction);
-    this.#told(name);
+    this.#notify(name);
     return Promise.resolve(true);
   }
 
@@ -239,7 +242,7 @@ export class MemoryExchange implements DocumentExchange {
     held.order.push(transaction);
   }
 
-  #told(document: string): void {
+  #notify(document: string): void {
     for (const listener of this.#listeners) listener(document);
   }
 

@@ -9,18 +9,18 @@ import type {
   PeerAddress,
 } from "../../../src/documents/links/message-link.ts";
 
-/** One end. */
+/** One end of a link. */
 export class MemoryLink implements MessageLink {
   readonly remote: string;
   bytesSent = 0;
   bytesReceived = 0;
-  /** Texts that this end was given to send. */
+  /** All texts passed to `send`. */
   readonly sentTexts: string[] = [];
-  /** Changes texts on their way to the other end. Default: they arrive. */
+  /** Rewrites, drops or duplicates texts on their way to the other end. */
   tamper: (text: string) => readonly string[] = (text) => [text];
-  /** Nothing arrives any more, and neither end is told: a cable was cut. */
+  /** Drops all traffic without notifying either end, like a cut cable. */
   silent = false;
-  /** The operating system takes nothing: the other side does not read. */
+  /** Keeps sent texts buffered, as when the other side does not read. */
   stuck = false;
   latencyMs = 1;
   closedWith: { code: number; reason: string } | undefined;
@@ -29,9 +29,9 @@ export class MemoryLink implements MessageLink {
   #events: MessageLinkEvents | undefined;
   #paused = true;
   #over = false;
-  /** Sent and not arrived. */
+  /** Texts that were sent but have not arrived. */
   #waiting: { readonly text: string; readonly dueMs: number }[] = [];
-  /** Arrived and not told. */
+  /** Texts that have arrived but were not yet passed to the listener. */
   #arrived: string[] = [];
   #buffered = 0;
 
@@ -40,7 +40,7 @@ export class MemoryLink implements MessageLink {
     this.remote = remote;
   }
 
-  /** The dialer's end and the other one. */
+  /** Creates a link, and returns the dialer's end followed by the acceptor's end. */
   static pair(
     clock: Clock,
     names: { from: string; to: string },
@@ -70,7 +70,7 @@ export class MemoryLink implements MessageLink {
     this.#clock.after(this.latencyMs, () => this.flush());
   }
 
-  /** Delivers waiting texts, after `stuck` was lifted. */
+  /** Delivers the texts that are due. Call it after clearing `stuck`. */
   flush(): void {
     if (this.stuck || this.#other?.isFull === true) return;
     const nowMs = this.#clock.monotonicMs();
@@ -90,7 +90,7 @@ export class MemoryLink implements MessageLink {
 
   resume(): void {
     this.#paused = false;
-    this.#clock.soon(() => this.#tell());
+    this.#clock.soon(() => this.#deliver());
   }
 
   close(code: number, reason: string): void {
@@ -98,7 +98,7 @@ export class MemoryLink implements MessageLink {
     this.closedWith = { code, reason };
     this.#clock.after(this.latencyMs, () => {
       if (this.silent) {
-        // Nobody answers: it is over all the same.
+        // The close handshake gets no response, so this end closes alone.
         this.end("nobody answered");
         return;
       }
@@ -107,28 +107,28 @@ export class MemoryLink implements MessageLink {
     });
   }
 
-  /** The connection breaks, and both ends notice. */
+  /** Breaks the connection and notifies both ends. */
   break(): void {
     this.#other?.end("the connection was lost");
     this.end("the connection was lost");
   }
 
-  /** The operating system's buffers of the reading side are full. */
+  /** Whether the operating system's receive buffer at this end is full. */
   get isFull(): boolean {
     return this.#paused && this.#arrived.length >= 4;
   }
 
   arrive(texts: readonly string[]): void {
     this.#arrived.push(...texts);
-    this.#tell();
+    this.#deliver();
   }
 
-  /** For tests: a message that is not text. */
+  /** Delivers a binary message. */
   arriveBinary(bytes: number): void {
     this.#events?.binary(bytes);
   }
 
-  #tell(): void {
+  #deliver(): void {
     while (!this.#paused && !this.#over && this.#arrived.length > 0) {
       const text = must(this.#arrived.shift());
       this.bytesReceived += text.length;
@@ -137,7 +137,7 @@ export class MemoryLink implements MessageLink {
     if (!this.#paused) this.#other?.flush();
   }
 
-  /** Closes this end and tells its owner. */
+  /** Closes this end and notifies its listener. */
   end(reason: string): void {
     if (this.#over) return;
     this.#over = true;
@@ -149,7 +149,7 @@ export class MemoryLink implements MessageLink {
 
 /** The listener at an address. */
 export interface Listening {
-  /** The version in its answer; `null`: a plain peer. */
+  /** The protocol version in the listener's response, or `null` for a plain peer. */
   readonly version: number | null;
   accept(link: MemoryLink, query: ReadonlyMap<string, string>): void;
 }
@@ -175,7 +175,7 @@ export class MemoryNetwork {
     this.#listening.delete(address);
   }
 
-  /** Nothing passes between two nodes from now on; links that are open fall silent. */
+  /** Blocks all traffic between two nodes. Open links become silent. */
   cut(one: string, other: string): void {
     this.#cut.add(pairKey(one, other));
     for (const { near, far } of this.between(one, other)) near.silent = far.silent = true;

@@ -1,4 +1,4 @@
-/** Cursors: a peer's next transactions, from its reports and earlier sends. */
+/** Peer cursors choose the transactions to send next, from the peer's reports and earlier sends. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { PeerCursors } from "../../../src/documents/links/peer-cursors.ts";
@@ -11,8 +11,8 @@ function next(cursors: PeerCursors, held: Record<string, number>, nowMs = 0): st
   return [...behind.map(({ source, count }) => `${source} behind ${count}`), ...left].join(", ");
 }
 
-suite("cursors of a peer", () => {
-  test("what it has not said to hold and was not sent comes next, for each source", () => {
+suite("peer cursors", () => {
+  test("selects, for each source, the transactions that were neither reported nor sent", () => {
     const cursors = new PeerCursors();
     cursors.said(document, { a: 3 }, 0);
     assert.equal(next(cursors, { a: 5, b: 2 }), "a behind 3, b behind 0");
@@ -21,7 +21,7 @@ suite("cursors of a peer", () => {
     assert.equal(cursors.backlog(document, { a: 5, b: 2 }), 2);
   });
 
-  test("what was read from the log for a place where the cursor no longer stands is not sent", () => {
+  test("discards a batch that was read before the cursor moved", () => {
     const cursors = new PeerCursors();
     cursors.said(document, { a: 3 }, 0);
     next(cursors, { a: 9 });
@@ -30,7 +30,7 @@ suite("cursors of a peer", () => {
     assert.equal(next(cursors, { a: 9 }), "a behind 1");
   });
 
-  test("a word of the peer only takes a cursor forward; what it wants takes it back", () => {
+  test("a peer's report never moves a cursor back, and confirms the transactions that were sent", () => {
     const cursors = new PeerCursors();
     next(cursors, { a: 9 });
     cursors.sent(document, "a", 0, 9, 0);
@@ -41,7 +41,7 @@ suite("cursors of a peer", () => {
     assert.ok(!cursors.unconfirmed(document));
   });
 
-  test("what stays unconfirmed is sent again after 2 s, then 4 s, 8 s …; progress begins anew", () => {
+  test("resends unconfirmed transactions with exponential backoff, which progress resets", () => {
     const cursors = new PeerCursors();
     next(cursors, { a: 9 });
     cursors.sent(document, "a", 0, 9, 0);
@@ -58,7 +58,7 @@ suite("cursors of a peer", () => {
     assert.equal(next(cursors, { a: 9 }), "a behind 1");
   });
 
-  test("a source that the peer is linked to is left to it for two heartbeats, and longer while it gets on", () => {
+  test("delays relaying a directly linked source for two heartbeats, or longer while it progresses", () => {
     const cursors = new PeerCursors();
     cursors.setDirect(["a", "own"]);
     assert.equal(next(cursors, { a: 5, own: 1 }, 0), "own behind 0, left");
@@ -68,7 +68,7 @@ suite("cursors of a peer", () => {
     assert.equal(next(cursors, { a: 5 }, 4_000), "a behind 3");
   });
 
-  test("requests for a source that is left to another link do not prolong the wait", () => {
+  test("requests for a directly linked source do not extend the relay delay", () => {
     const cursors = new PeerCursors();
     cursors.setDirect(["a"]);
     assert.equal(next(cursors, { a: 5 }, 0), "left");
@@ -76,14 +76,14 @@ suite("cursors of a peer", () => {
     assert.equal(next(cursors, { a: 5 }, 2_000), "a behind 0");
   });
 
-  test("what the peer has sent it holds", () => {
+  test("does not send a peer the transactions that it sent itself", () => {
     const cursors = new PeerCursors();
     cursors.holds(document, "a", 4, 0);
     assert.equal(next(cursors, { a: 4, b: 1 }), "b behind 0");
     assert.ok(cursors.holdsAny(document));
   });
 
-  test("names that mean something to JavaScript are names", () => {
+  test("accepts source names such as __proto__ and constructor", () => {
     const cursors = new PeerCursors();
     const names = ["constructor", "__proto__", "toString"];
     const held = Object.fromEntries(names.map((name) => [name, 2] as const));

@@ -34,7 +34,7 @@ function plainPeer(nodes: LinkedNodes, name = "p") {
   };
 }
 
-/** The node `a`, which has dialed a plain peer. */
+/** Starts the node `a` and lets it dial a plain peer. */
 async function dialed(address = "p") {
   const nodes = new LinkedNodes();
   const plain = plainPeer(nodes);
@@ -46,8 +46,8 @@ async function dialed(address = "p") {
 const transaction = (id: number, payload = "[]", source = "p"): string =>
   JSON.stringify({ Source: source, Id: id, Payload: payload });
 
-suite("whoever listens (D12)", () => {
-  test("gets everything in the order in which this node took it, then what comes", async () => {
+suite("plain listeners (D12)", () => {
+  test("a listener receives all transactions in the node's arrival order, then new ones", async () => {
     const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(2);
     await nodes.pass(100);
@@ -62,7 +62,7 @@ suite("whoever listens (D12)", () => {
     assert.equal(listener.texts[0], '{"Source":"a","Id":1,"Payload":"[]"}');
   });
 
-  test("gets of each source what is behind the count that it names, also of sources that it does not know", async () => {
+  test("a listener receives only transactions after its vector clock, and all of unlisted sources", async () => {
     const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(3);
     b.exchange.write(2);
@@ -72,7 +72,7 @@ suite("whoever listens (D12)", () => {
     assert.deepEqual(listener.ids.toSorted(), ["a:3", "b:1", "b:2"]);
   });
 
-  test("may wait for a document that there is not yet", async () => {
+  test("a listener can subscribe to a document that does not exist yet", async () => {
     const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a, {}, "later");
     await nodes.pass(100);
@@ -82,7 +82,7 @@ suite("whoever listens (D12)", () => {
     assert.deepEqual(listener.ids, ["a:1", "a:2"]);
   });
 
-  test("takes nothing for a while: a bounded part is buffered, and the cursor waits (P8)", async () => {
+  test("buffers a bounded amount for a stalled listener, and sends the rest later (P8)", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(5_000, "default", "x".repeat(1_000));
     const listener = nodes.listen(a);
@@ -99,25 +99,25 @@ suite("whoever listens (D12)", () => {
     assert.equal(a.only.backlog, 0);
   });
 
-  test("is not sent what is longer than 32 KiB as a message; the link says so, and goes on", async () => {
+  test("skips and reports messages over 32 KiB, and sends a listener the rest", async () => {
     const { nodes, a } = linked({ a: [] });
     const around = Buffer.byteLength(transaction(2, "", "a"));
     const room = limits.documentPlainMaxBytes - around;
     a.exchange.write(1);
     a.exchange.write(1, "default", "x".repeat(room));
     a.exchange.write(1, "default", "x".repeat(room + 1));
-    // Two bytes each in UTF-8.
+    // Each character takes two bytes in UTF-8.
     a.exchange.write(1, "default", "ы".repeat(room / 2 + 1));
     a.exchange.write(1);
     const listener = nodes.listen(a);
     await nodes.pass(100);
     assert.deepEqual(listener.ids, ["a:1", "a:2", "a:5"]);
     assert.equal(Buffer.byteLength(must(listener.texts[1])), limits.documentPlainMaxBytes);
-    assert.match(a.only.trouble, /^2 transactions are too long for plain peers, the last one a:4/);
+    assert.match(a.only.trouble, /^2 transactions are too large for plain peers; the latest, a:4/);
     assert.equal(a.only.backlog, 0);
   });
 
-  test("is believed nothing that it says", async () => {
+  test("ignores all messages from a listener", async () => {
     const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a);
     await nodes.pass(10);
@@ -128,7 +128,7 @@ suite("whoever listens (D12)", () => {
     assert.equal(a.only.state, "up");
   });
 
-  test("is let go when the node stops", async () => {
+  test("disconnects listeners when the node stops", async () => {
     const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a);
     await nodes.pass(10);
@@ -139,8 +139,8 @@ suite("whoever listens (D12)", () => {
   });
 });
 
-suite("plain peers that we dial (D12)", () => {
-  test("are taken at their three fields, and are sent nothing, ever", async () => {
+suite("dialed plain peers (D12)", () => {
+  test("reads only the three known fields from a dialed plain peer, and never sends to it", async () => {
     const nodes = new LinkedNodes();
     const plain = plainPeer(nodes);
     const a = nodes.node("a", { peers: ["p"] });
@@ -156,7 +156,7 @@ suite("plain peers that we dial (D12)", () => {
     assert.deepEqual(a.exchange.arrivals[0]?.from, { source: null, kind: "plain" });
   });
 
-  test("what comes in one turn is taken as one", async () => {
+  test("batches the transactions that a plain peer sends in one turn", async () => {
     const { nodes, plain, a } = await dialed();
     for (let id = 1; id <= 500; id++) plain.send(transaction(id));
     await nodes.pass(10);
@@ -164,21 +164,21 @@ suite("plain peers that we dial (D12)", () => {
     assert.ok(a.exchange.arrivals.length < 5, `${a.exchange.arrivals.length} arrivals`);
   });
 
-  test("some send their log as one array", async () => {
+  test("accepts a plain peer's log as a single array", async () => {
     const { nodes, plain, a } = await dialed();
     plain.send(`[${transaction(1)},${transaction(2)}]`);
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), idsOf("p", 2));
   });
 
-  test("of another document: HOST:PORT/d/NAME", async () => {
+  test("the address HOST:PORT/d/NAME links a plain peer to the named document", async () => {
     const { nodes, plain, a } = await dialed("p/d/notes");
     plain.send(transaction(1));
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log("notes"), ["p:1"]);
   });
 
-  test("garbage is counted and said, and what is none is taken", async () => {
+  test("counts and reports a plain peer's invalid messages, and accepts its valid ones", async () => {
     const { nodes, plain, a } = await dialed();
     const garbage = ["", "{", "null", "3", '"x"', "{}", "[[]]", transaction(-1), transaction(1.5)];
     plain.send(transaction(1), ...garbage, transaction(2));
@@ -187,10 +187,10 @@ suite("plain peers that we dial (D12)", () => {
     await nodes.pass(100);
     assert.deepEqual(a.exchange.log(), idsOf("p", 2));
     assert.equal(a.only.state, "up");
-    assert.match(a.only.trouble, /sent 10 messages that are no transactions; of the last, /);
+    assert.match(a.only.trouble, /sent 10 messages that are not transactions; last problem: /);
   });
 
-  test("one that has restarted and counts anew: what is known stays, and the link says what has happened", async () => {
+  test("keeps known transactions and reports it when a restarted plain peer reuses Ids", async () => {
     const { nodes, plain, a } = await dialed();
     plain.send(transaction(1), transaction(2));
     await nodes.pass(10);
@@ -200,29 +200,32 @@ suite("plain peers that we dial (D12)", () => {
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), idsOf("p", 3));
     assert.equal(a.exchange.forgedCount, 2);
-    assert.match(a.only.trouble, /another transaction under the Id 1 of p in default.*counts anew/);
+    assert.match(
+      a.only.trouble,
+      /a different transaction with the existing Id 1 of p in default.*reusing Ids/,
+    );
   });
 
-  test("a gap is told; it is filled by whoever has what is missing", async () => {
+  test("reports a gap in a plain peer's Ids until the missing transactions arrive", async () => {
     const { nodes, plain, a } = await dialed();
     plain.send(transaction(1), transaction(4));
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), ["p:1"]);
-    assert.equal(a.only.trouble, "lacks p:2 to p:3; what comes behind waits");
+    assert.equal(a.only.trouble, "transactions p:2 to p:3 are missing; later ones are held back");
     plain.send(transaction(3), transaction(2));
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), idsOf("p", 4));
     assert.equal(a.only.trouble, "");
   });
 
-  test("what is refused is asked for again, by a new connection, until there is room", async () => {
+  test("reconnects to a plain peer to fetch rejected transactions until they can be stored", async () => {
     const { nodes, plain, a } = await dialed();
     plain.send(transaction(1));
     await nodes.pass(10);
     a.exchange.refusal = new TrubaError("DISKFULL", "no room");
     plain.send(transaction(2));
     await nodes.pass(10);
-    assert.match(a.only.trouble, /what it sends of default is not taken: DISKFULL/);
+    assert.match(a.only.trouble, /rejected the peer's transactions for default: DISKFULL/);
     const connected = plain.links.length;
     for (let round = 0; round < 100 && plain.links.length < connected + 3; round++) {
       const { length } = plain.links;
@@ -241,7 +244,7 @@ suite("plain peers that we dial (D12)", () => {
     assert.equal(a.only.trouble, "");
   });
 
-  test("the whole log again on every connect costs nothing but the reading", async () => {
+  test("ignores duplicates when a plain peer resends its whole log on every connection", async () => {
     const nodes = new LinkedNodes();
     const plain = plainPeer(nodes);
     const a = nodes.node("a", { peers: ["p"] });
@@ -255,7 +258,7 @@ suite("plain peers that we dial (D12)", () => {
     assert.equal(a.only.transactionsReceived, 60);
   });
 
-  test("a relay between two nodes: neither gets its own back, nor anything twice", async () => {
+  test("D12: two nodes sync through a plain relay and store each transaction once", async () => {
     const { nodes, a, b } = linked({ a: ["p"], b: ["p"] });
     const subscribers: MemoryLink[] = [];
     const wal: string[] = [];

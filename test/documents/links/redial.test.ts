@@ -1,11 +1,11 @@
-/** When a peer is dialed again. */
+/** The delay before a peer is dialed again. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { Redial } from "../../../src/documents/links/redial.ts";
 
-/** The longest delay of many after ten failures and a link of so long. */
+/** The longest delay over many seeds, after ten failures and a link that lasted `upMs`. */
 function longestAfter(upMs: number): number {
   let most = 0;
   for (let seed = 0; seed < 200; seed++) {
@@ -16,8 +16,8 @@ function longestAfter(upMs: number): number {
   return most;
 }
 
-suite("dialing again (full jitter)", () => {
-  test("anywhere between nothing and a bound that doubles up to 30 s", () => {
+suite("redial backoff (full jitter)", () => {
+  test("the redial delay is random between zero and a bound that doubles up to 30 s", () => {
     const bounds = [250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000];
     const most = bounds.map(() => 0);
     const least = bounds.map(() => Infinity);
@@ -36,12 +36,12 @@ suite("dialing again (full jitter)", () => {
     }
   });
 
-  test("begins anew after a link that lasted ten seconds, not after a shorter one", () => {
+  test("the backoff resets only after a link that lasted at least ten seconds", () => {
     assert.ok(longestAfter(10_000) <= limits.documentRedialMinMs + 20);
     assert.ok(longestAfter(9_999) > 10_000);
   });
 
-  test("late and rarely are late, whatever was before", () => {
+  test('the "late" and "rarely" delays stay long regardless of earlier attempts', () => {
     const redial = new Redial(new SeededRandom(1));
     for (let attempt = 0; attempt < 50; attempt++) {
       assert.ok(redial.delayMs("late", 1e6) >= limits.documentRedialMaxMs / 2);

@@ -1,5 +1,5 @@
 /**
- * Links to Truba nodes that are away, slow, or half gone (docs/reference/documents.md#peers, P8).
+ * Links to Truba nodes that are down, slow or half-open (docs/reference/documents.md#peers, P8).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -7,8 +7,8 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { idsOf, linkedPair, pair, linked } from "./linked-nodes.ts";
 
-suite("peers that are away or slow", () => {
-  test("a peer that is down is dialed again with full jitter up to 30 s, for ever, and nothing is final meanwhile", async () => {
+suite("unreachable and slow peers", () => {
+  test("keeps redialing a peer that is down, at most 30 s apart, and withholds finality meanwhile", async () => {
     const { nodes, a } = linked({ a: ["b"] });
     await nodes.pass(120_000);
     const { dials } = nodes.network;
@@ -25,7 +25,7 @@ suite("peers that are away or slow", () => {
     assert.deepEqual(a.exchange.log(), ["b:1"]);
   });
 
-  test("a link that is lost is made again at once, and goes on from where both are", async () => {
+  test("reconnects a broken link promptly and resumes without resending", async () => {
     const { nodes, a, b } = pair();
     a.exchange.write(1_000);
     await nodes.pass(15_000);
@@ -37,7 +37,7 @@ suite("peers that are away or slow", () => {
     assert.equal(a.only.transactionsSent, 1_003);
   });
 
-  test("a link that breaks in the middle of catching up goes on behind what was durable", async () => {
+  test("a link that breaks while catching up resumes after the last durable transaction", async () => {
     const { nodes, a } = linked({ a: [] });
     a.exchange.write(5_000, "default", "x".repeat(1_000));
     const b = nodes.node("b", { peers: ["a"] });
@@ -49,12 +49,12 @@ suite("peers that are away or slow", () => {
       must(nodes.network.links.at(-1)).near.break();
     }
     const partly = b.exchange.log().length;
-    assert.ok(partly < 5_000, `all ${partly} came before the link was broken`);
+    assert.ok(partly < 5_000, `all ${partly} arrived before the link was broken`);
     await nodes.pass(10_000);
     assert.deepEqual(b.exchange.log(), idsOf("a", 5_000));
   });
 
-  test("a peer that takes nothing is sent a bounded part; its cursor waits, and it gets the rest later (P8)", async () => {
+  test("buffers a bounded amount for a stalled peer, and sends the rest later (P8)", async () => {
     const { nodes, a, b, near } = await linkedPair();
     near.stuck = true;
     a.exchange.write(5_000, "default", "x".repeat(1_000));
@@ -70,7 +70,7 @@ suite("peers that are away or slow", () => {
     assert.equal(a.only.backlog, 0);
   });
 
-  test("a node whose disk is slow reads no more than it can hold (P8)", async () => {
+  test("a node with a slow disk limits how much it reads from a link (P8)", async () => {
     const { nodes, a, b } = pair();
     b.exchange.durableMs = 500;
     a.exchange.write(20_000, "default", "x".repeat(1_000));
@@ -82,7 +82,7 @@ suite("peers that are away or slow", () => {
     assert.equal(a.only.state, "up");
   });
 
-  test("a disk that stands still for longer than any silence does not cost the link", async () => {
+  test("a link survives a disk stall that is longer than the silence timeout", async () => {
     const { nodes, a, b } = pair();
     b.exchange.durableMs = 25_000;
     a.exchange.write(4_000, "default", "x".repeat(1_000));
@@ -94,7 +94,7 @@ suite("peers that are away or slow", () => {
     assert.equal(nodes.network.links.length, 1);
   });
 
-  test("a connection that is half open is found out in ten seconds by both ends, and made again", async () => {
+  test("both ends detect a half-open connection after ten seconds and reconnect", async () => {
     const { nodes, a, b } = pair();
     await nodes.pass(500);
     nodes.network.cut("a", "b");
@@ -110,10 +110,10 @@ suite("peers that are away or slow", () => {
     assert.deepEqual([...a.exchange.log()].toSorted(), [...b.exchange.log()].toSorted());
   });
 
-  test("a process that stood still does not take its peers for dead", async () => {
+  test("keeps a link whose heartbeats are delayed by three seconds in each direction", async () => {
     const { nodes, a } = pair();
     await nodes.pass(500);
-    // Nothing of this process runs for a minute: one timer is due, sixty heartbeats are not.
+    // A round trip takes six heartbeats, which is less than the silence timeout.
     const { near, far } = must(nodes.network.links[0]);
     near.latencyMs = far.latencyMs = 3_000;
     await nodes.pass(60_000);

@@ -76,8 +76,8 @@ const control: fc.Arbitrary<Control> = fc.oneof(
   fc.record({ type: fc.constant("pong" as const), at: fc.nat(), wallMs: fc.nat() }),
 );
 
-suite("messages as text", () => {
-  test("a transaction is what it was, whoever reads it", () => {
+suite("link message encoding", () => {
+  test("a transaction round-trips through both the plain and the Truba decoder", () => {
     const payload = fc.string({ unit: "grapheme" });
     fc.assert(
       fc.property(source, count, payload, document, (from, id, text, name) => {
@@ -93,7 +93,7 @@ suite("messages as text", () => {
     );
   });
 
-  test("what is said about them is what it was, names that mean something to JavaScript included", () => {
+  test("control messages round-trip, including names such as __proto__", () => {
     fc.assert(
       fc.property(control, (given) => {
         // Generated objects have no prototype.
@@ -103,7 +103,7 @@ suite("messages as text", () => {
     );
   });
 
-  test("whatever comes is decoded or named, never thrown at", () => {
+  test("the decoders report a problem instead of throwing on arbitrary input", () => {
     const member = fc.constantFrom("Source", "Id", "Payload", "Document", "type", "documents");
     const junk = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -131,19 +131,19 @@ suite("messages as text", () => {
     );
   });
 
-  test("half a surrogate pair, which UTF-8 cannot hold, becomes one known text on every node", () => {
+  test("a lone surrogate becomes U+FFFD in a payload and is rejected in a source name", () => {
     const { transactions } = decodePlain('{"Source":"p","Id":1,"Payload":"a\\ud800b"}');
     assert.equal(transactions[0]?.payload, "a\ufffdb");
     assert.equal(decodePlain('{"Source":"\\ud800","Id":1,"Payload":""}').transactions.length, 0);
   });
 
-  test(`${byRound({ short: "deep nesting", long: "nesting as deep as a message allows" })} does not exhaust the stack (P8)`, () => {
+  test("deeply nested messages do not overflow the stack (P8)", () => {
     const deep = "[".repeat(byRound({ short: 200_000, long: 4_000_000 }));
     assert.equal(decodeMessage(deep).kind, "broken");
     assert.equal(decodeMessage(deep + "]".repeat(deep.length)).kind, "broken");
   });
 
-  test("names: of sources 128 bytes without control characters, of documents 128 safe characters", () => {
+  test("validates the length and characters of source names and document names", () => {
     assert.ok(isSource("ы".repeat(64)));
     for (const wrong of ["", "ы".repeat(65), "a\n", "a\u0000", "a\u007f", 3, null])
       assert.ok(!isSource(wrong));
@@ -152,7 +152,7 @@ suite("messages as text", () => {
       assert.ok(!isDocumentName(wrong));
   });
 
-  test("a clock without a source has none of it, whatever the source's name", () => {
+  test("countIn returns 0 for a missing source, even one named like an Object property", () => {
     for (const name of ["a", "constructor", "toString", "__proto__"]) {
       assert.equal(countIn({}, name), 0);
       assert.equal(countIn(JSON.parse(`{"${name}":3}`) as Record<string, number>, name), 3);

@@ -10,8 +10,8 @@ import type { Json } from "../../../src/base/json.ts";
 import { brief, conflicts, placed, type Step, by } from "./conflicts-world.ts";
 import { cpuMsOf } from "../../durations.ts";
 
-suite("conflicts: limits (P8)", () => {
-  test("large values are left out, and the last 1,000 conflicts count", () => {
+suite("limits of the conflict search (P8)", () => {
+  test("reports only the last 1,000 conflicts, and omits large values", () => {
     const large = "x".repeat(5_000);
     const found = conflicts({}, [
       by("a:1", {}, ...eightHundred(large)),
@@ -24,7 +24,7 @@ suite("conflicts: limits (P8)", () => {
     assert.equal(found.at(-1)?.path, "/k799");
   });
 
-  test("the last 1,000 transactions are looked at", () => {
+  test("searches only the last 1,000 transactions for conflicts", () => {
     const first = placed("a:1", [{ op: "add", path: "/x", value: -1 }]);
     const rest = Array.from({ length: limits.documentHistoryMaxCount }, (_, at) =>
       placed(`b:${at + 1}`, [{ op: "add", path: "/x", value: at }]),
@@ -33,7 +33,7 @@ suite("conflicts: limits (P8)", () => {
     assert.equal(findConflicts([first, ...rest.slice(1)], { x: 999 }).length, 1);
   });
 
-  test("1,000 transactions that all move the same elements take half a second, not minutes", () => {
+  test("the conflict search stays bounded when 1,000 transactions shift the same array elements", () => {
     const transactions = Array.from({ length: 1_000 }, (_, at) =>
       placed(
         `s${at % 50}:${Math.floor(at / 50) + 1}`,
@@ -52,7 +52,7 @@ suite("conflicts: limits (P8)", () => {
     assert.ok(spentMs < 10_000, `${spentMs} ms`);
   });
 
-  test("on objects it is what going through all pairs gives", () => {
+  test("conflicts on objects match a brute-force search over all pairs", () => {
     for (let seed = 1; seed <= 300; seed++) {
       const random = new SeededRandom(seed);
       const transactions: PlacedTransaction[] = [];
@@ -79,7 +79,10 @@ suite("conflicts: limits (P8)", () => {
   });
 });
 
-/** Each has one write of a value of its own: those below or at a later one are gone with it. */
+/**
+ * The brute-force reference. Each transaction writes one unique value, and replaces all earlier
+ * writes at or below its path.
+ */
 function allPairs(transactions: readonly PlacedTransaction[]): string[] {
   const found: string[] = [];
   let live: { readonly path: string; readonly transaction: PlacedTransaction }[] = [];

@@ -1,4 +1,6 @@
-/** Orders of transactions, folded by the patch engine, and their conflicts. */
+/**
+ * Builds sequences of transactions, folds them with the patch engine, and finds their conflicts.
+ */
 import { limits } from "../../../src/base/limits.ts";
 import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import { rejectionOf } from "../../../src/documents/order/rejection.ts";
@@ -13,12 +15,12 @@ import { Tree } from "../../../src/patch/tree.ts";
 
 export type Step = readonly [op: string, path: string, valueOrFrom?: Json];
 
-/** The transaction `source:id`, whose author had seen `seen`. A plain peer does not tell that. */
+/** The transaction `source:id`, whose author had seen `seen` (undefined for a plain peer). */
 export function by(name: string, seen: VectorClock | undefined, ...steps: Step[]) {
   return placed(name, steps.map(operationOf), seen);
 }
 
-/** Runs them in this order, and returns their conflicts. */
+/** Applies the transactions in the given order, and returns their conflicts. */
 export function conflicts(start: Json, given: readonly PlacedTransaction[]): readonly Conflict[] {
   const tree = new Tree(start);
   const transactions = given.map((transaction): PlacedTransaction => {
@@ -36,7 +38,7 @@ export function conflicts(start: Json, given: readonly PlacedTransaction[]): rea
 
 function operationOf([op, path, more]: Step): Json {
   if (op === "remove") return { op, path };
-  // Written as it reads: from there to there.
+  // For readability, a step lists the source path before the target path.
   if (op === "copy" || op === "move")
     return { op, from: path, path: typeof more === "string" ? more : "" };
   return { op, path, value: more ?? null };

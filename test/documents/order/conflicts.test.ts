@@ -6,7 +6,7 @@ import type { PlacedTransaction } from "../../../src/documents/vocabulary.ts";
 import { brief, conflicts, placed, by } from "./conflicts-world.ts";
 
 suite("conflicts", () => {
-  test("a value that was written over by one who had not seen it is shadowed", () => {
+  test("reports a value as shadowed when a writer overwrites it without having seen it", () => {
     const found = conflicts({ x: 0 }, [
       by("a:1", {}, ["replace", "/x", 1]),
       by("b:1", {}, ["replace", "/x", 2]),
@@ -19,12 +19,12 @@ suite("conflicts", () => {
         winner: { source: "b", id: 1 },
         lost: 1,
         kept: 2,
-        text: 'b:1 wrote over "/x" of a:1; its author had not seen that',
+        text: 'b:1 overwrote "/x" of a:1; its author had not seen that change',
       },
     ]);
   });
 
-  test("what its author had seen is no conflict, nor what the same author writes twice", () => {
+  test("overwriting a value that the author had seen or written is not a conflict", () => {
     const found = conflicts({ x: 0 }, [
       by("a:1", {}, ["replace", "/x", 1]),
       by("a:2", {}, ["replace", "/x", 2]),
@@ -33,7 +33,7 @@ suite("conflicts", () => {
     assert.deepEqual(found, []);
   });
 
-  test("the same value twice is no conflict, nor a removal twice over", () => {
+  test("concurrent writes of the same value and overlapping removals are not conflicts", () => {
     const found = conflicts({ x: { y: 1 }, z: 1 }, [
       by("a:1", {}, ["replace", "/z", [1, { k: 2 }]]),
       by("b:1", {}, ["replace", "/z", [1.0, { k: 2 }]]),
@@ -43,7 +43,7 @@ suite("conflicts", () => {
     assert.deepEqual(found, []);
   });
 
-  test("a write around it shadows, unless it has the same there; a write below it does not", () => {
+  test("a write to a parent shadows children that it changes; a write to a child shadows nothing", () => {
     const below = conflicts({}, [
       by("a:1", {}, ["add", "/m", { x: 1 }]),
       by("b:1", {}, ["add", "/m/y", 2]),
@@ -59,7 +59,7 @@ suite("conflicts", () => {
     assert.match(around[0]?.text ?? "", /with all of "\/m"/);
   });
 
-  test("a removal shadows, and is shadowed", () => {
+  test("a removal can shadow a write, and a write can shadow a removal", () => {
     const found = conflicts({ x: 0, y: 0 }, [
       by("a:1", {}, ["replace", "/x", 1], ["remove", "/y"]),
       by("b:1", {}, ["remove", "/x"], ["add", "/y", 5]),
@@ -69,7 +69,7 @@ suite("conflicts", () => {
     assert.deepEqual([found[1]?.lost, found[1]?.kept], [undefined, 5]);
   });
 
-  test("who wrote over it knowing it has taken its place", () => {
+  test("only the latest of a chain of informed overwrites is reported as shadowed", () => {
     const found = conflicts({ x: 0 }, [
       by("a:1", {}, ["replace", "/x", 1]),
       by("c:1", { a: 1 }, ["replace", "/x", 2]),
@@ -78,7 +78,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["shadowed /x c:1 by b:1"]);
   });
 
-  test("one in front that had seen the one behind it, which was adopted late, is no conflict", () => {
+  test("there is no conflict if the earlier author had seen a transaction that was adopted late", () => {
     const found = conflicts({ x: 0 }, [
       by("a:1", { p: 1 }, ["replace", "/x", 1]),
       by("p:1", undefined, ["replace", "/x", 2]),
@@ -86,16 +86,16 @@ suite("conflicts", () => {
     assert.deepEqual(found, []);
   });
 
-  test("of a plain peer it is said that what it had seen is not known", () => {
+  test("a conflict with a plain peer states that it is unknown what the peer had seen", () => {
     const found = conflicts({ x: 0 }, [
       by("a:1", {}, ["replace", "/x", 1]),
       by("p:1", undefined, ["replace", "/x", 2]),
     ]);
     assert.deepEqual(brief(found), ["shadowed /x a:1 by p:1"]);
-    assert.match(found[0]?.text ?? "", /what its author had seen is not known/);
+    assert.match(found[0]?.text ?? "", /it is not known which changes its author had seen/);
   });
 
-  test("copies and moves write over as well; what was moved away is not lost", () => {
+  test("copy and move shadow their target, but a value that was moved away is not lost", () => {
     const found = conflicts({ v: 6, x: 0, y: 9, z: 8 }, [
       by("a:1", {}, ["replace", "/v", 1], ["replace", "/x", 2], ["replace", "/z", 3]),
       by("b:1", {}, ["copy", "/y", "/x"], ["move", "/v", "/z"]),
@@ -104,7 +104,7 @@ suite("conflicts", () => {
     assert.deepEqual([found[1]?.lost, found[1]?.kept], [3, 1]);
   });
 
-  test("an index that others have moved drifts", () => {
+  test("reports drift when a concurrent insert shifts an array index", () => {
     const found = conflicts({ l: [10, 20, 30] }, [
       by("a:1", {}, ["add", "/l/1", 15]),
       by("b:1", {}, ["replace", "/l/2", 31]),
@@ -117,12 +117,12 @@ suite("conflicts", () => {
         winner: { source: "a", id: 1 },
         lost: 31,
         kept: 31,
-        text: 'elements of "/l" had been moved by a:1 when b:1 spoke of number 2; its author had not seen that',
+        text: 'elements of "/l" had been moved by a:1 when b:1 referred to index 2; its author had not seen that change',
       },
     ]);
   });
 
-  test("an index in front of what was moved stays, and so does the end", () => {
+  test("indexes before a concurrent insert and appends to the end do not drift", () => {
     const found = conflicts({ l: [10, 20, 30] }, [
       by("a:1", {}, ["add", "/l/2", 15], ["add", "/l/-", 40]),
       by("b:1", {}, ["replace", "/l/1", 21], ["add", "/l/2", 5], ["add", "/l/-", 50]),
@@ -131,7 +131,7 @@ suite("conflicts", () => {
     assert.deepEqual(found, []);
   });
 
-  test("a removal moves what is behind it; on the way to a place, an index drifts too, and where a value comes from", () => {
+  test("a removal makes later indexes drift, also inside a path and in the from path of a copy", () => {
     const found = conflicts({ l: [{ n: 1 }, { n: 2 }, { n: 3 }], m: 0 }, [
       by("a:1", {}, ["remove", "/l/0"]),
       by("b:1", {}, ["replace", "/l/1/n", 7]),
@@ -141,7 +141,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["drift /l/1/n b:1 by a:1", "drift /l/0/n c:1 by a:1"]);
   });
 
-  test("what a move takes out of an array moves what is behind it, and what it puts in too", () => {
+  test("a move makes indexes drift in both its source array and its target array", () => {
     const found = conflicts({ l: [10, 20], m: [30, 40], x: 0 }, [
       by("a:1", {}, ["move", "/l/0", "/x"]),
       by("c:1", {}, ["move", "/x", "/m/0"]),
@@ -150,7 +150,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["drift /l/0 b:1 by a:1", "drift /m/1 b:1 by c:1"]);
   });
 
-  test("a name that looks like an index does not drift", () => {
+  test("an object key that looks like an index does not drift", () => {
     const found = conflicts({ "0": 1, o: { "1": 2 } }, [
       by("a:1", {}, ["remove", "/0"], ["remove", "/o/1"]),
       by("b:1", { a: 1 }, ["add", "/1", 5], ["add", "/o/2", 3]),
@@ -158,7 +158,7 @@ suite("conflicts", () => {
     assert.deepEqual(found, []);
   });
 
-  test("a place is followed when elements move: it is shadowed where it is now", () => {
+  test("tracks a written value across array shifts, and reports it shadowed at its new index", () => {
     const found = conflicts({ l: [{ x: 1 }, { x: 2 }] }, [
       by("a:1", {}, ["replace", "/l/1/x", 5]),
       by("b:1", { a: 1 }, ["add", "/l/0", { x: 0 }]),
@@ -169,7 +169,7 @@ suite("conflicts", () => {
     assert.deepEqual([found[0]?.lost, found[0]?.kept], [5, 7]);
   });
 
-  test("an element that was taken out unseen takes what was written in it along", () => {
+  test("removing an array element shadows a concurrent write inside it", () => {
     const found = conflicts({ l: [{ x: 1 }] }, [
       by("a:1", {}, ["replace", "/l/0/x", 5]),
       by("b:1", {}, ["remove", "/l/0"]),
@@ -177,7 +177,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["shadowed /l/0/x a:1 by b:1"]);
   });
 
-  test("whoever wrote last what a transaction failed at is to blame", () => {
+  test("a rejection is attributed to the last writer of the path at which it failed", () => {
     const found = conflicts({ x: { y: 1 }, t: 1 }, [
       by("a:1", {}, ["replace", "/t", 2]),
       by("a:2", {}, ["remove", "/x"]),
@@ -191,7 +191,7 @@ suite("conflicts", () => {
         loser: { source: "b", id: 1 },
         winner: { source: "a", id: 2 },
         lost: 3,
-        text: '"/x/y" does not exist: the document has no member "x"; a:2 removed "/x" before; its author had not seen that',
+        text: '"/x/y" does not exist: the document has no member "x"; a:2 removed "/x" earlier; its author had not seen that change',
       },
       {
         kind: "rejected",
@@ -200,12 +200,12 @@ suite("conflicts", () => {
         winner: { source: "a", id: 1 },
         lost: 1,
         kept: 2,
-        text: '"/t" is not what the test wants; a:1 wrote "/t" before; its author had seen that',
+        text: '"/t" does not equal the value of the "test" operation; a:1 wrote "/t" earlier; its author had seen that change',
       },
     ]);
   });
 
-  test("a test of what is around a write fails because of it; an index out of range because of who moved", () => {
+  test("a failed test is attributed to a nested write, and a bad index to a concurrent removal", () => {
     const found = conflicts({ x: { y: { z: 1 } }, l: [1, 2] }, [
       by("a:1", {}, ["replace", "/x/y/z", 2]),
       by("c:1", {}, ["remove", "/l/0"]),
@@ -215,7 +215,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["rejected /x b:1 by a:1", "rejected /l/1 b:2 by c:1"]);
   });
 
-  test("where nobody is to blame nobody is named, and what failed has written nothing", () => {
+  test("a rejection without a cause names no winner, and a rejected patch counts as no write", () => {
     const found = conflicts({ x: 1 }, [
       by("b:1", {}, ["replace", "/y", 3]),
       by("a:1", {}, ["replace", "/x", 2]),
@@ -225,7 +225,7 @@ suite("conflicts", () => {
     assert.deepEqual(brief(found), ["rejected /y b:1", "rejected /q b:2"]);
   });
 
-  test("records and what is malformed are no writes; what is malformed is told as rejected", () => {
+  test("records and malformed transactions are not writes; malformed ones are reported as rejected", () => {
     const record: PlacedTransaction = {
       ...placed("a:1", [{ op: "add", path: "/x", value: 1 }]),
       kind: "record",
@@ -247,7 +247,7 @@ suite("conflicts", () => {
     assert.equal(found[0]?.text, "not JSON");
   });
 
-  test("names that objects inherit are names, of members and of sources", () => {
+  test("finds conflicts for keys and sources named __proto__ or constructor", () => {
     const found = conflicts({}, [
       by("__proto__:1", {}, ["add", "/constructor", 1], ["add", "/__proto__", 1]),
       by("constructor:1", {}, ["add", "/constructor", 2], ["add", "/__proto__", 2]),

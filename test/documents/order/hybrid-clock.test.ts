@@ -15,7 +15,7 @@ import { compareStamps, stampBefore } from "../../../src/documents/order/stamp.t
 import type { Json } from "../../../src/base/json.ts";
 
 suite("the hybrid clock (Kulkarni et al. 2014, figure 5)", () => {
-  test("is the wall clock while that goes forward, and counts where it does not", async () => {
+  test("the hybrid clock follows the wall clock, and increments its counter within a millisecond", async () => {
     const wall = new VirtualClock(1_000);
     const clock = new HybridClock(wall);
     assert.deepEqual(
@@ -29,7 +29,7 @@ suite("the hybrid clock (Kulkarni et al. 2014, figure 5)", () => {
     assert.deepEqual(clock.next(), { ms: 1_005, counter: 0 });
   });
 
-  test("goes behind what it observed, promised, and was at before a restart", async () => {
+  test("a new stamp is later than all observed, promised and restored stamps", async () => {
     const wall = new VirtualClock(1_000);
     const clock = new HybridClock(wall, { ms: 2_000, counter: 7 });
     assert.deepEqual(clock.next(), { ms: 2_000, counter: 8 });
@@ -48,12 +48,12 @@ suite("the hybrid clock (Kulkarni et al. 2014, figure 5)", () => {
     assert.deepEqual(clock.next(), { ms: 10_000, counter: 1 });
   });
 
-  test("a counter that is full goes on to the next millisecond", () => {
+  test("a counter overflow advances the stamp to the next millisecond", () => {
     const clock = new HybridClock(new VirtualClock(1_000), { ms: 1_000, counter: 2 ** 32 - 1 });
     assert.deepEqual(clock.next(), { ms: 1_001, counter: 0 });
   });
 
-  test("the stamp before a stamp", () => {
+  test("stampBefore returns the preceding stamp, also across a millisecond boundary", () => {
     assert.deepEqual(stampBefore({ ms: 5, counter: 2 }), { ms: 5, counter: 1 });
     assert.deepEqual(stampBefore({ ms: 5, counter: 0 }), { ms: 4, counter: 2 ** 32 - 1 });
     assert.ok(compareStamps({ ms: 4, counter: 2 ** 32 - 1 }, { ms: 5, counter: 0 }) < 0);
@@ -69,7 +69,7 @@ suite("metadata in payloads", () => {
     frozen: { source: "d", count: 0 },
   };
 
-  test("comes back as it went", () => {
+  test("order metadata round-trips through its JSON form", () => {
     assert.deepEqual(decodeMetadata(metadataJson(full)), full);
     assert.equal(
       JSON.stringify(metadataJson(full)),
@@ -77,7 +77,7 @@ suite("metadata in payloads", () => {
     );
   });
 
-  test("members that are not known are passed over; what cannot be right is none", () => {
+  test("decoding metadata ignores unknown members and rejects invalid values", () => {
     assert.deepEqual(decodeMetadata({ t: [1, 2], later: true }), { stamp: { ms: 1, counter: 2 } });
     const wrong: Json[] = [
       null,
@@ -101,7 +101,7 @@ suite("metadata in payloads", () => {
       assert.equal(decodeMetadata(value), undefined, JSON.stringify(value));
   });
 
-  test("stands in the first operation, where users do not see it", () => {
+  test("metadata is stored in the first operation and hidden from users", () => {
     const operations = [
       { op: "add", path: "/x", value: { "~": "mine" } },
       { op: "test", path: "/y", value: 1 },
@@ -115,12 +115,12 @@ suite("metadata in payloads", () => {
     assert.deepEqual(decodePayload(payload).metadata, { stamp: { ms: 5, counter: 6 } });
   });
 
-  test("a record has no operations, whatever it has for plain peers", () => {
+  test("a record decodes to no operations, although its payload has some for plain peers", () => {
     const payload = recordText({ stamp: { ms: 5, counter: 6 }, frozen: { source: "b", count: 1 } });
     assert.deepEqual([visibleOperations(payload), decodePayload(payload).patch], [[], []]);
   });
 
-  test("what is malformed is so for the text alone", () => {
+  test("whether a payload is malformed depends only on its text", () => {
     const texts = [
       "",
       "{}",

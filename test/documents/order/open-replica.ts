@@ -1,4 +1,4 @@
-/** Replicas, patches and plain peers' transactions, in few words. */
+/** Shorthands that create replicas, patches and plain peers' transactions. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";

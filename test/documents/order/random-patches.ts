@@ -1,4 +1,4 @@
-/** Seeded patches for a document: most apply now, and many fail at another place. */
+/** Seeded random patches. Most apply to the given document, and many fail if reordered. */
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { pointerText } from "../../../src/patch/pointer.ts";
@@ -10,7 +10,7 @@ export function randomPatch(random: Random, document: Json): Json[] {
   const operations: Json[] = [];
   const count = chance(random, 0.6) ? 1 : 1 + randomBelow(random, 4);
   for (let at = 0; at < count; at++) operations.push(randomOperation(random, document));
-  // Nothing of the document itself, which changes in place.
+  // A deep copy, so that the patch shares nothing with the document, which is mutated in place.
   return JSON.parse(JSON.stringify(operations)) as Json[];
 }
 
@@ -46,7 +46,7 @@ function randomOperation(random: Random, document: Json): Json {
   }
 }
 
-/** Walks down where there is something, and ends with a name or an index that may not be there. */
+/** Descends through existing values, and may end with a key or index that does not exist. */
 function randomPath(random: Random, document: Json): string[] {
   const path: string[] = [];
   let at: Json = document;

@@ -7,7 +7,7 @@ import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts"
 import { sameEverywhere } from "./replica-invariants.ts";
 
 suite("eviction (D11)", () => {
-  test("the cut is the most that one of the named members holds; all fetch up to it, and refuse what is above", () => {
+  test("D11: the cut is the highest Id that a named member holds, and later Ids are rejected", () => {
     const { a, b, c } = three();
     const [one, two, lost] = [1, 2, 3].map((at) => issue(c, add(`/c${at}`, at)));
     assert.ok(one && two && lost);
@@ -20,7 +20,7 @@ suite("eviction (D11)", () => {
         .map((meta) => ({ ...meta, t: 0 })),
       [{ t: 0, d: { c: 1 }, e: { source: "c", members: ["a", "b"] }, f: ["c", 1] }],
     );
-    assert.equal(a.receive([two], "truba").evicted, 1, "it takes no more until the cut is known");
+    assert.equal(a.receive([two], "truba").evicted, 1, "a accepts no more until the cut is known");
     const answered = b.receive(asked.transactions, "truba");
     assert.deepEqual([answered.issued.length, b.cutOf("c")], [1, 2]);
     const told = a.receive(answered.issued, "truba");
@@ -30,13 +30,13 @@ suite("eviction (D11)", () => {
     for (const replica of [a, b]) replica.promised({ ms: 5_000, counter: 0 });
     a.heard("b", { ms: 5_000, counter: 0 }, 1);
     a.settle();
-    assert.equal(a.final, a.transactions, "who is evicted holds nothing back");
+    assert.equal(a.final, a.transactions, "an evicted member does not block finality");
     assert.deepEqual(a.members().find(({ source }) => source === "c")?.kind, "evicted");
     sameEverywhere([a, b]);
     assert.deepEqual(a.evict("c").transactions, []);
   });
 
-  test("who returns finds out, takes a new name, and issues again what the others never saw; what does not apply any more is lost, and told", () => {
+  test("D11: a returning member reissues its changes under a new name and reports those that fail", () => {
     const { a, b, c, all } = three();
     const kept = issue(a, add("/x", 1));
     c.receive([kept], "truba");
@@ -80,7 +80,7 @@ suite("eviction (D11)", () => {
     sameEverywhere([a, next]);
   });
 
-  test("who has lost what the evicted wrote up to the cut says that nothing is final before it is back (I6)", () => {
+  test("nothing is final on a replica that lacks an evicted member's transactions up to the cut (I6)", () => {
     const { a, b, c, all } = three();
     const kept = issue(c, add("/c1", 1));
     for (const one of [a, b]) one.receive([kept], "truba");
@@ -101,7 +101,7 @@ suite("eviction (D11)", () => {
     assert.equal(again.final, again.transactions);
   });
 
-  test("what only the evicted had adopted, anybody adopts", () => {
+  test("another member adopts a plain transaction that only the evicted member had adopted", () => {
     const { a, b, c } = three();
     const from = [plain("p", 1, add("/x", 1))];
     c.receive(from, "plain");
@@ -114,7 +114,7 @@ suite("eviction (D11)", () => {
   });
 });
 
-/** Three nodes that know each other and have written; `all` has their transactions. */
+/** Three replicas that know each other. `all` holds the transactions that they share. */
 function three(): { a: Replica; b: Replica; c: Replica; all: StoredTransaction[] } {
   const [a, b, c] = [open("a"), open("b"), open("c")];
   for (const one of [a, b, c])

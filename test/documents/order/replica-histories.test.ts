@@ -9,29 +9,29 @@ import type { WorldOptions } from "./replica-world.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
 import { byRound } from "../../round.ts";
 
-/** `SEED=n` runs one history only, `HISTORIES=n` so many of each kind. */
+/** `SEED=n` runs a single history; `HISTORIES=n` sets the number of histories of each kind. */
 const seedGiven = process.env["SEED"];
 const histories = Number(process.env["HISTORIES"] ?? byRound({ short: 2, long: 25 }));
 const defaults = { nodes: 3, plain: 1, steps: 60, lenient: false, known: false };
 
 suite("random histories of replicas (P6)", () => {
-  kind("members known to each other", { plain: 0, known: true });
-  kind("with plain peers, in a lenient document", { plain: 2, lenient: true, known: true });
-  kind("writers who meet late", { nodes: 4 });
-  kind("with a short tail", { nodes: 2, lenient: true, known: true, maxTail: 5 });
-  kind("a member that is evicted and returns", { evicted: 1 });
-  kind("two of five that are evicted and return", {
+  kind("when all members know each other", { plain: 0, known: true });
+  kind("with plain peers in a lenient document", { plain: 2, lenient: true, known: true });
+  kind("when writers discover each other late", { nodes: 4 });
+  kind("with a short undo tail", { nodes: 2, lenient: true, known: true, maxTail: 5 });
+  kind("when a member is evicted and returns", { evicted: 1 });
+  kind("when two of five members are evicted and return", {
     nodes: 5,
     steps: 80,
     lenient: true,
     evicted: 2,
     maxTail: 20,
   });
-  kind("five nodes", { nodes: 5, plain: 2, steps: 80, known: true });
+  kind("with five nodes and two plain peers", { nodes: 5, plain: 2, steps: 80, known: true });
 });
 
 function kind(title: string, options: Partial<WorldOptions>): void {
-  test(title, () => {
+  test(`D7, D8: replicas converge ${title}`, () => {
     const seeds =
       seedGiven === undefined
         ? Array.from({ length: histories }, (_, at) => at + 1)
@@ -60,23 +60,23 @@ function runOne(options: WorldOptions): void {
   const valid = first.stored.filter(
     ({ source, id }) => id <= (first.replica.cutOf(source) ?? Infinity),
   );
-  const telling = expected(valid, options.lenient);
-  assert.equal(first.replica.text(), telling.text, "the document is what a simple telling gives");
-  // Trimmed ones have left memory, at the front.
+  const model = expected(valid, options.lenient);
+  assert.equal(first.replica.text(), model.text, "the document matches the reference model");
+  // Trimmed transactions at the start of the order are not in memory, so they are skipped.
   const order = first.replica
     .placed(first.replica.firstPlaced, Infinity)
     .map(
       ({ source, id, verdict }) =>
         `${source}:${id} ${verdict.kind === "ok" ? "ok" : `${verdict.reason}@${verdict.operation}`}`,
     );
-  assert.deepEqual(order, telling.order.slice(first.replica.firstPlaced - 1));
+  assert.deepEqual(order, model.order.slice(first.replica.firstPlaced - 1));
   for (const { replica, late } of world.nodes) {
     assert.equal(
       replica.final,
       replica.transactions,
-      "I10: when all have heard all, all is final, plain peers' too",
+      "I10: after a full exchange all transactions are final, including plain ones",
     );
     if (options.known)
-      assert.equal(late, 0, "I6: nothing comes at or before the frontier of known members");
+      assert.equal(late, 0, "I6: nothing arrives at or before the frontier of known members");
   }
 }

@@ -25,7 +25,7 @@ export function placedOf(replica: Replica): readonly PlacedTransaction[] {
   return replica.placed(replica.firstPlaced, Infinity);
 }
 
-/** The order and the verdicts, to be compared. */
+/** The order and the verdicts as comparable lines of text. */
 export function orderText(replica: Replica): string[] {
   return placedOf(replica).map(
     ({ source, id, position, stamp, verdict }) =>
@@ -35,7 +35,7 @@ export function orderText(replica: Replica): string[] {
   );
 }
 
-/** I1 and I8, of replicas that hold the same. */
+/** Checks I1 and I8 on replicas that hold the same transactions. */
 export function sameEverywhere(replicas: readonly Replica[]): void {
   const [first, ...others] = replicas;
   assert.ok(first !== undefined);
@@ -66,7 +66,10 @@ export class Watch {
   readonly #payloads = new Map<string, string>();
   #frontier: Stamp = { ms: 0, counter: 0 };
   readonly #known: boolean;
-  /** Final since this start. Earlier finality holds, but is repeated only once all are heard. */
+  /**
+   * Transactions reported as final since the last restart. Earlier finality still holds, but is
+   * reported again only once all members have been heard.
+   */
   readonly #said = new Set<string>();
 
   /** `known`: every writer is a member known to the others. */
@@ -79,7 +82,7 @@ export class Watch {
     this.#said.clear();
   }
 
-  /** After any step; `thorough` also folds anew. */
+  /** Checks the invariants after a step. With `thorough`, also refolds the document. */
   look(replica: Replica, thorough: boolean): void {
     const placed = placedOf(replica);
     this.#order(replica, placed);
@@ -93,7 +96,11 @@ export class Watch {
   #order(replica: Replica, placed: readonly PlacedTransaction[]): void {
     assert.equal(replica.transactions, replica.firstPlaced - 1 + placed.length);
     const total = Object.values(replica.vclock).reduce((sum, count) => sum + count, 0);
-    assert.equal(total, replica.transactions, "I9: the vector clock counts what is in the order");
+    assert.equal(
+      total,
+      replica.transactions,
+      "I9: the vector clock counts the ordered transactions",
+    );
     const ids = new Map<Source, number[]>();
     for (const { source, id } of placed) {
       ids.set(source, [...(ids.get(source) ?? []), id]);
@@ -106,7 +113,7 @@ export class Watch {
     for (const [source, list] of ids) {
       const sorted = [...list].sort((a, b) => a - b);
       assert.equal(sorted.at(-1), replica.vclock[source], "I9");
-      assert.equal(new Set(list).size, list.length, "I2: an Id stands once");
+      assert.equal(new Set(list).size, list.length, "I2: an Id appears once");
       assert.equal((sorted.at(-1) ?? 0) - (sorted[0] ?? 0) + 1, sorted.length, "I2: no gaps");
     }
     for (let at = 1; at < placed.length; at++) {
@@ -146,11 +153,11 @@ export class Watch {
     for (const { source, id, position, seen } of placed) {
       for (const [other, count] of Object.entries(seen ?? {})) {
         const name = `${other}:${count}`;
-        // A plain peer's transaction gets its place later, from its adopter.
+        // A plain peer's transaction gets its position later, when it is adopted.
         if (!stamped.has(name)) continue;
         assert.ok(
           (places.get(name) ?? 0) < position,
-          `I3: ${source}:${id} stands behind ${name}, which its author had seen`,
+          `I3: ${source}:${id} must follow ${name}, which its author had seen`,
         );
       }
     }
@@ -193,7 +200,7 @@ function fold(replica: Replica, placed: readonly PlacedTransaction[]): void {
   assert.equal(
     canonicalText(tree.value),
     replica.text(),
-    "I5: the document is what its order gives",
+    "I5: the document equals the fold of its order",
   );
   assert.equal(rejected, replica.rejected);
 }

@@ -10,8 +10,8 @@ import { type StoredTransaction, wireOf } from "../../../src/documents/transacti
 import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
 
-suite("what is final (D10)", () => {
-  test("on a node alone everything is at once", () => {
+suite("finality (D10)", () => {
+  test("transactions on a standalone node become final immediately", () => {
     const a = open("a");
     issue(a, add("/x", 1));
     assert.equal(a.final, 0);
@@ -21,7 +21,7 @@ suite("what is final (D10)", () => {
     assert.deepEqual([a.final, a.settled, a.verdictOf("a", 1)?.final], [1, 1, true]);
   });
 
-  test("a member that was met holds finality back until its clock is heard", () => {
+  test("D10: a known member blocks finality until its clock is received", () => {
     const a = open("a");
     a.join("b");
     issue(a, add("/x", 1));
@@ -30,13 +30,13 @@ suite("what is final (D10)", () => {
     assert.deepEqual([a.final, a.frontier], [0, null]);
     a.heard("b", { ms: 1_000, counter: 0 }, 0);
     a.settle();
-    assert.equal(a.final, 1, "the other is at 1000.1");
+    assert.equal(a.final, 1, "the second transaction has stamp 1000.1");
     a.heard("b", { ms: 5_000, counter: 0 }, 0);
     a.settle();
     assert.equal(a.final, 2);
   });
 
-  test("a clock counts only where all transactions issued before it are here", () => {
+  test("D10: a member's clock counts only once all its earlier transactions have arrived", () => {
     const [a, b] = [open("a"), open("b")];
     a.join("b");
     const one = issue(b, add("/y", 1));
@@ -49,7 +49,7 @@ suite("what is final (D10)", () => {
     assert.equal(a.final, 1);
   });
 
-  test("while a configured peer has not said who it is, nothing becomes final", () => {
+  test("nothing becomes final until every configured peer has identified itself", () => {
     const a = open("a");
     a.expect(1);
     issue(a, add("/x", 1));
@@ -60,13 +60,13 @@ suite("what is final (D10)", () => {
     assert.equal(a.final, 1);
   });
 
-  test("a clock that was heard is one to stay behind", () => {
+  test("a new stamp is later than every clock received from a member", () => {
     const a = open("a");
     a.heard("b", { ms: 7_000, counter: 3 }, 0);
     assert.match(issue(a, add("/x", 1)).payload, /"t":\[7000,4\]/);
   });
 
-  test("a writer whom nobody knew comes in where it must: what is final without it is folded anew", () => {
+  test("an early transaction from an unknown writer forces a refold of final transactions", () => {
     const [a, b] = [open("a", { wallMs: 2_000 }), open("b", { wallMs: 1_000 })];
     const stored = [issue(a, add("/x", "a"))];
     a.settle();
@@ -85,7 +85,7 @@ suite("what is final (D10)", () => {
     assert.deepEqual(orderText(again), ["1 b:1 1000.0 ok", "2 a:1 2000.0 ok"]);
   });
 
-  test("only so many are remembered how to undo, final or not", () => {
+  test("keeps undo information for at most maxTail transactions, even if they are not final", () => {
     const a = open("a", { maxTail: 3 });
     a.join("b");
     for (let at = 0; at < 10; at++) issue(a, add("/x", at));
@@ -93,7 +93,7 @@ suite("what is final (D10)", () => {
     assert.deepEqual([a.transactions, a.final, a.settled], [10, 0, 7]);
   });
 
-  test("what is not adopted is remembered how to undo, however much it is: it will move", () => {
+  test("keeps undo information for all unadopted transactions, since adoption reorders them", () => {
     const a = open("a", { maxTail: 2 });
     const from = [1, 2, 3, 4, 5].map((id) => plain("p", id, add("/x", id)));
     a.receive(from, "truba");
@@ -105,7 +105,7 @@ suite("what is final (D10)", () => {
     assert.deepEqual([a.settled, a.text()], [2, '{"x":5}']);
   });
 
-  test("what every member holds is told apart from what is final", () => {
+  test("tracks the transactions that every member holds separately from finality", () => {
     const [a, b] = [open("a"), open("b")];
     const one = issue(a, add("/x", 1));
     b.receive([one], "truba");
@@ -117,7 +117,7 @@ suite("what is final (D10)", () => {
 });
 
 suite("plain peers (I10)", () => {
-  test("the node that gets it from the peer adopts it in the same batch, under its own stamp", () => {
+  test("a node adopts a plain peer's transactions in the same batch, under its own stamp", () => {
     const a = open("a");
     const { accepted, issued } = a.receive(
       [plain("p", 1, add("/x", 1)), plain("p", 2, add("/y", 2))],
@@ -140,11 +140,11 @@ suite("plain peers (I10)", () => {
     );
     a.settle();
     assert.deepEqual(orderText(a), ["1 a:1 1000.0 ok", "2 p:1 1000.0 ok", "3 p:2 1000.0 ok"]);
-    assert.equal(a.final, 3, "a plain peer holds nothing back");
+    assert.equal(a.final, 3, "a plain peer does not block finality");
     assert.equal(a.placed(1, 1)[0]?.kind, "record");
   });
 
-  test("until the adoption is here it stands behind all others, and is not final", () => {
+  test("an unadopted plain transaction is ordered last and is not final", () => {
     const [a, b] = [open("a"), open("b", { wallMs: 5_000 })];
     const { accepted, issued } = a.receive([plain("p", 1, add("/x", 1))], "plain");
     b.receive(accepted, "truba");
@@ -161,7 +161,7 @@ suite("plain peers (I10)", () => {
     assert.deepEqual(orderText(c), ["1 a:1 1000.0 ok", "2 p:1 1000.0 ok"]);
   });
 
-  test("an adoption may come before what it adopts, and keeps the frontier from passing its place", () => {
+  test("an adoption that arrives before its transaction holds the frontier back", () => {
     const [a, b] = [open("a"), open("b")];
     const { accepted, issued } = a.receive([plain("p", 1, add("/x", 1))], "plain");
     b.receive(issued, "truba");
@@ -175,7 +175,7 @@ suite("plain peers (I10)", () => {
     assert.deepEqual([orderText(b), b.final], [["1 a:1 1000.0 ok", "2 p:1 1000.0 ok"], 2]);
   });
 
-  test("of several adoptions the least stamp counts, in whatever order they come", () => {
+  test("the adoption with the lowest stamp wins, in any order of arrival", () => {
     const [a, b, c] = [
       open("a", { wallMs: 2_000 }),
       open("b", { wallMs: 1_000 }),
@@ -187,7 +187,7 @@ suite("plain peers (I10)", () => {
     a.receive(byB, "truba");
     b.receive(byA, "truba");
     c.receive([...from, ...byA, ...byB], "truba");
-    // Also when the adoptions arrive first.
+    // The result is the same when the adoptions arrive first.
     const [d, e] = [open("d"), open("e")];
     for (const transactions of [byB, byA, from]) d.receive(transactions, "truba");
     for (const transactions of [byA, byB, from]) e.receive(transactions, "truba");
@@ -195,7 +195,7 @@ suite("plain peers (I10)", () => {
     assert.deepEqual(orderText(c), ["1 b:1 1000.0 ok", "2 p:1 1000.0 ok", "3 a:1 2000.0 ok"]);
   });
 
-  test("one that counts from 0 keeps its Ids on the wire; inside they count from 1", () => {
+  test("a zero-based plain peer keeps its Ids on the wire, and is numbered from 1 internally", () => {
     const a = open("a");
     const { accepted } = a.receive(
       [plain("p", 0, add("/x", 1)), plain("p", 2, add("/z", 1))],
@@ -211,7 +211,7 @@ suite("plain peers (I10)", () => {
     assert.deepEqual([a.vclock, a.text()], [{ p: 3, a: 2 }, '{"x":1,"y":1,"z":1}']);
   });
 
-  test("transactions that came before Id 0 keep their Ids when it arrives", () => {
+  test("transactions that arrive before Id 0 keep their Ids when it arrives", () => {
     const a = open("a");
     const sent = [0, 1, 2, 4].map((id) => plain("p", id, add("/x", id)));
     a.receive(sent.slice(2), "plain");
@@ -220,18 +220,18 @@ suite("plain peers (I10)", () => {
     assert.deepEqual(missing, [{ source: "p", from: 3, to: 3 }]);
   });
 
-  test("an Id 0 of one that counts from 1 is no transaction", () => {
+  test("Id 0 is malformed for a plain peer that counts from 1", () => {
     const a = open("a");
     a.receive([plain("p", 1, add("/x", 1))], "plain");
     assert.equal(a.receive([plain("p", 0, add("/y", 1))], "plain").malformed, 1);
   });
 
-  test("a local patch made while something is not adopted stands before it, and must hold there too", () => {
+  test("a local patch is ordered before unadopted transactions and must apply at that position", () => {
     const [a, b] = [open("a"), open("b")];
     const { accepted } = a.receive([plain("p", 1, add("/x", 1))], "plain");
     b.receive(accepted, "truba");
     const refused = b.issue([replace("/x", 2)]);
-    assert.equal(refused.kind, "rejected", "/x will not be there at its place");
+    assert.equal(refused.kind, "rejected", "/x does not exist at the patch's position");
     assert.deepEqual([b.text(), b.transactions], ['{"x":1}', 1]);
     issue(b, add("/y", 1));
     assert.deepEqual(orderText(b), ["1 b:1 1000.1 ok", "2 p:1 - ok"]);
@@ -240,7 +240,7 @@ suite("plain peers (I10)", () => {
 });
 
 suite("restarts", () => {
-  test("a base and what came behind it give the same replica", () => {
+  test("restoring from a base and the later transactions yields the same replica", () => {
     const [a, b] = [open("a"), open("b", { wallMs: 2_000 })];
     const stored: StoredTransaction[] = [issue(a, add("/x", 1)), issue(a, add("/x", 2))];
     a.settle();
@@ -259,7 +259,7 @@ suite("restarts", () => {
     assert.match(
       issue(again, add("/w", 1)).payload,
       /"t":\[2000,3\]\}/,
-      "behind all that is there; nothing new was seen",
+      "the stamp follows all others, and lists no new dependency",
     );
   });
 
@@ -302,7 +302,7 @@ suite("restarts", () => {
     assert.deepEqual(orderText(again), orderText(a));
   });
 
-  test("what must go below the base is found when it is restored", () => {
+  test("a restore detects a transaction that belongs before the base", () => {
     const [a, b] = [open("a", { wallMs: 2_000 }), open("b", { wallMs: 1_000 })];
     const stored = [issue(a, add("/x", "a"))];
     a.settle();
@@ -316,7 +316,7 @@ suite("restarts", () => {
     assert.equal(next.text(), '{"x":"a"}');
   });
 
-  test("the document is as it was at a moment, behind so many transactions or at a time", () => {
+  test("reads the document at a past position or time, unless that state is settled", () => {
     const a = open("a");
     for (const value of [1, 2, 3]) issue(a, add("/x", value));
     assert.equal(a.at({ position: 2 })?.text, '{"x":2}');

@@ -65,14 +65,14 @@ export class TestNode {
     return true;
   }
 
-  /** Own records, made by `make`. */
+  /** Stores the records that `make` issues. */
   record(
     make: (replica: Replica) => { readonly transactions: readonly StoredTransaction[] },
   ): void {
     this.stored.push(...make(this.replica).transactions);
   }
 
-  /** Its owner remembers that. */
+  /** Adds a member, and remembers it across restarts as the replica's owner would. */
   join(source: Source): void {
     this.#known.add(source);
     this.replica.join(source);
@@ -83,7 +83,7 @@ export class TestNode {
     const clock = this.replica.vclock;
     let received = this.replica.receive(transactions, from);
     if (received.belowBase) {
-      assert.equal(this.replica.text(), before, "belowBase: it shows what it showed");
+      assert.equal(this.replica.text(), before, "belowBase leaves the document unchanged");
       assert.deepEqual(this.replica.vclock, clock);
       for (let times = 0; received.belowBase; times++) {
         assert.ok(times < 4, "each rebuild knows another cut");
@@ -138,7 +138,7 @@ export class TestNode {
     this.watch.look(this.replica, thorough);
   }
 
-  /** The watchers' patch leads from the old document to the new. */
+  /** Asserts that the patch sent to watchers transforms the old document into the new one. */
   told(before: string, change: FoldChange): void {
     if (change.operations === undefined) return;
     const tree = new Tree(JSON.parse(before) as Json);
@@ -146,11 +146,11 @@ export class TestNode {
       upsert: false,
       maxWeight: Infinity,
     });
-    assert.equal(failure, undefined, "what watchers are told never fails");
+    assert.equal(failure, undefined, "the patch sent to watchers must apply");
     assert.equal(
       canonicalText(tree.value),
       this.replica.text(),
-      "what watchers are told leads to what is",
+      "the patch sent to watchers must yield the current document",
     );
   }
 

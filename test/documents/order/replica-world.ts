@@ -1,6 +1,6 @@
 /**
- * A seeded world of replicas and plain peers: patches, unordered deliveries, restarts, heartbeats.
- * `replica-invariants.ts` checks every step; `expected` is a simple reference model.
+ * A seeded simulation of replicas and plain peers: patches, unordered deliveries, restarts and
+ * heartbeats. `replica-invariants.ts` checks every step; `expected` is a simple reference model.
  */
 import assert from "node:assert/strict";
 import { limits } from "../../../src/base/limits.ts";
@@ -18,7 +18,7 @@ import { randomPatch } from "./random-patches.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
 import { TestNode } from "./replica-node.ts";
 
-/** A plain peer: a list of its own transactions, which it sends whole on every connection. */
+/** A plain peer: a log of its own transactions, which it resends on every connection. */
 export class PlainPeer {
   readonly source: Source;
   readonly first: number;
@@ -43,7 +43,9 @@ export interface WorldOptions {
   readonly maxTail?: number;
   /** All nodes are members from the start. */
   readonly known: boolean;
-  /** So many nodes are cut off half way, are evicted by the others, and return at the end. */
+  /**
+   * The number of nodes that are isolated halfway, evicted by the others, and return at the end.
+   */
   readonly evicted?: number;
 }
 
@@ -53,7 +55,7 @@ export class World {
   readonly peers: PlainPeer[] = [];
   readonly #options: WorldOptions;
   readonly #walls: VirtualClock[] = [];
-  /** Cut off from the others. */
+  /** Nodes that are isolated from the others. */
   readonly #away = new Set<TestNode>();
 
   constructor(options: WorldOptions) {
@@ -61,7 +63,7 @@ export class World {
     this.random = new SeededRandom(options.seed);
     const { lenient, maxTail } = options;
     for (let at = 0; at < options.nodes; at++) {
-      // Wall clocks that differ by up to a minute.
+      // The wall clocks differ by up to a minute.
       const wall = new VirtualClock(1_000_000_000_000 + randomBelow(this.random, 60_000));
       this.#walls.push(wall);
       this.nodes.push(
@@ -132,7 +134,7 @@ export class World {
     }
   }
 
-  /** Delivers some transactions: with gaps, twice, in any order. */
+  /** Delivers some transactions, possibly with gaps, duplicates or in random order. */
   deliver(from: TestNode, to: TestNode): void {
     const { random } = this;
     let some = from.stored.filter(
@@ -149,7 +151,10 @@ export class World {
     );
   }
 
-  /** A plain peer's first Id shows how it counts, so it always arrives first. */
+  /**
+   * Whether a transaction would overtake its plain peer's first Id. That Id must arrive first,
+   * because it shows whether the peer counts from 0 or 1.
+   */
   #isEarly(
     to: TestNode,
     { source, id }: WireTransaction,
@@ -160,12 +165,12 @@ export class World {
     return !before.some((wire) => wire.source === source && wire.id === first);
   }
 
-  /** The plain peer's log up to some point, as it is sent on every connection. */
+  /** Delivers a random prefix of the plain peer's log, as a new connection would. */
   connectPlain(peer: PlainPeer, node: TestNode): void {
     node.receive(peer.log.slice(0, randomBelow(this.random, peer.log.length + 1)), "plain");
   }
 
-  /** One tells the other its clock. */
+  /** Sends a heartbeat with the clock and vector clock of `from` to `to`. */
   beat(from: TestNode, to: TestNode): void {
     const clock = from.clock.now();
     from.replica.promised(clock);
@@ -173,7 +178,7 @@ export class World {
     to.replica.memberHas(from.source, from.replica.vclock);
   }
 
-  /** Cuts off some nodes. One or more of the others request their eviction. */
+  /** Isolates `count` nodes. One or two of the others request the eviction of each. */
   #cutOff(count: number): void {
     for (const node of this.nodes.slice(0, count)) this.#away.add(node);
     const others = this.nodes.slice(count);
@@ -184,7 +189,7 @@ export class World {
     }
   }
 
-  /** Everything reaches everybody, in both meanings. */
+  /** Reconnects all nodes, and delivers all transactions and clocks to each of them. */
   heal(): void {
     if (this.#away.size > 0) this.#agree();
     this.#away.clear();
@@ -210,7 +215,10 @@ export class World {
     const [first] = left;
     for (const source of gone) {
       const cut = first?.replica.cutOf(source);
-      assert.ok(cut !== undefined, `all who are left have answered for ${source}`);
+      assert.ok(
+        cut !== undefined,
+        `all remaining members have responded to the eviction of ${source}`,
+      );
       for (const { replica } of left) {
         assert.equal(replica.cutOf(source), cut, "the cut is the same everywhere");
         assert.equal(replica.vclock[source] ?? 0, cut, "all fetch up to the cut");
@@ -221,7 +229,11 @@ export class World {
       for (const node of left) node.settle();
     }
     for (const { replica } of left)
-      assert.equal(replica.final, replica.transactions, "who is evicted holds nothing back");
+      assert.equal(
+        replica.final,
+        replica.transactions,
+        "an evicted member does not block finality",
+      );
     sameEverywhere(left.map(({ replica }) => replica));
   }
 

@@ -1,4 +1,4 @@
-/** One replica's order, verdicts and refusals, as a specification (docs/reference/documents.md). */
+/** Specifies one replica's order, verdicts and errors (docs/reference/documents.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
@@ -10,8 +10,8 @@ import { add, issue, open, plain, replace } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
 import { pluck } from "../../lists.ts";
 
-suite("a replica's own transactions", () => {
-  test("Ids count from 1, and the payload is the patch with Truba's member in its first operation", () => {
+suite("local transactions of a replica", () => {
+  test("Ids count from 1, and the payload is the patch with metadata in its first operation", () => {
     const a = open("a");
     assert.deepEqual(issue(a, add("/x", 1), add("/y", 2)), {
       source: "a",
@@ -26,7 +26,7 @@ suite("a replica's own transactions", () => {
     assert.deepEqual(a.vclock, { a: 2 });
   });
 
-  test("a patch that fails now is refused, and nothing is made", () => {
+  test("rejects a local patch that fails, and creates no transaction", () => {
     const a = open("a");
     issue(a, add("/x", 1));
     const refused = a.issue([add("/y", 2), { op: "test", path: "/x", value: 2 }]);
@@ -43,7 +43,7 @@ suite("a replica's own transactions", () => {
     assert.deepEqual([a.text(), a.vclock, a.transactions], ['{"x":1}', { a: 1 }, 1]);
   });
 
-  test("an empty patch makes no transaction", () => {
+  test("an empty patch creates no transaction", () => {
     const a = open("a");
     assert.deepEqual(a.issue([]), {
       kind: "issued",
@@ -53,7 +53,7 @@ suite("a replica's own transactions", () => {
     assert.equal(a.transactions, 0);
   });
 
-  test('a patch with a member "~" of its own is refused', () => {
+  test('rejects a patch that contains the reserved member "~"', () => {
     const a = open("a");
     for (const operations of [
       [{ ...(add("/x", 1) as object), "~": {} }],
@@ -62,7 +62,7 @@ suite("a replica's own transactions", () => {
       assert.throws(() => a.issue(operations as Json[]), { code: "BADPATCH" });
   });
 
-  test("a patch that other nodes could not read is refused before it is made", () => {
+  test("rejects a patch that is too large for other nodes, without consuming an Id", () => {
     const a = open("a");
     assert.throws(() => a.issue([add("/x", "x".repeat(limits.documentPatchMaxBytes))]), {
       code: "TOOLARGE",
@@ -71,7 +71,7 @@ suite("a replica's own transactions", () => {
     assert.equal(issue(a, add("/x", 1)).id, 1);
   });
 
-  test("lenient: a `replace` of a missing member travels as `add`", () => {
+  test("a lenient `replace` of a missing member is sent to peers as `add`", () => {
     const a = open("a");
     assert.equal(a.issue([replace("/0", [])]).kind, "rejected");
     const issued = a.issue([replace("/0", [])], { lenient: true });
@@ -80,7 +80,7 @@ suite("a replica's own transactions", () => {
     assert.ok(transaction?.payload.startsWith('[{"op":"add","path":"/0","value":[],'));
   });
 
-  test("a dry run says what would be, and changes nothing", () => {
+  test("a dry run returns the resulting document and changes nothing", () => {
     const a = open("a");
     issue(a, add("/x", 1));
     const would = a.dryRun([add("/y", [2])]);
@@ -91,7 +91,7 @@ suite("a replica's own transactions", () => {
 });
 
 suite("the total order (D7, D8)", () => {
-  test("by stamp, then source, then Id, whoever hears of what when", () => {
+  test("D7: orders transactions by stamp, then source, then Id, in any order of arrival", () => {
     const a = open("a", { wallMs: 2_000 });
     const b = open("b", { wallMs: 1_000 });
     const fromA = [issue(a, add("/x", "a1")), issue(a, add("/x", "a2"))];
@@ -103,7 +103,7 @@ suite("the total order (D7, D8)", () => {
     assert.equal(a.text(), '{"x":"a2"}');
   });
 
-  test("equal milliseconds are told apart by the counter before the name, equal stamps by the name", () => {
+  test("orders equal milliseconds by counter, and equal stamps by source name", () => {
     const [a, b] = [open("a"), open("b")];
     const fromA = [issue(a, add("/x", "a1")), issue(a, add("/x", "a2"))];
     const fromB = [issue(b, add("/x", "b1"))];
@@ -113,7 +113,7 @@ suite("the total order (D7, D8)", () => {
     assert.deepEqual(orderText(a), ["1 a:1 1000.0 ok", "2 b:1 1000.0 ok", "3 a:2 1000.1 ok"]);
   });
 
-  test("what a node makes stands behind all that it had heard of, also of a node whose clock runs ahead", () => {
+  test("a local transaction follows all received ones, even from a node whose clock is ahead", () => {
     const [a, b] = [open("a", { wallMs: 1_000 }), open("b", { wallMs: 99_000 })];
     a.receive([issue(b, add("/x", 1))], "truba");
     const own = issue(a, replace("/x", 2));
@@ -123,7 +123,7 @@ suite("the total order (D7, D8)", () => {
     assert.deepEqual(a.placed(2, 1)[0]?.seen, { b: 1 });
   });
 
-  test("a stamp that goes back along its source counts as the one before", () => {
+  test("a stamp that goes backwards within a source is raised to the previous stamp", () => {
     const a = open("a");
     a.receive(
       [stamped(1, 5_000), stamped(2, 1_000), { source: "b", id: 3, payload: "?" }],
@@ -136,7 +136,7 @@ suite("the total order (D7, D8)", () => {
     ]);
   });
 
-  test("a batch that comes late costs one undo and one redo, and tells one change that never fails", () => {
+  test("a late batch causes one undo and redo, and yields one change for watchers", () => {
     const [a, b] = [open("a", { wallMs: 2_000 }), open("b", { wallMs: 1_000 })];
     issue(a, add("/list", []));
     issue(a, add("/list/-", "a"));
@@ -158,7 +158,7 @@ suite("the total order (D7, D8)", () => {
     assert.deepEqual(a.counts.redoneLongest, 2);
   });
 
-  test("a change of more operations than watchers are told is a snapshot", () => {
+  test("a change with too many operations omits them, so that watchers get a snapshot", () => {
     const [a, b] = [open("a", { wallMs: 2_000 }), open("b", { wallMs: 1_000 })];
     issue(a, add("/x", 1));
     const many = Array.from({ length: limits.documentChangeMaxOperations }, (_, at) =>
@@ -169,14 +169,18 @@ suite("the total order (D7, D8)", () => {
 });
 
 suite("verdicts (D9)", () => {
-  test("a transaction that fails at its place changes nothing, keeps its Id, and says why, on every node alike", () => {
+  test("D9: a transaction that fails in the order has no effect and the same verdict on all nodes", () => {
     const [a, b] = [open("a", { wallMs: 1_000 }), open("b", { wallMs: 2_000 })];
     const first = issue(a, add("/x", 1));
     b.receive([first], "truba");
     const early = issue(a, { op: "remove", path: "/x" });
     const late = issue(b, { op: "test", path: "/x", value: 1 }, add("/y", 2));
     a.receive([late], "truba");
-    assert.equal(b.verdictOf("b", 1)?.verdict.kind, "ok", "while it does not know better");
+    assert.equal(
+      b.verdictOf("b", 1)?.verdict.kind,
+      "ok",
+      "the verdict is ok until the earlier removal arrives",
+    );
     const { change } = b.receive([early], "truba");
     sameEverywhere([a, b]);
     assert.equal(a.text(), "{}");
@@ -189,7 +193,7 @@ suite("verdicts (D9)", () => {
     assert.equal(verdict?.kind === "rejected" && verdict.reason, "missing");
   });
 
-  test("a payload that is no patch takes its Id and is rejected at its place", () => {
+  test("a payload that is not a patch consumes its Id and is rejected as malformed", () => {
     const a = open("a");
     const { accepted } = a.receive(
       [{ source: "p", id: 1, payload: "hello" }, plain("p", 2, add("/x", 1))],
@@ -202,7 +206,7 @@ suite("verdicts (D9)", () => {
     assert.deepEqual(a.vclock, { a: 1, p: 2 });
   });
 
-  test("a number that a double does not hold, and a stamp out of range, are malformed", () => {
+  test("a number that overflows a double and an out-of-range stamp are malformed", () => {
     const a = open("a");
     a.receive(
       [
@@ -219,7 +223,7 @@ suite("verdicts (D9)", () => {
     assert.equal(a.text(), "{}");
   });
 
-  test("the lenient document folds a peer's `replace` of a missing member as `add`, and tells watchers so", () => {
+  test("a lenient document applies and reports a peer's `replace` of a missing member as `add`", () => {
     const lenient = open("a", { lenient: true });
     const strict = open("b");
     const from = [plain("p", 1, replace("/0", []))];
@@ -229,8 +233,8 @@ suite("verdicts (D9)", () => {
   });
 });
 
-suite("what comes from peers", () => {
-  test("what is there already is passed over, also twice in one batch", () => {
+suite("transactions received from peers", () => {
+  test("ignores duplicate transactions, even within one batch", () => {
     const [a, b] = [open("a"), open("b")];
     const one = issue(b, add("/x", 1));
     assert.deepEqual(
@@ -244,7 +248,7 @@ suite("what comes from peers", () => {
     );
   });
 
-  test("what comes before what is missing is held back, and the gap is told", () => {
+  test("buffers transactions that follow a gap, and reports the missing Ids", () => {
     const [a, b] = [open("a"), open("b")];
     const [one, two, three, four] = [1, 2, 3, 4].map((at) => issue(b, add(`/${at}`, at)));
     assert.ok(one && two && three && four);
@@ -260,7 +264,7 @@ suite("what comes from peers", () => {
     assert.deepEqual([a.missing(), a.text()], [[], b.text()]);
   });
 
-  test("what is held back has a limit; over it it is dropped, to be asked for again", () => {
+  test("drops transactions after a gap once the gap buffer is full", () => {
     const a = open("a");
     const payload = JSON.stringify([add("/x", 1)]);
     const early = Array.from({ length: limits.documentGapMaxCount + 5 }, (_, at) => ({
@@ -273,7 +277,7 @@ suite("what comes from peers", () => {
     assert.equal(accepted.length, limits.documentGapMaxCount + 1);
   });
 
-  test("another payload under a known Id is refused and counted; the first one stays", () => {
+  test("rejects and counts a different payload for a known Id, and keeps the first", () => {
     const a = open("a");
     a.receive([plain("p", 1, add("/x", 1)), plain("p", 3, add("/z", 1))], "plain");
     const received = a.receive(
@@ -292,7 +296,7 @@ suite("what comes from peers", () => {
     assert.equal(a.counts.forged, 2);
   });
 
-  test("Ids of our own name above ours are our own past, until we make one ourselves", () => {
+  test("accepts unknown transactions under its own source name only until it issues one", () => {
     const before = open("a");
     const [one, two, three] = [1, 2, 3].map((at) => issue(before, add(`/${at}`, at)));
     assert.ok(one && two && three);
@@ -306,7 +310,7 @@ suite("what comes from peers", () => {
     assert.deepEqual(restored.vclock, { a: 3 });
   });
 
-  test("nothing is made while some of our own past is on its way", () => {
+  test("rejects local patches with SOURCECONFLICT while its own earlier transactions are missing", () => {
     const before = open("a");
     const [, two] = [1, 2].map((at) => issue(before, add(`/${at}`, at)));
     assert.ok(two);
@@ -315,7 +319,7 @@ suite("what comes from peers", () => {
     assert.throws(() => restored.issue([add("/x", 0)]), { code: "SOURCECONFLICT" });
   });
 
-  test("what is no transaction is counted and passed over", () => {
+  test("counts and ignores transactions with an invalid source, Id or payload field", () => {
     const a = open("a");
     const garbage: unknown[] = [
       { source: "", id: 1, payload: "[]" },
@@ -329,7 +333,7 @@ suite("what comes from peers", () => {
     assert.deepEqual(a.vclock, {});
   });
 
-  test("sources may have any name", () => {
+  test("accepts source names such as __proto__ and constructor", () => {
     const a = open("a");
     a.receive(
       [plain("__proto__", 1, add("/x", 1)), plain("constructor", 1, add("/y", 1))],

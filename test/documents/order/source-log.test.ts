@@ -1,10 +1,10 @@
-/** The cost of walking the transactions of one source, in steps. */
+/** The cost of iterating over one source's transactions, counted in steps. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { OrderEntry } from "../../../src/documents/order/order-entry.ts";
 import { SourceLog } from "../../../src/documents/order/source-log.ts";
 
-/** A log of so many transactions, and how often one of them was looked at. */
+/** Builds a log of `count` transactions, with a counter of the reads of their `seen` fields. */
 function logOf(count: number): { log: SourceLog; steps: () => number } {
   const log = new SourceLog("a");
   let steps = 0;
@@ -23,8 +23,8 @@ function logOf(count: number): { log: SourceLog; steps: () => number } {
   return { log, steps: () => steps };
 }
 
-suite("what the author of a transaction had seen (P8)", () => {
-  test("asked piece by piece, each transaction is walked a few times, however many there are", () => {
+suite("looking up what an author had seen (P8)", () => {
+  test("consecutive seenAlong calls visit each transaction a constant number of times", () => {
     for (const count of [4_096, 16_384]) {
       const { log, steps } = logOf(count);
       for (let first = 1; first <= count; first += 256) {
@@ -35,7 +35,7 @@ suite("what the author of a transaction had seen (P8)", () => {
     }
   });
 
-  test("asked in any order, the answer is the same", () => {
+  test("seenAlong returns the same results in any order of calls", () => {
     const { log } = logOf(5_000);
     for (const id of [5_000, 1, 1_024, 1_025, 3_000, 2_048, 4_999]) {
       const [found] = [...log.seenAlong(id, id)].map(({ seen }) => seen.get("b") ?? 0);
@@ -43,7 +43,7 @@ suite("what the author of a transaction had seen (P8)", () => {
     }
   });
 
-  test("what leaves memory is summed up from the last mark on, not from the first transaction", () => {
+  test("trimming accumulates from the last mark instead of from the first transaction", () => {
     const { log, steps } = logOf(16_384);
     for (let id = 1; id <= 16_000; id++) {
       const entry = log.entry(id);
@@ -51,7 +51,7 @@ suite("what the author of a transaction had seen (P8)", () => {
       entry.settled = true;
     }
     log.release();
-    assert.equal(log.before, 0, "all are there until they are trimmed");
+    assert.equal(log.before, 0, "released entries stay in memory until they are trimmed");
     log.trim();
     assert.equal(log.before, 16_000);
     assert.ok(steps() <= 1_024, `${steps()} steps`);

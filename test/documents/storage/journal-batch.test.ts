@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { JournalBatch, decodeBatch } from "../../../src/documents/storage/journal-batch.ts";
 
-suite("batches of the documents' journal", () => {
-  test("every kind of record comes back as it was written", () => {
+suite("document journal batches", () => {
+  test("every kind of journal record round-trips", () => {
     const batch = new JournalBatch();
     const transaction = { source: "ä", id: 7, payload: "[]", zeroBased: true, arrivedMs: 1 };
     batch.add({ kind: "transaction", document: "notes", transaction });
@@ -22,7 +22,7 @@ suite("batches of the documents' journal", () => {
     ]);
   });
 
-  test("version 1, as version 0.3.0 of Truba wrote it, is read; a newer one is refused", () => {
+  test("reads version 1 batches from Truba 0.3.0, and rejects an unknown newer version", () => {
     const hex =
       "010000000100000003000000000000000105" +
       "6e6f746573" +

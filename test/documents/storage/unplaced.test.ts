@@ -1,16 +1,16 @@
-/** Where transactions stand in history until they have a place in the order. */
+/** Tracks where transactions are stored in history until they get a position in the order. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { Unplaced } from "../../../src/documents/storage/unplaced.ts";
 import { TimeSlice } from "../../../src/state/time-slice.ts";
 
-suite("transactions without a place", () => {
+suite("unplaced transactions", () => {
   const count = 3_000;
 
   function filled(): Unplaced {
     const unplaced = new Unplaced();
-    // Two sources in turn.
+    // The two sources alternate.
     for (let n = 1; n <= count; n++) {
       unplaced.add("a", n, 2 * n - 1);
       unplaced.add("b", n, 2 * n);
@@ -18,7 +18,7 @@ suite("transactions without a place", () => {
     return unplaced;
   }
 
-  test("the lowest follows those that get a place, in whichever order they do", () => {
+  test("tracks the lowest unplaced transaction, in whatever order transactions are placed", () => {
     const unplaced = filled();
     assert.equal(unplaced.lowest, 1);
     for (let id = count; id > 1_500; id--) assert.equal(unplaced.place("a", id), 2 * id - 1);
@@ -31,7 +31,7 @@ suite("transactions without a place", () => {
     assert.equal(unplaced.lowest, Infinity);
   });
 
-  test("until its checkpoint is written a place can be given again, one by one or all", async () => {
+  test("placing a transaction can be repeated or undone until its checkpoint is written", async () => {
     const unplaced = filled();
     assert.equal(unplaced.place("b", 2_048), 4_096);
     assert.equal(unplaced.place("b", 2_048), 4_096);
@@ -41,6 +41,6 @@ suite("transactions without a place", () => {
     assert.equal(unplaced.lowest, 1);
     unplaced.place("a", 1);
     unplaced.written();
-    assert.throws(() => unplaced.place("a", 1), /transaction 1 of a is in history/);
+    assert.throws(() => unplaced.place("a", 1), /transaction 1 of a must be in history/);
   });
 });
