@@ -272,7 +272,7 @@ suite("documents and memory (P8)", () => {
     await clock.drive(node.stop());
   });
 
-  test("a document whose value is null is null after a checkpoint and a restart", async (t) => {
+  test("a null document stays null after a checkpoint and a restart", async (t) => {
     const world = openWorld();
     const before = await world.open();
     await before.documents.put("d", "null", { untilFinal: true });

@@ -97,7 +97,7 @@ suite("the simulator's document checks", () => {
 
   test("I2: detects a gap in a source's Ids", () => {
     const gap = [placed(1, "a", 2, set("w-1")), placed(2, "b", 1, set("w-2"))];
-    assert.throws(() => checkDocument(story({ ends: both(gap) })), /I2: a:2 comes/);
+    assert.throws(() => checkDocument(story({ ends: both(gap) })), /I2: a:2 appears/);
   });
 
   test("I3: detects positions that contradict the stamps", () => {
@@ -149,7 +149,10 @@ suite("the simulator's document checks", () => {
     const [, second] = story().writes;
     assert.ok(second !== undefined);
     const refused = [written("w-1", { fate: "failed" }), second];
-    assert.throws(() => checkDocument(story({ writes: refused })), /w-1 .* failed.* and is there/);
+    assert.throws(
+      () => checkDocument(story({ writes: refused })),
+      /w-1 .* failed.* but it is present/,
+    );
     assert.throws(() => checkDocument(story({ writes: [second] })), /nobody wrote #1/);
   });
 

@@ -113,7 +113,7 @@ class LoneNodes implements ClusterPort {
 }
 
 const busy = { clients: 6, thinkMaxMs: 20, restMs: 0, states: 0 } as const;
-/** The same with queues and sessions only. */
+/** Like `busy`, but with queues and sessions only. */
 const busyStates = { ...busy, states: 1 } as const;
 
 interface Run {

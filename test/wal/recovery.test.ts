@@ -264,7 +264,7 @@ suite("P7: the rows of the recovery table", () => {
     forge(disk, { segment: 1, offset: offset + bytes, sequence: 4 }, [
       { kind: kinds.entry, group: 4, index: 6, term: 3 },
     ]);
-    assert.match(await mustRefuse(disk, 14), /group 4 has entries up to index 4, .* index 6/);
+    assert.match(await mustRefuse(disk, 14), /group 4 has entries up to index 4 .* has index 6/);
   });
 
   test("row 15: rejects a log whose missing first segment held entries that are still needed", async () => {

@@ -280,7 +280,7 @@ suite("P7: retiring groups, by row of the recovery table", () => {
       { kind: kinds.entry, group: 4, index: 6, term: 3 },
       { kind: kinds.entry, group: 5, index: 1, term: 3 },
     ]);
-    await retires(disk, [4], /group 4 has entries up to index 4, .* index 6/);
+    await retires(disk, [4], /group 4 has entries up to index 4 .* has index 6/);
   });
 
   test("row 15: a missing first segment retires the groups whose entries it held", async () => {

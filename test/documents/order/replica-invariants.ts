@@ -4,7 +4,7 @@
  *
  * I1  same transactions: same canonical state, same verdict of each, same order
  * I2  Ids of a source go up by one without gaps; an Id's payload never changes
- * I3  a transaction of a Truba node follows all that its author had seen (and could place)
+ * I3  a transaction of a Truba node follows every stamped transaction that its author had seen
  * I4  folding is pure, I5 atomic: the document equals a fresh fold of the order
  * I6  the frontier only grows; nothing is inserted at or before it; final places and verdicts stay
  * I8  after the same final transactions the hash is the same everywhere

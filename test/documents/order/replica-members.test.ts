@@ -263,7 +263,7 @@ suite("restarts", () => {
     );
   });
 
-  test("a base may have a later Id of a source settled before an earlier one", () => {
+  test("restores a base in which a source's later Id settled before an earlier one", () => {
     const stored: StoredTransaction[] = [
       plain("p", 1, add("/x", 1)),
       plain("p", 2, add("/x", 2)),

@@ -21,7 +21,7 @@ export class TestNode {
   readonly lenient: boolean;
   readonly watch: Watch;
   stored: StoredTransaction[] = [];
-  /** As text, as it is on disk. */
+  /** The checkpointed base, serialized as it would be on disk. */
   base: string | undefined;
   replica: Replica;
   rebuilds = 0;
