@@ -235,9 +235,9 @@ export class RaftLog implements SharedLog, GroupReplica {
   }
 
   /**
-   * Reports that the checkpoint announced in `message`, or the later `checkpoint`, has arrived.
-   * Returns whether the core accepted it. If so, the replica pauses until {@link resetTo}, which
-   * must follow. Throws the same errors as `Raft.agreesWithLeader`.
+   * Reports the arrival of the checkpoint in `message`, or the later `checkpoint`. If it returns
+   * true, the replica pauses until {@link resetTo}, which must follow. Throws as
+   * `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;

@@ -47,9 +47,9 @@ export class ReplicatedLog {
    * The last index that is on disk. `#writing` is the last index handed to the host for writing.
    */
   durable: Index;
-  markWriting: Index;
+  #writing: Index;
   committed: Index;
-  markApplying: Index;
+  #applying: Index;
   applied: Index;
   readonly #applyQueue = new Fifo<Applying>();
   #applyingBytes = 0;
@@ -88,9 +88,9 @@ export class ReplicatedLog {
     }
     this.#window = new EntryWindow(last + 1);
     this.durable = last;
-    this.markWriting = last;
+    this.#writing = last;
     this.committed = Math.max(applied, Math.min(committed, last));
-    this.markApplying = applied;
+    this.#applying = applied;
     this.applied = applied;
     this.#lastAtStart = last;
     this.#maxApplyingBytes = options.maxApplyingBytes;
@@ -178,12 +178,12 @@ export class ReplicatedLog {
   // Durability
 
   get hasUnwritten(): boolean {
-    return this.markWriting < this.last;
+    return this.#writing < this.last;
   }
 
   unwritten(): readonly Entry[] {
-    if (this.markWriting >= this.last) return none;
-    return this.#window.slice(this.markWriting + 1, this.last + 1, Infinity);
+    if (this.#writing >= this.last) return none;
+    return this.#window.slice(this.#writing + 1, this.last + 1, Infinity);
   }
 
   /**
@@ -206,8 +206,8 @@ export class ReplicatedLog {
   }
 
   /** Records that all unwritten entries and the snapshot were handed to the host for writing. */
-  writing(): void {
-    this.markWriting = this.last;
+  markWriting(): void {
+    this.#writing = this.last;
     if (this.snapshot !== undefined) this.#snapshotWriting = true;
   }
 
@@ -218,7 +218,7 @@ export class ReplicatedLog {
   durableTo(index: Index, term: Term): void {
     if (index <= this.durable || !this.matches(index, term)) return;
     this.durable = index;
-    this.markWriting = Math.max(this.markWriting, index);
+    this.#writing = Math.max(this.#writing, index);
     this.#evict();
   }
 
@@ -227,7 +227,7 @@ export class ReplicatedLog {
     this.snapshot = undefined;
     this.#snapshotWriting = false;
     this.applied = Math.max(this.applied, index);
-    this.markApplying = Math.max(this.markApplying, index);
+    this.#applying = Math.max(this.#applying, index);
   }
 
   /** Replaces the whole log with a snapshot. The next entry follows the snapshot's index. */
@@ -236,7 +236,7 @@ export class ReplicatedLog {
     this.#terms.restart(index, term);
     this.#window.restart(index + 1);
     this.durable = index;
-    this.markWriting = index;
+    this.#writing = index;
     this.committed = index;
     this.snapshot = snapshot;
     this.#snapshotWriting = false;
@@ -269,7 +269,7 @@ export class ReplicatedLog {
 
   get hasToApply(): boolean {
     if (this.#applyingPaused || this.snapshot !== undefined) return false;
-    const next = this.markApplying + 1;
+    const next = this.#applying + 1;
     if (next > this.#appliable) return false;
     return next >= this.#window.first || this.#fetched.length > 0;
   }
@@ -279,12 +279,12 @@ export class ReplicatedLog {
     if (!this.hasToApply) return none;
     const maxBytes = this.#maxApplyingBytes - this.#applyingBytes;
     if (this.#fetched.length > 0) return this.#fetched;
-    return this.#window.slice(this.markApplying + 1, this.#appliable + 1, maxBytes);
+    return this.#window.slice(this.#applying + 1, this.#appliable + 1, maxBytes);
   }
 
   /** The entries that must be fetched before {@link toApply} can continue. Returned only once. */
   fetchToApply(): EntryFetch | undefined {
-    const from = this.markApplying + 1;
+    const from = this.#applying + 1;
     if (this.#applyingPaused || this.snapshot !== undefined || this.#fetchingTo > 0)
       return undefined;
     if (this.#fetched.length > 0 || from > this.#appliable || from >= this.#window.first)
@@ -295,7 +295,7 @@ export class ReplicatedLog {
   }
 
   fetched(asked: EntryFetch, entries: readonly Entry[]): void {
-    if (this.#fetchingTo !== asked.to || asked.from !== this.markApplying + 1) return;
+    if (this.#fetchingTo !== asked.to || asked.from !== this.#applying + 1) return;
     this.#fetchingTo = 0;
     this.#fetched = entries;
     for (const entry of entries) {
@@ -306,12 +306,12 @@ export class ReplicatedLog {
   }
 
   /** Records that these entries were handed to the host to be applied. */
-  applying(entries: readonly Entry[]): void {
+  markApplying(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     const last = must(entries.at(-1)).index;
     const bytes = bytesOfAll(entries);
     this.#fetched = none;
-    this.markApplying = last;
+    this.#applying = last;
     this.#applyQueue.push({ last, bytes, dataBytes: dataBytesOf(entries) });
     this.#applyingBytes += bytes;
     this.#applyingPaused = this.#applyingBytes >= this.#maxApplyingBytes || last < this.#appliable;
@@ -319,7 +319,7 @@ export class ReplicatedLog {
 
   /** Records that entries up to `index` are applied. Returns the payload bytes this releases. */
   appliedTo(index: Index): number {
-    assert(index <= this.markApplying, "the host applied an entry that it was not given");
+    assert(index <= this.#applying, "the host applied an entry that it was not given");
     this.applied = Math.max(this.applied, index);
     let dataBytes = 0;
     const queue = this.#applyQueue;
@@ -351,7 +351,7 @@ export class ReplicatedLog {
     this.#terms.truncate(first - 1);
     this.#window.truncate(first);
     this.durable = Math.min(this.durable, first - 1);
-    this.markWriting = Math.min(this.markWriting, first - 1);
+    this.#writing = Math.min(this.#writing, first - 1);
     this.#configurations = this.#configurations.filter((index) => index < first);
   }
 

@@ -59,8 +59,8 @@ export class ReadyBuilder {
     };
     if (ready.soft !== undefined) this.#soft = ready.soft;
     if (hard !== undefined) this.#hard = hard;
-    log.writing();
-    log.applying(ready.committed);
+    log.markWriting();
+    log.markApplying(ready.committed);
     return ready;
   }
 

@@ -202,10 +202,7 @@ export class CheckpointStore {
     return this.#merging;
   }
 
-  /**
-   * Exports the newest checkpoint, which must exist. Its files stay until it is released, even if a
-   * merge, a later checkpoint or an adoption replaces them.
-   */
+  /** Exports the newest checkpoint, which must exist. Its files are kept until it is released. */
   exportFiles(): Promise<ExportedCheckpoint> {
     assert(!this.#closed, "the checkpoint store is closed");
     const manifest = must(this.#current.manifest, "there is no checkpoint to export");
@@ -264,10 +261,7 @@ export class CheckpointStore {
     return this.#adopting;
   }
 
-  /**
-   * Cancels a merge, waits for a running delta, load, check or adoption, aborts transfers, and
-   * closes all files. Never throws.
-   */
+  /** Cancels a merge and transfers, waits for other work, and closes all files. Never throws. */
   async close(): Promise<void> {
     this.#closed = true;
     const receivers = [...this.#receivers.keys()].map((receiver) => receiver.abandon());
