@@ -1,9 +1,9 @@
-/** Many calls may have one signal. */
+/** Many calls may share one abort signal. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { offAbort, onAbort } from "../../src/base/abort.ts";
 
-test("a signal with many listeners tells each once, without a warning of a leak; who left is not told", async () => {
+test("an abort notifies each remaining listener once, without a listener leak warning", async () => {
   const warnings: Error[] = [];
   const warned = (warning: Error): void => void warnings.push(warning);
   process.on("warning", warned);
@@ -15,7 +15,7 @@ test("a signal with many listeners tells each once, without a warning of a leak;
   for (const listener of listeners.slice(2)) offAbort(signal, listener);
   controller.abort();
   controller.abort();
-  // Warnings come with the next tick.
+  // Warnings are emitted on the next tick.
   await new Promise((resolve) => setImmediate(resolve));
   process.off("warning", warned);
   assert.deepEqual([told, warnings], [[0, 1], []]);

@@ -1,4 +1,4 @@
-/** SHA-256 without parts of Node, against that of Node. */
+/** Compares the portable SHA-256 implementation with Node's. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -6,7 +6,7 @@ import { sha256Hex } from "../../src/base/browser-sha256.ts";
 import { sha256Hex as ofNode } from "../../src/base/sha256.ts";
 
 suite("SHA-256 in browsers", () => {
-  test("the examples of FIPS 180-4", () => {
+  test("hashes the examples of FIPS 180-4", () => {
     assert.equal(
       sha256Hex("abc"),
       "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
@@ -14,12 +14,12 @@ suite("SHA-256 in browsers", () => {
     assert.equal(sha256Hex(""), "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
   });
 
-  test("every length around its blocks is as Node has it", () => {
+  test("matches Node's SHA-256 at every length around the block boundaries", () => {
     for (let length = 0; length < 300; length++)
       assert.equal(sha256Hex("x".repeat(length)), ofNode("x".repeat(length)), `${length}`);
   });
 
-  test("any text is as Node has it, lone surrogates too", () => {
+  test("matches Node's SHA-256 for random text and lone surrogates", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary", maxLength: 400 }), (text) => {
         assert.equal(sha256Hex(text), ofNode(text));

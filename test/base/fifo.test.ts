@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { Fifo } from "../../src/base/fifo.ts";
 
-suite("a queue", () => {
-  test("is what an array is, whatever is done to it", () => {
+suite("Fifo", () => {
+  test("a Fifo behaves like an array under random pushes, shifts and pops", () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.constant("push" as const) },
       { weight: 4, arbitrary: fc.constant("shift" as const) },
@@ -33,7 +33,7 @@ suite("a queue", () => {
     );
   });
 
-  test("that was long gives its room back when it is empty, and goes on", () => {
+  test("a Fifo stays usable after a long backlog is drained and after clear()", () => {
     const queue = new Fifo<number>();
     for (let i = 0; i < 5_000; i++) queue.push(i);
     for (let i = 0; i < 5_000; i++) assert.equal(queue.shift(), i);

@@ -1,14 +1,14 @@
-/** The one reader of sizes and whole numbers, and what it makes of nearly right ones. */
+/** Parsing of sizes and whole numbers, and suggestions for near misses. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { sizeSuggestion, readSize, readWholeNumber, sizeText } from "../../src/base/size.ts";
 
 suite("sizes as text", () => {
-  test("one byte is singular", () => {
+  test("formats one byte in the singular and larger sizes with a unit", () => {
     assert.deepEqual([1, 2, 1_536].map(sizeText), ["1 byte", "2 bytes", "1.5 KiB"]);
   });
 
-  test("bytes, with commas between groups of three or without, and units of 1,024 and of 1,000", () => {
+  test("parses byte counts with optional commas, and binary and decimal units", () => {
     for (const [text, bytes] of [
       ["0", 0],
       ["67108864", 67_108_864],
@@ -37,7 +37,7 @@ suite("sizes as text", () => {
     assert.equal(readWholeNumber("1KiB"), undefined);
   });
 
-  test("what is nearly a size is told with the one that is meant", () => {
+  test("suggests the intended size for a near miss", () => {
     for (const text of ["64M", "64m", "64mb", "64 MiB", "64Mi", '"64mib"'])
       assert.equal(sizeSuggestion(text), "; did you mean 64MiB?", text);
     for (const text of ["64MiB", "many", "", "1e9"]) assert.equal(sizeSuggestion(text), "", text);

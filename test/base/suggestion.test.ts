@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { suggestion } from "../../src/base/suggestion.ts";
 
-test("A name that is nearly right is answered with the one that is meant, in whatever case it is written", () => {
+test("suggests the known name for a near miss, regardless of case and separators", () => {
   const known = ["lease", "maxDeliveries", "http-origins", "concurrency"];
   const meant: Readonly<Record<string, string>> = {
     leaseMs: "lease",

@@ -1,4 +1,4 @@
-/** UUIDs against RFC 9562: text, versions, times. */
+/** Checks the text form, versions and timestamps of UUIDs against RFC 9562. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -21,20 +21,20 @@ function parse(text: string): Uint8Array | undefined {
 }
 
 suite("UUIDs (RFC 9562)", () => {
-  test("the bytes are those of the text, whatever the case of its digits", () => {
+  test("parses upper-case and lower-case digits to the same bytes", () => {
     const expected = Buffer.from("f81d4fae7dec41d0a76500a0c91e6bf6", "hex");
     assert.deepEqual(Buffer.from(parse(example) ?? []), expected);
     assert.deepEqual(Buffer.from(parse(example.toUpperCase()) ?? []), expected);
   });
 
-  test("text is read and bytes are written at the given offsets, and nowhere else", () => {
+  test("reads and writes only at the given offsets", () => {
     const target = new Uint8Array(20).fill(0xee);
     assert.ok(parseUuid(Buffer.from(`key ${example} rest`), 4, target, 2));
     assert.equal(formatUuid(target, 2), example);
     assert.deepEqual([target[0], target[1], target[18], target[19]], [0xee, 0xee, 0xee, 0xee]);
   });
 
-  test("every 16 bytes are what their text reads as", () => {
+  test("any 16 bytes round-trip through the text form", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
         assert.deepEqual(parse(formatUuid(bytes)), bytes);
@@ -42,7 +42,7 @@ suite("UUIDs (RFC 9562)", () => {
     );
   });
 
-  test("one wrong character anywhere is refused", () => {
+  test("rejects a UUID with one invalid character at any position", () => {
     for (let at = 0; at < 36; at++) {
       for (let code = 0; code < 256; code++) {
         const character = String.fromCharCode(code);
@@ -54,12 +54,12 @@ suite("UUIDs (RFC 9562)", () => {
     }
   });
 
-  test("text that ends too early is refused", () => {
+  test("rejects a truncated UUID", () => {
     for (let length = 0; length < 36; length++)
       assert.equal(parse(example.slice(0, length)), undefined);
   });
 
-  test("§5.4: version 4 has the version nibble 4 and the variant 8, 9, a or b", () => {
+  test("§5.4: version 4 has the version nibble 4 and the variant nibble 8, 9, a or b", () => {
     for (const digit of "0123456789abcdef") {
       const version = parse(`f81d4fae-7dec-${digit}1d0-a765-00a0c91e6bf6`);
       assert.ok(version);
@@ -71,14 +71,14 @@ suite("UUIDs (RFC 9562)", () => {
     }
   });
 
-  test("appendix A.6: the example of version 7 has the time that the RFC says", () => {
+  test("appendix A.6: reads the timestamp of the RFC's version 7 example", () => {
     const bytes = parse("017F22E2-79B0-7CC3-98C4-DC0C0C07398F");
     assert.ok(bytes);
     assert.ok(isUuidV7(bytes));
     assert.equal(uuidV7Ms(bytes), 1_645_557_742_000);
   });
 
-  test("§5.7: a version 7 made for a time gives that time back, up to the last of 48 bits", () => {
+  test("§5.7: a version 7 UUID preserves its timestamp across the full 48-bit range", () => {
     const random = new SeededRandom(7);
     for (const ms of [0, 1, 255, 256, 1_645_557_742_000, 2 ** 48 - 1]) {
       const bytes = makeUuidV7(ms, random);
@@ -87,7 +87,7 @@ suite("UUIDs (RFC 9562)", () => {
     }
   });
 
-  test("made ids differ, and every random bit of them is used", () => {
+  test("generated UUIDs are distinct and use their random bits", () => {
     const random = new SeededRandom(4);
     for (const make of [() => makeUuidV4(random), () => makeUuidV7(0, random)]) {
       const seen = new Set<string>();

@@ -10,7 +10,7 @@ function batchOf(writer: OperationWriter, bytes: Buffer): Buffer {
 }
 
 suite("arenas", () => {
-  test("large batches share a few buffers once they are released", () => {
+  test("large batches reuse the same two buffers once they are released", () => {
     const writer = new OperationWriter();
     const buffers = new Set<ArrayBufferLike>();
     for (let i = 0; i < 100; i++) {

@@ -1,4 +1,4 @@
-/** The machines of one partition without a log: batches in, outcomes out. */
+/** The state machines of one partition, without a log: applies batches and returns outcomes. */
 import assert from "node:assert/strict";
 import type { Moment } from "../../src/machines/machine.ts";
 import {
@@ -21,20 +21,20 @@ export class BaseReplica {
   readonly slab: Slab;
   readonly state: State;
   readonly stack: MachineStack;
-  /** Gathers the next batch. */
+  /** Collects the operations of the next batch. */
   readonly writer = new OperationWriter();
-  /** Whether the next batches are of format 1. */
+  /** Whether batches are applied as format 1, which version 0.3.0 wrote. */
   isReleased = false;
   readonly #reader = new OperationReader();
 
-  /** A plain `Slab` is much faster than the default for many rows. */
+  /** For many rows, pass a plain `Slab`: it is much faster than the default. */
   constructor(indexSeed: number, slab: Slab = new CheckedSlab(), releasedMaxBytes = 1_048_576) {
     this.slab = slab;
     this.state = new State(indexSeed, slab);
     this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes });
   }
 
-  /** Applies the gathered operations as one batch. */
+  /** Applies the collected operations as one batch. */
   commit(timestamp = 0): Outcome[] {
     const bytes = this.writer.take();
     const outcomes: Outcome[] = [];
@@ -44,7 +44,7 @@ export class BaseReplica {
       at = this.#reader.open(bytes, at);
       outcomes.push(this.stack.apply(this.#reader, this.moment, this.isReleased));
     }
-    // As a node does when it reuses the batch's memory.
+    // Overwrites the batch, as a node does when it reuses the memory.
     bytes.fill(0xdd);
     return outcomes;
   }
@@ -79,7 +79,7 @@ export function write(writer: OperationWriter, operation: Operation | Group, id?
   }
 }
 
-/** An operation of the node itself. */
+/** The operation with which a leader handles passed deadlines. */
 export const due: Operation = { code: operationCodes.due, slot: 0, encode: () => {} };
 
 export function disconnected(owner: Owner): Operation {

@@ -20,7 +20,10 @@ export class DiskReplica<R extends BaseReplica> {
     this.replica = this.#newReplica();
   }
 
-  /** Writes a checkpoint of now, while `meanwhile` goes on; unless told otherwise it may fail. */
+  /**
+   * Writes a checkpoint and calls `meanwhile` between its steps. Unless `durable` is given, one
+   * checkpoint in four fails.
+   */
   async checkpoint(meanwhile: () => void, durable = !this.#draws.oneIn(4)): Promise<void> {
     const { state, stack, moment } = this.replica;
     this.#store ??= (await openStore(this.#world)).store;
@@ -38,7 +41,7 @@ export class DiskReplica<R extends BaseReplica> {
     if (durable) await this.#world.clock.drive(this.#store.maybeMerge(state.liveBytes));
   }
 
-  /** `replay` applies the batches after the checkpoint's position again. */
+  /** Restarts from disk. `replay` must reapply the batches after the checkpoint's position. */
   async restart(replay: (replica: R, position: number) => void): Promise<void> {
     await this.close();
     const { store } = await openStore(this.#world);

@@ -1,4 +1,4 @@
-/** The refusals of the inbox as replicated state, and the bytes that logs and checkpoints keep. */
+/** Rejected inbox rows as replicated state, and the bytes stored in logs and checkpoints. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
@@ -24,7 +24,7 @@ function apply(replica: BaseReplica, operation: Encodable): void {
   replica.commit();
 }
 
-/** The rows have the numbers 11, 12, … */
+/** Pushes one inbox row to each queue. The rows are numbered from 11. */
 function pushes(...queues: string[]): Encodable {
   return inboxPushOperation(
     queues.map((queue, index) => ({
@@ -34,7 +34,7 @@ function pushes(...queues: string[]): Encodable {
   );
 }
 
-/** At position 2, with a queue `jobs` that holds two tasks at most. */
+/** Returns a replica at position 2, with a queue `jobs` that holds at most two tasks. */
 function prepared(): BaseReplica {
   const replica = new BaseReplica(1);
   apply(replica, levelOperation(2));
@@ -49,7 +49,7 @@ function hexOf(operation: Encodable): string {
 }
 
 suite("the inbox machine", () => {
-  test("accepted rows become tasks with numbers of their own, and leave no refusal", () => {
+  test("accepted inbox rows become tasks with their own numbers, and record no error", () => {
     const replica = prepared();
     apply(replica, pushes("jobs", "jobs"));
     const { tasks } = replica.stack.queues.read("queue.peek", { queue: "jobs" });
@@ -60,7 +60,7 @@ suite("the inbox machine", () => {
     assert.deepEqual(replica.stack.inbox.positions(), []);
   });
 
-  test("refusals delay no other row, and survive a checkpoint", () => {
+  test("a rejected inbox row does not delay other rows, and its error survives a checkpoint", () => {
     const replica = prepared();
     apply(replica, pushes("nope", "jobs", "jobs", "jobs"));
     const { inbox, queues } = new BaseReplica(2).restore(replica).stack;
@@ -72,8 +72,9 @@ suite("the inbox machine", () => {
     ]);
   });
 
-  // They are part of the digest: nodes of two versions with different words would stop each other.
-  test("the stored texts stay the same", () => {
+  // These texts feed the digest. If two versions worded them differently, their nodes would diverge
+  // and stop.
+  test("the stored error texts of rejected inbox rows do not change", () => {
     const replica = prepared();
     const small = {
       queue: "small",
@@ -122,7 +123,7 @@ suite("the inbox machine", () => {
     );
   });
 
-  test("the stored text for too many groups stays the same", () =>
+  test("the stored error text for too many task groups does not change", () =>
     withLimits({ taskGroupsMaxCount: 1 }, async () => {
       const replica = prepared();
       const grouped = ["a", "b"].map((group, number) => {
@@ -135,7 +136,7 @@ suite("the inbox machine", () => {
       ]);
     }));
 
-  test("forget removes the refusals of one entry, and may be repeated", () => {
+  test("forget removes the errors of one log entry and is safe to repeat", () => {
     const replica = prepared();
     const { inbox } = replica.stack;
     const { digest } = replica.state;
@@ -147,14 +148,14 @@ suite("the inbox machine", () => {
     assert.equal(replica.state.digest, digest);
   });
 
-  test("the bytes of its operations stay the same", () => {
+  test("the encoding of inbox operations does not change", () => {
     assert.deepEqual(
       [hexOf(pushes("q")), hexOf(inboxForgetOperation(3))],
       ["1600000088000100000000000000264006000000280001710078", "0a00000089000000000000000840"],
     );
   });
 
-  test("an error text is printable ASCII of a bounded length", () => {
+  test("an inbox error text is printable ASCII of bounded length", () => {
     assert.equal(inboxError({ code: "NOKIND", text: "é\0\n~" }), "NOKIND ???~");
     const long = inboxError({ code: "BADVALUE", text: "é".repeat(9_000) });
     assert.equal(Buffer.byteLength(long), limits.inboxErrorMaxBytes);

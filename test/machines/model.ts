@@ -1,6 +1,6 @@
 /**
- * A plain model of one partition, made of maps and lists. It knows of the real machines
- * only how many bytes a stored outcome has.
+ * A simple model of one partition, built from maps and lists. It uses the real machines only to
+ * compute the size of a stored outcome.
  */
 import { must } from "../../src/base/assert.ts";
 import { type ErrorOutcome, type Outcome, type RecordStatus } from "../../src/machines/outcome.ts";
@@ -33,7 +33,7 @@ export class Model {
   timestamp = 0;
   readonly #releasedMaxBytes: number | undefined;
 
-  /** `releasedMaxBytes`: it remembers as version 0.3.0 did, within so many bytes. */
+  /** With `releasedMaxBytes`, the model stores outcomes as version 0.3.0 did, up to that size. */
   constructor(releasedMaxBytes?: number) {
     this.#releasedMaxBytes = releasedMaxBytes;
   }
@@ -43,7 +43,7 @@ export class Model {
     return batch.requests.map((request) => this.#request(request));
   }
 
-  /** What a client reads now. */
+  /** Returns the record that a client would read now. */
   read(key: string): Row | undefined {
     const row = this.records.get(key);
     return row === undefined || (row.expiry !== 0 && row.expiry <= this.timestamp)
@@ -116,7 +116,7 @@ export class Model {
       return { kind: "done" };
     }
     if (body.kind === "forget") {
-      // No test repeats a settled request of the library, so the model keeps those ids.
+      // No test repeats a request that the library has settled, so the model keeps library ids.
       this.once = this.once.filter(({ id, number }) => number > body.upTo || id.startsWith("~"));
       return { kind: "count", count: 0 };
     }
@@ -167,7 +167,7 @@ export class Model {
   }
 }
 
-/** The text too: it counts among the bytes that are remembered. */
+/** Includes the error text, because it counts towards the size of the stored outcome. */
 function reasonOf(outcome: Outcome): Pick<ErrorOutcome, "code" | "text"> | undefined {
   if (outcome.kind !== "record") return undefined;
   const { status, version } = outcome;
@@ -187,7 +187,7 @@ function error(code: ErrorOutcome["code"]): Outcome {
   return { kind: "error", code, text: "" };
 }
 
-/** Time of a version 7 id; `undefined` for any other. */
+/** Returns the timestamp of a UUIDv7 id, or `undefined` for any other id. */
 function timeOf(id: string): number | undefined {
   const hex = /^([0-9a-f]{8})-([0-9a-f]{4})-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/.exec(id);
   return hex === null ? undefined : Number.parseInt(`${hex[1]}${hex[2]}`, 16);

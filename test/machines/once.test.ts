@@ -1,4 +1,4 @@
-/** Request ids (P3): a repeat gets the first answer and changes nothing. */
+/** Request ids (P3): a repeated request returns the first outcome and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -21,12 +21,12 @@ import {
 const start = 1_700_000_000_000;
 const windowMs = limits.onceWindowMs;
 
-/** An id as the library makes them. */
+/** Builds a request id in the client library's format. */
 function libraryId(number: number, floor: number, client = "a-client-of-16-c"): string {
   return `~${client}~${number}~${number - floor}`;
 }
 
-/** Forgets the ids of operations up to a number, as a leader does; returns how many rows. */
+/** Expires the ids of operations up to `upTo`, as a leader does. Returns the rows removed. */
 function forgetAll(replica: Replica, upTo = replica.moment.number): number {
   for (let rows = 0; ;) {
     const outcome = replica.one(start, forget(upTo));
@@ -36,20 +36,18 @@ function forgetAll(replica: Replica, upTo = replica.moment.number): number {
   }
 }
 
-/** Write number `i` of a client that has no answer yet. */
+/** Write number `i` of a client that has not received any response yet. */
 function write(i: number): Request {
   return withId(libraryId(i, 1), set("a", `${i}`));
 }
 
 suite("request ids (P3)", () => {
-  for (const [whose, id, releasedMaxBytes] of [
-    ["others", "order-17"],
-    ["Truba's library", libraryId(1, 1)],
-    ["version 0.3.0", "order-17", 1_048_576],
+  for (const [title, id, releasedMaxBytes] of [
+    ["user id", "order-17"],
+    ["library id", libraryId(1, 1)],
+    ["0.3.0 id", "order-17", 1_048_576],
   ] as const) {
-    const title = `an id of ${whose}`;
-
-    test(`P3: ${title}: a repeat is answered as the first time, applies nothing and has a number of its own`, () => {
+    test(`P3: ${title}: a repeat returns the first outcome, changes nothing and gets its own number`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       const request = withId(id, set("a", "one"));
       const first = replica.one(start, request);
@@ -63,7 +61,7 @@ suite("request ids (P3)", () => {
       assert.equal(replica.state.digest, digest);
     });
 
-    test(`${title}: what a condition refused stays refused, though it would now succeed`, () => {
+    test(`${title}: a failed condition still fails when repeated, even if it would now hold`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       for (const request of [
         withId(id, set("a", "x", { condition: "xx" })),
@@ -80,7 +78,7 @@ suite("request ids (P3)", () => {
       assert.equal(replica.read("b"), undefined);
     });
 
-    test(`${title}: with another operation it is REQUESTREUSED, which is not done and does not take the place of the first`, () => {
+    test(`${title}: reuse for another operation fails with REQUESTREUSED and keeps the first outcome`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       const original = withId(id, set("a", "one"));
       const first = replica.one(start, original);
@@ -93,7 +91,7 @@ suite("request ids (P3)", () => {
       assert.equal(replica.stack.records.count, 1);
     });
 
-    test(`${title}: a group with reads answers its writes as before and reads again, at the places of the reads`, () => {
+    test(`${title}: a repeated group returns its first write results and reads again`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       replica.one(start, set("a", "one"));
       const request = withId(id, group(set("b", "x"), get("a"), remove("c"), get("b"), get("c")));
@@ -112,7 +110,7 @@ suite("request ids (P3)", () => {
       assert.equal(replica.read("b")?.value, "y");
     });
 
-    test(`${title}: get and delete of the same key are told apart, though their bodies are the same bytes`, () => {
+    test(`${title}: a get and a delete with identical bodies count as different requests`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       replica.one(start, set("a", "one"));
       replica.one(start, withId(id, get("a")));
@@ -120,7 +118,7 @@ suite("request ids (P3)", () => {
       assert.equal(replica.read("a")?.value, "one");
     });
 
-    test(`${title}: a repeat in the same batch is one too`, () => {
+    test(`${title}: a repeat within the same batch is detected`, () => {
       const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       const request = withId(id, set("a", "x", { condition: "nx" }));
       const outcomes = replica.apply({ timestamp: start, requests: [request, request] });
@@ -130,8 +128,8 @@ suite("request ids (P3)", () => {
   }
 });
 
-suite("request ids of others (P3)", () => {
-  test("20,000 ids are all known until a leader has them forgotten, also when log time jumps by a year", () => {
+suite("user-supplied request ids (P3)", () => {
+  test("P3: remembers 20,000 ids until a leader expires them, even if log time jumps a year", () => {
     const replica = new Replica({ indexSeed: 3, slab: new Slab() });
     const count = 20_000;
     const idOf = (i: number): string => (i % 2 === 0 ? `order-${i}` : versionSeven(start, i));
@@ -157,7 +155,7 @@ suite("request ids of others (P3)", () => {
     assert.equal(replica.stack.once.bytes, 0);
   });
 
-  test("a repeat of what is forgotten is refused if its id has a time; any other is new", () => {
+  test("rejects a repeat of an expired UUIDv7 id, and treats any other expired id as new", () => {
     const replica = new Replica({ indexSeed: 3 });
     const seven = withId(versionSeven(start, 1), set("a", "x"));
     const other = withId("order-17", set("b", "x"));
@@ -170,7 +168,7 @@ suite("request ids of others (P3)", () => {
     assert.equal(replica.read("b")?.version, replica.moment.number);
   });
 
-  test("it is one id in quotes or bare, a UUID in capitals or small letters", () => {
+  test("treats quoted and unquoted ids, and UUIDs in either case, as the same id", () => {
     const replica = new Replica({ indexSeed: 3 });
     const uuid = versionSeven(start, 0xabcdef);
     for (const spellings of [
@@ -183,14 +181,14 @@ suite("request ids of others (P3)", () => {
       const outcomes = spellings.map((id) => replica.one(start, withId(id, set("a", "x"))));
       for (const outcome of outcomes) assert.deepEqual(outcome, outcomes[0]);
     }
-    // Letters count in all that is no UUID.
+    // Ids that are not UUIDs are case-sensitive.
     assert.notDeepEqual(
       replica.one(start, withId("ORDER-17", set("a", "x"))),
       replica.one(start, withId("order-17", set("a", "x"))),
     );
   });
 
-  test("of an answer that is too large to keep it is known that it was done", () => {
+  test("a repeat returns REQUESTDONE if the first outcome was too large to store", () => {
     const replica = new Replica({ indexSeed: 3 });
     const sets = Array.from({ length: 1_000 }, (_, i) => set(`${i}`, "x"));
     const small = withId("small", group(...sets, get("0")));
@@ -205,8 +203,8 @@ suite("request ids of others (P3)", () => {
   });
 });
 
-suite("request ids of before, in later batches (P10)", () => {
-  test("what version 0.3.0 has answered is answered again, however the id was and is spelled, until it is ten minutes old", () => {
+suite("request ids stored by version 0.3.0 and repeated after an upgrade (P10)", () => {
+  test("returns an outcome stored by version 0.3.0 for ten minutes, for any spelling of its id", () => {
     const uuid = versionSeven(start, 0xabcdef);
     for (const spellings of [
       [uuid, uuid.toUpperCase(), `"${uuid}"`, `"${uuid.toUpperCase()}"`],
@@ -226,7 +224,7 @@ suite("request ids of before, in later batches (P10)", () => {
     }
   });
 
-  test("an id of version 7 that version 0.3.0 may have forgotten early is refused", () => {
+  test("rejects a UUIDv7 id that version 0.3.0 may have evicted early", () => {
     const replica = new Replica({ indexSeed: 3, releasedMaxBytes: 10_000 });
     const early = withId(versionSeven(start, 1), set("a", "x"));
     replica.one(start, early);
@@ -239,8 +237,8 @@ suite("request ids of before, in later batches (P10)", () => {
   });
 });
 
-suite("request ids of Truba's library (P3)", () => {
-  test("20,000 writes, 64 on their way at a time, keep a row for the client and some for its answers", () => {
+suite("request ids of the client library (P3)", () => {
+  test("20,000 writes with 64 in flight keep only a few more rows than the writes in flight", () => {
     const replica = new Replica({ indexSeed: 3, slab: new Slab() });
     let most = 0;
     for (let i = 1; i <= 20_000; i++) {
@@ -251,7 +249,7 @@ suite("request ids of Truba's library (P3)", () => {
     assert.ok(most <= 64 + 16 + 1, `${most} rows`);
   });
 
-  test("what is not settled is answered as the first time, however late others went; what is settled is refused", () => {
+  test("returns the first outcome for an unsettled id however old, and rejects a settled id", () => {
     const replica = new Replica({ indexSeed: 3 });
     const first = replica.one(start, withId(libraryId(1, 1), set("a", "x")));
     for (let i = 2; i < 500; i++) replica.one(start + i, withId(libraryId(i, 1), set("b", `${i}`)));
@@ -264,7 +262,7 @@ suite("request ids of Truba's library (P3)", () => {
     assert.equal(replica.read("a")?.version, 1);
   });
 
-  test("a bulk of 20,000 at once is known whole, and dropped in steps", () => {
+  test("remembers 20,000 concurrent requests and drops them gradually once they are settled", () => {
     const replica = new Replica({ indexSeed: 3, slab: new Slab() });
     const count = 20_000;
     for (let i = 1; i <= count; i++) replica.one(start, withId(libraryId(i, 1), remove("nothing")));
@@ -278,7 +276,7 @@ suite("request ids of Truba's library (P3)", () => {
     assert.ok(replica.stack.once.count <= 17);
   });
 
-  test("a client is known until its last write is forgotten, and then with all its answers", () => {
+  test("remembers a client until its last write expires, then drops all of its outcomes", () => {
     const replica = new Replica({ indexSeed: 3 });
     const ofTwo = [libraryId(2, 1), libraryId(1, 1, "another-client-x")];
     replica.one(start, withId(libraryId(1, 1), set("b", "x")));
@@ -292,7 +290,7 @@ suite("request ids of Truba's library (P3)", () => {
     assert.equal(replica.stack.once.bytes, 0);
   });
 
-  test("what is forgotten of a client that has more is refused, also after a restart", () => {
+  test("rejects the expired ids of a partly expired client, also after a restart", () => {
     const replica = new Replica({ indexSeed: 3, slab: new Slab() });
     const count = limits.dueMaxRows + 10;
     for (let i = 1; i <= count; i++) replica.one(start, write(i));

@@ -17,7 +17,7 @@ const body = fc.oneof(
   { weight: 5, arbitrary: fc.uint8Array({ maxLength: 100 }) },
   fc.integer({ min: 10_000, max: 300_000 }).map((bytes) => new Uint8Array(bytes).fill(bytes % 251)),
 );
-/** Objects as the code makes them. */
+/** Generates objects with the usual prototype, so that `deepEqual` matches decoded ones. */
 const plain = { noNullPrototype: true } as const;
 const simple: fc.Arbitrary<Simple> = fc.record(
   { code: fc.integer({ min: 16, max: 255 }), id, body },
@@ -44,7 +44,7 @@ function write(writer: OperationWriter, operation: Written): void {
   writer.end();
 }
 
-/** Reads the operation at `start` as it was given to `write`; returns where it ends. */
+/** Decodes the operation at `start` into the form given to `write`, and returns its end offset. */
 function read(bytes: Buffer, start: number): { operation: Written; end: number } {
   const reader = new OperationReader();
   const end = reader.open(bytes, start);
@@ -82,22 +82,22 @@ function readAll(bytes: Buffer, headerBytes: number): Written[] {
   return operations;
 }
 
-/** A writer in the middle of an operation. */
+/** Returns a writer with an unfinished operation. */
 function open(): OperationWriter {
   const writer = new OperationWriter();
   writer.begin(16, undefined);
   return writer;
 }
 
-/** A writer in the middle of a group. */
+/** Returns a writer with an unfinished group. */
 function openGroup(): OperationWriter {
   const writer = new OperationWriter();
   writer.beginGroup(2, undefined);
   return writer;
 }
 
-suite("operations as bytes", () => {
-  test("any sequences read as they were written, and none that was taken out is written over later", () => {
+suite("encoding of operations", () => {
+  test("random batches round-trip, and later writes never overwrite an earlier batch", () => {
     const sequences = fc.array(
       fc.record({
         header: fc.integer({ min: 0, max: 40 }),
@@ -115,7 +115,7 @@ suite("operations as bytes", () => {
           const sequence = writer.take();
           assert.equal(sequence.length, bytes);
           assert.equal(writer.bytes, 0);
-          // The header is the waiter's to fill in.
+          // The caller of `take` fills in the header.
           sequence.fill(0xee, 0, header);
           return sequence;
         });
@@ -129,7 +129,7 @@ suite("operations as bytes", () => {
     );
   });
 
-  test("numbers of all kinds read as they were written", () => {
+  test("u8, u16, u32 and f64 fields round-trip", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 255 }),
@@ -160,7 +160,7 @@ suite("operations as bytes", () => {
     );
   });
 
-  test("an arena that is full to the last byte grows at any point of an operation", () => {
+  test("the writer grows correctly wherever in an operation its arena fills up", () => {
     for (let fill = 16_384 - 120; fill <= 16_384; fill++) {
       const writer = new OperationWriter();
       writer.begin(50, undefined);
@@ -181,7 +181,7 @@ suite("operations as bytes", () => {
     }
   });
 
-  test("the layout, byte for byte", () => {
+  test("encodes a group with a request id to the expected bytes", () => {
     const writer = new OperationWriter();
     writer.beginGroup(1, Buffer.from("id"));
     writer.begin(operationCodes.recordGet, undefined);
@@ -191,7 +191,7 @@ suite("operations as bytes", () => {
     assert.equal(writer.take().toString("hex"), "0d00000001026964010003000000120007");
   });
 
-  test("operations and groups do not nest, and nothing is taken while one is open", () => {
+  test("asserts that operations and groups do not nest and are finished before take()", () => {
     assert.throws(() => open().begin(16, undefined), AssertionError);
     assert.throws(() => open().beginGroup(1, undefined), AssertionError);
     assert.throws(() => open().take(), AssertionError);
@@ -207,7 +207,7 @@ suite("operations as bytes", () => {
     assert.throws(() => late.reserve(40), AssertionError);
   });
 
-  test("an operation that says it is longer than its batch is not read", () => {
+  test("the reader rejects an operation whose length exceeds its batch", () => {
     const writer = new OperationWriter();
     write(writer, { code: 16, id: undefined, body: Uint8Array.of(1, 2, 3) });
     const bytes = writer.take();

@@ -18,7 +18,7 @@ const version = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const code = fc.constantFrom(...errorCodes);
 const text = fc.string({ unit: "grapheme", maxLength: 200 });
 
-/** Outcomes of one kind, as plain objects like those of the code. */
+/** Generates outcomes of one kind as plain objects, like those that the decoder returns. */
 function outcomes(kind: Outcome["kind"], fields: Record<string, fc.Arbitrary<unknown>>) {
   return fc.record(fields).map((drawn) => ({ kind, ...drawn }) as Outcome);
 }
@@ -60,8 +60,8 @@ function reason(outcome: Outcome): string | undefined {
   return abortReason(outcome)?.code;
 }
 
-suite("outcomes as bytes", () => {
-  test("every outcome reads as it was stored", () => {
+suite("encoding of outcomes", () => {
+  test("every kind of outcome round-trips", () => {
     fc.assert(
       fc.property(fc.oneof(flat, group), (outcome) => {
         assert.deepEqual(decodeOutcome(encodeOutcome(outcome)), outcome);
@@ -70,12 +70,12 @@ suite("outcomes as bytes", () => {
     );
   });
 
-  test("what a read found is not stored", () => {
+  test("does not store the value that a read returned", () => {
     const outcome: Outcome = { kind: "value", version: 9, value: Buffer.from("secret") };
     assert.equal(encodeOutcome(outcome).length, 1);
   });
 
-  test("bytes that are cut or left over are refused", () => {
+  test("rejects a stored outcome that is truncated or has trailing bytes", () => {
     fc.assert(
       fc.property(fc.oneof(flat, group), (outcome) => {
         const bytes = encodeOutcome(outcome);
@@ -85,7 +85,7 @@ suite("outcomes as bytes", () => {
     );
   });
 
-  test("the bytes of stored outcomes, which checkpoints keep", () => {
+  test("the encoding of stored outcomes, which checkpoints contain, does not change", () => {
     assert.equal(
       hex({ kind: "record", status: "created", version: 1 }),
       "0100000000000000f03f".padEnd(20, "0"),
@@ -100,7 +100,7 @@ suite("outcomes as bytes", () => {
     assert.equal(hex(errorOutcome("ERR", "x", 2)), "07000000000000004003455252010078");
   });
 
-  test("what aborts a group: conditions that did not hold, and errors", () => {
+  test("only failed conditions and errors abort a group", () => {
     const statuses = recordStatuses.map((status) => reason({ kind: "record", status, version: 3 }));
     assert.deepEqual(statuses, [
       undefined,

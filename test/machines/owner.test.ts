@@ -14,7 +14,7 @@ import { forSeeds } from "../state/draws.ts";
 import { byRound } from "../round.ts";
 
 suite("owners", () => {
-  test("an owner is 24 bytes in an operation and reads back, as large as numbers get", () => {
+  test("an owner takes 24 bytes and round-trips up to the largest safe integer", () => {
     const most = Number.MAX_SAFE_INTEGER;
     for (const each of [
       detached,
@@ -34,7 +34,7 @@ suite("owners", () => {
     }
   });
 
-  test("only who has no connection is detached", () => {
+  test("an owner is detached only if it has no connection", () => {
     assert.equal(isDetached(detached), true);
     assert.equal(isDetached({ node: 0, run: 0, connection: 1 }), false);
     assert.equal(isDetached({ node: 1, run: 1, connection: 0 }), true);
@@ -45,8 +45,8 @@ function owner(node: number, run: number, connection: number): Owner {
   return { node, run, connection };
 }
 
-suite("Holdings: what each owner holds", () => {
-  test("whatever comes and goes, in whatever order, it holds what a plain list holds", () => {
+suite("Holdings", () => {
+  test("Holdings matches a plain list under random additions and removals", () => {
     forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
       const holdings = new Holdings();
       let held: { owner: Owner; number: number }[] = [];
@@ -59,7 +59,7 @@ suite("Holdings: what each owner holds", () => {
         } else {
           const number = draws.below(1_000) * 1_000 + i;
           holdings.add(by, number);
-          // Owners that hold nothing remove nothing.
+          // Removal has no effect for an owner that holds nothing.
           holdings.remove(owner(9, by.run, by.connection), number);
           holdings.remove(owner(by.node, by.run, 9), number);
           held.push({ owner: by, number });

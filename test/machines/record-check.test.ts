@@ -1,5 +1,5 @@
 /**
- * `record.check`: a condition of an atomic group that changes nothing itself
+ * `record.check` is a condition for atomic groups and changes nothing itself
  * (docs/reference/api.md#atomic-groups).
  */
 import assert from "node:assert/strict";
@@ -24,7 +24,7 @@ function record(status: string, version: number): object {
   return { kind: "record", status, version };
 }
 
-/** The reason why a group was aborted, or else the kind of the outcome. */
+/** Returns the reason for a group's abort, or otherwise the outcome's kind. */
 function code(outcome: Outcome): string {
   return outcome.kind === "aborted"
     ? `${outcome.index} ${outcome.code} ${outcome.text}`
@@ -32,7 +32,7 @@ function code(outcome: Outcome): string {
 }
 
 suite("record.check", () => {
-  test("its code and bytes, which stand in logs", () => {
+  test("the operation code and encoding of record.check, which logs contain, do not change", () => {
     assert.equal(check(1).code, 19);
     const { writer } = new SessionReplica();
     const uuid = key.slice(3);
@@ -44,9 +44,9 @@ suite("record.check", () => {
     assert.equal(check(1).slot, set("a").slot);
   });
 
-  test("the table of conditions", () => {
+  test("record.check compares the expected version with a missing or existing record", () => {
     const cases = [
-      // version asked for, without a record, with one of version 1
+      // Expected version, outcome without a record, outcome with a record at version 1.
       [0, record("checked", 0), record("conflict", 1)],
       [1, record("notfound", 0), record("checked", 1)],
       [2, record("notfound", 0), record("conflict", 1)],
@@ -61,7 +61,7 @@ suite("record.check", () => {
     }
   });
 
-  test("a record that has expired does not exist for it", () => {
+  test("record.check treats an expired record as missing", () => {
     const replica = new SessionReplica();
     replica.apply(set("a", 1_000));
     replica.pass(999);
@@ -71,7 +71,7 @@ suite("record.check", () => {
     assert.deepEqual(replica.apply(check(0)), record("checked", 0));
   });
 
-  test("in a group it lets the rest be done or not, and sees what came before it in the group", () => {
+  test("record.check aborts its group on a mismatch and sees the group's earlier writes", () => {
     const replica = new SessionReplica();
     const setOther = recordOperation("record.set", { key: other, value: bytes("b") });
     assert.equal(
@@ -91,7 +91,7 @@ suite("record.check", () => {
     assert.equal(code(replica.apply({ group: [check(next), setOther] })), "group");
   });
 
-  test("repeated with its request id it answers as before, whatever became of the record", () => {
+  test("a repeated record.check returns its first outcome, even if the record has changed", () => {
     const replica = new SessionReplica();
     replica.apply(set("a"));
     const group = { group: [check(1)] };
@@ -101,7 +101,7 @@ suite("record.check", () => {
     assert.equal(first.kind, "group");
   });
 
-  test("alone it answers the version, or is refused", () => {
+  test("outside a group, record.check returns the version or fails", () => {
     const replica = new SessionReplica();
     replica.apply(set("a"));
     assert.deepEqual(recordResponse("record.check", replica.apply(check(1))), { version: 1 });
@@ -113,7 +113,7 @@ suite("record.check", () => {
     });
   });
 
-  test("a version that is none and a key that is none are refused before the log", () => {
+  test("record.check rejects an invalid version or key before it reaches the log", () => {
     for (const ifVersion of [-1, 0.5, 2 ** 53, Number.NaN])
       assert.throws(() => check(ifVersion), { code: "BADVALUE" }, `${ifVersion}`);
     assert.throws(() => recordOperation("record.check", { key: "", ifVersion: 1 }), {

@@ -13,7 +13,7 @@ function newReplica(): Replica {
 }
 
 suite("records machine", () => {
-  test("SET creates, then updates; the version is the number of the operation", () => {
+  test("SET creates or updates a record, whose version is the operation's number", () => {
     const replica = newReplica();
     assert.deepEqual(replica.one(1, set("a", "one")), record("created", 1));
     assert.deepEqual(replica.one(2, set("b", "")), record("created", 2));
@@ -23,7 +23,7 @@ suite("records machine", () => {
     assert.equal(replica.stack.records.count, 2);
   });
 
-  test("DELETE says which version it deleted, and that there was none", () => {
+  test("DELETE reports the deleted version, or that the record was missing", () => {
     const replica = newReplica();
     replica.one(1, set("a", "one"));
     assert.deepEqual(replica.one(2, remove("a")), record("deleted", 1));
@@ -31,9 +31,9 @@ suite("records machine", () => {
     assert.equal(replica.read("a"), undefined);
   });
 
-  test("the table of conditions: SET", () => {
+  test("SET honours NX, XX and IFVERSION for missing and existing records", () => {
     const cases = [
-      // condition, version, without a record, with one of version 1
+      // Condition, version, outcome without a record, outcome with a record at version 1.
       ["nx", 0, record("created", 1), record("exists", 1)],
       ["xx", 0, record("notfound", 0), record("updated", 2)],
       ["version", 0, record("created", 1), record("conflict", 1)],
@@ -51,7 +51,7 @@ suite("records machine", () => {
     }
   });
 
-  test("the table of conditions: DELETE with IFVERSION", () => {
+  test("DELETE honours IFVERSION for missing and existing records", () => {
     const cases = [
       [0, record("missing", 0), record("conflict", 1)],
       [1, record("notfound", 0), record("deleted", 1)],
@@ -65,7 +65,7 @@ suite("records machine", () => {
     }
   });
 
-  test("a condition and an expiry stand together", () => {
+  test("SET accepts a condition together with an expiry", () => {
     const replica = newReplica();
     replica.one(1_000, set("a", "one"));
     const options = { condition: "version", version: 1, expiryMs: 500 } as const;
@@ -73,7 +73,7 @@ suite("records machine", () => {
     assert.deepEqual(replica.read("a"), { value: "two", version: 2, expiry: 1_500 });
   });
 
-  test("an expired record is gone for everyone from the first batch whose log time has reached it", () => {
+  test("a record is invisible to all operations once log time reaches its expiry", () => {
     const replica = newReplica();
     replica.one(1_000, set("a", "one", { expiryMs: 500 }));
     replica.one(1_499, set("other", ""));
@@ -97,7 +97,7 @@ suite("records machine", () => {
     assert.equal(replica.stack.nextDue(), Infinity, "the new record does not expire");
   });
 
-  test("log time of a batch that is behind does not bring a record back", () => {
+  test("a batch with an earlier timestamp does not restore an expired record", () => {
     const replica = newReplica();
     replica.one(1_000, set("a", "one", { expiryMs: 500 }));
     replica.one(1_500, set("b", ""));
@@ -105,7 +105,7 @@ suite("records machine", () => {
     assert.equal(replica.read("a"), undefined);
   });
 
-  test("the first deadline follows overwriting, deleting and groups that are rolled back", () => {
+  test("the next deadline stays correct after overwrites, deletions and aborted groups", () => {
     const replica = newReplica();
     const { stack } = replica;
     assert.equal(stack.nextDue(), Infinity);
@@ -126,7 +126,7 @@ suite("records machine", () => {
     assert.equal(stack.nextDue(), Infinity);
   });
 
-  test("`due` removes what is due, earliest first, at most 1,024 rows, and nothing else (P8)", () => {
+  test("P8: `due` removes only expired records, earliest first and at most 1,024 at a time", () => {
     const replica = newReplica();
     const count = limits.dueMaxRows + 10;
     const requests = Array.from({ length: count }, (_, i) =>
@@ -147,7 +147,7 @@ suite("records machine", () => {
     assert.equal(replica.stack.nextDue(), Infinity);
   });
 
-  test("a read in a group sees the group's own writes, and its value is a copy", () => {
+  test("a read in a group sees the group's earlier writes and returns a copy of the value", () => {
     const replica = newReplica();
     replica.one(1, set("a", "before"));
     const outcome = replica.one(
@@ -167,7 +167,7 @@ suite("records machine", () => {
     });
   });
 
-  test("a value of 1 MiB is kept to the byte", () => {
+  test("stores a value of 1 MiB unchanged", () => {
     const replica = newReplica();
     const value = "0123456789abcdef".repeat(limits.valueMaxBytes / 16);
     replica.one(1, set("a", value));

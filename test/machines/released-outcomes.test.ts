@@ -1,4 +1,4 @@
-/** How version 0.3.0 forgets request ids. Rules common to all ids are in once.test.ts. */
+/** How version 0.3.0 expires request ids. Rules common to all ids are in once.test.ts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -11,8 +11,8 @@ function newReplica(releasedMaxBytes = 1_048_576): Replica {
   return new Replica({ indexSeed: 3, releasedMaxBytes });
 }
 
-suite("request ids of batches of format 1, as version 0.3.0 has written them", () => {
-  test("an id of version 7 may be 60,000 ms ahead of log time; one ms more is REQUESTAHEAD and is not remembered", () => {
+suite("request ids in batches of format 1, written by version 0.3.0", () => {
+  test("rejects a UUIDv7 id over 60,000 ms ahead of log time, and does not remember it", () => {
     const replica = newReplica();
     const far = versionSeven(start + limits.requestAheadMaxMs + 1, 1);
     const near = versionSeven(start + limits.requestAheadMaxMs, 2);
@@ -26,15 +26,15 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.equal(replica.read("a")?.value, "far");
   });
 
-  test("a known id is answered however far its time is from log time", () => {
+  test("returns the outcome of a remembered id, however far its time is from log time", () => {
     const replica = newReplica();
     const id = versionSeven(start, 1);
     const first = replica.one(start, withId(id, set("a", "x")));
-    // No `due` came in between: forgetting is late, not the answer wrong.
+    // No `due` operation ran in between, so the id has not been removed yet.
     assert.deepEqual(replica.one(start + 2 * windowMs, withId(id, set("a", "x"))), first);
   });
 
-  test("P3: an outcome is known for ten minutes of log time; after them an id of version 7 is REQUESTTOOOLD", () => {
+  test("P3: keeps an outcome for ten minutes, then rejects its UUIDv7 id with REQUESTTOOOLD", () => {
     const replica = newReplica();
     const id = versionSeven(start, 1);
     const request = withId(id, set("a", "x"));
@@ -59,7 +59,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.equal(replica.read("a")?.version, 1);
   });
 
-  test("any other id is run again once it is forgotten, and not before", () => {
+  test("executes a request with a non-UUIDv7 id again only after the id has expired", () => {
     const replica = newReplica();
     const ids = ["text", "0190a0b0-0000-4abc-8def-000000000000", "x".repeat(36), "i".repeat(64)];
     const requests = ids.map((id) => withId(id, set("a", id)));
@@ -75,7 +75,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     });
   });
 
-  test("P3: an operation that is remembered at the end of the ten minutes makes nobody forget", () => {
+  test("P3: storing a new outcome does not expire ids that are exactly ten minutes old", () => {
     const replica = newReplica();
     const requests = [versionSeven(start, 1), "text"].map((id) => withId(id, set(id, "x")));
     const first = replica.apply({ timestamp: start, requests });
@@ -85,21 +85,21 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.equal(replica.stack.releasedOnce.count, 4);
   });
 
-  test("an id of version 7 that is old but above the horizon has not run: it runs", () => {
+  test("executes a request whose UUIDv7 id is old but newer than the horizon", () => {
     const replica = newReplica();
     const id = versionSeven(start - 10 * windowMs, 1);
     assert.equal(replica.one(start, withId(id, set("a", "x"))).kind, "record");
-    // It is older than the window, so it was forgotten at once, and is refused from now on.
+    // The id is older than the window, so it expired immediately and is rejected from here on.
     assert.equal(codeOf(replica.one(start, withId(id, set("a", "x")))), "REQUESTTOOOLD");
     assert.equal(replica.read("a")?.version, 1);
   });
 
-  test("P3: over its share of memory the oldest ids go, in the order of their times; none of version 7 ever runs twice", () => {
+  test("P3: evicts the oldest ids when memory is full, and never executes a UUIDv7 id twice", () => {
     const maxBytes = 20_000;
     const replica = newReplica(maxBytes);
     const ids: string[] = [];
     for (let i = 0; i < 1_000; i++) {
-      // Times go up and down by some seconds.
+      // The timestamps are out of order by up to five seconds.
       const id = versionSeven(start + i * 10 + ((i * 7_919) % 5_000), i);
       ids.push(id);
       const outcome = replica.one(start + i * 10, withId(id, set(id.slice(-12), "x")));
@@ -124,7 +124,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.equal(replica.stack.records.count, before);
   });
 
-  test("P8: after every operation the remembered outcomes are within their share, large outcomes of groups too", () => {
+  test("P8: stored outcomes never exceed their memory limit, even for large groups", () => {
     const maxBytes = 60_000;
     const replica = newReplica(maxBytes);
     // The bytes of the rows, without their overhead.
@@ -141,7 +141,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.ok(replica.stack.releasedOnce.count >= 4);
   });
 
-  test("P8: one operation forgets at most 16 outcomes for their age, one `due` at most 1,024", () => {
+  test("P8: a write expires at most 16 old outcomes, and a `due` at most 1,024", () => {
     const replica = newReplica(16_777_216);
     const requests = Array.from({ length: 3_000 }, (_, i) => withId(`id ${i}`, remove("nothing")));
     replica.apply({ timestamp: start, requests });
@@ -157,7 +157,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.ok(replica.stack.nextDue() > later);
   });
 
-  test("a `due` of outcomes and records handles at most 1,024 rows in all (P8)", () => {
+  test("P8: one `due` removes at most 1,024 outcomes and records in total", () => {
     const replica = newReplica(16_777_216);
     const requests = Array.from({ length: 1_000 }, (_, i) =>
       withId(`id ${i}`, set(`${i}`, "", { expiryMs: 1_000 })),

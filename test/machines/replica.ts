@@ -18,7 +18,7 @@ export interface GroupRequest {
   readonly requests: readonly SimpleRequest[];
 }
 export type Body = SimpleRequest | GroupRequest | typeof due | ReturnType<typeof forget>;
-/** `id`: request id. */
+/** A body with an optional request id. */
 export type Request = Body & { readonly id?: string };
 
 export interface Batch {
@@ -52,18 +52,18 @@ export function codeOf(outcome: Outcome): string | undefined {
 
 export const due = { kind: "due" } as const;
 
-/** Forgets the ids of operations up to this number. */
+/** Expires the request ids of operations up to this number. */
 export function forget(upTo: number) {
   return { kind: "forget", upTo } as const;
 }
 
-/** Keys of 16 bytes from short names, some with a tag behind. */
+/** Pads a short name to a 16-byte key. The rest of a longer name acts as a tag. */
 function keyOf(name: string): { buffer: Buffer; bytes: number } {
   const buffer = Buffer.from(name.padEnd(16, "."));
   return { buffer, bytes: buffer.length };
 }
 
-/** Text of a version 7 UUID of this time; `number` tells those of one time apart. */
+/** Returns a UUIDv7 with this timestamp. `number` distinguishes ids of the same millisecond. */
 export function versionSeven(ms: number, number: number): string {
   const time = ms.toString(16).padStart(12, "0");
   const rest = number.toString(16).padStart(12, "0");
@@ -109,7 +109,9 @@ export function writeRequest(writer: OperationWriter, request: Request): void {
 }
 
 export class Replica extends BaseReplica {
-  /** With `releasedMaxBytes` it applies batches of format 1, and has this room for their ids. */
+  /**
+   * With `releasedMaxBytes`, applies batches as format 1 and limits their outcomes to that size.
+   */
   constructor(options: { indexSeed: number; releasedMaxBytes?: number | undefined; slab?: Slab }) {
     super(options.indexSeed, options.slab, options.releasedMaxBytes);
     this.isReleased = options.releasedMaxBytes !== undefined;
@@ -121,7 +123,7 @@ export class Replica extends BaseReplica {
     return this.commit(timestamp);
   }
 
-  /** One request in a batch of its own. */
+  /** Applies one request in its own batch. */
   one(timestamp: number, request: Request): Outcome {
     return must(this.apply({ timestamp, requests: [request] })[0]);
   }
@@ -138,7 +140,7 @@ export class Replica extends BaseReplica {
     return { value, version: records.version(address), expiry: records.expiresAt(address) };
   }
 
-  /** Names of all records that a scan meets, sorted. */
+  /** Returns the sorted names of all records that a full scan finds. */
   scan(count: number): string[] {
     const { records } = this.stack;
     const names: string[] = [];
@@ -156,7 +158,7 @@ export class Replica extends BaseReplica {
   }
 }
 
-/** Outcomes as text, to be compared. */
+/** Serializes outcomes for comparison. */
 export function outcomesText(outcomes: readonly Outcome[]): string {
   return JSON.stringify(outcomes, (_key, value: unknown) =>
     value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : value,

@@ -1,6 +1,6 @@
 /**
- * Random requests go to a steady replica, a restarting replica and the model. All agree on
- * outcomes, digests and deadlines.
+ * Applies random requests to a replica that never restarts, a replica that does, and the model. All
+ * three must agree on outcomes, and the replicas on digests and deadlines.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -27,12 +27,12 @@ import { byRound } from "../round.ts";
 
 const start = 1_700_000_000_000;
 
-/** Requests as clients send them: new ones, repeats, ids out of every range. */
+/** Generates client requests: new ones, repeats, and ids that are too old or too far ahead. */
 class Clients {
   readonly draws: Draws;
   #sent: Request[] = [];
   #ids = 0;
-  /** Numbers of the library's requests, and when they were sent. */
+  /** The library's unsettled requests by id, with their numbers and send times. */
   readonly #open = new Map<string, { readonly number: number; readonly ms: number }>();
   readonly #isReleased: boolean;
 
@@ -44,10 +44,10 @@ class Clients {
   next(timestamp: number, number: number): Request {
     const { draws } = this;
     if (this.#sent.length > 0 && draws.oneIn(3)) {
-      // Mostly a repeat of a recent request.
+      // Usually repeats a recent request.
       const from = draws.oneIn(3) ? 0 : Math.max(0, this.#sent.length - 20);
       const sent = must(this.#sent[from + draws.below(this.#sent.length - from)]);
-      // The library repeats no request that is settled or older than nine minutes.
+      // The library never repeats a request that is settled or older than nine minutes.
       const ageMs = timestamp - (this.#open.get(sent.id ?? "")?.ms ?? 0);
       if (sent.id?.startsWith("~") === true && ageMs > 540_000) return this.#body(number);
       return draws.oneIn(10) ? { ...this.#body(number), id: must(sent.id) } : sent;
@@ -70,7 +70,7 @@ class Clients {
     return versionSeven(timestamp + ahead - draws.below(300), this.#ids);
   }
 
-  /** Some of the older requests are settled by now, and all that are minutes old. */
+  /** Returns a new library id. First settles some open requests, including all old ones. */
   #libraryId(timestamp: number): string {
     for (const [id, { ms }] of this.#open)
       if (ms < timestamp - 200_000 || this.draws.oneIn(4)) this.#open.delete(id);
@@ -100,8 +100,8 @@ class Clients {
 }
 
 /**
- * Outcomes but for the texts of refused request ids, and how many rows of ids were forgotten, which
- * the model does not know.
+ * Serializes outcomes without the details that the model lacks: the error texts for rejected
+ * request ids, and the number of expired rows.
  */
 function asModelled(outcomes: readonly Outcome[]): string {
   return outcomesText(
@@ -112,7 +112,7 @@ function asModelled(outcomes: readonly Outcome[]): string {
   );
 }
 
-async function life(draws: Draws, isReleased: boolean): Promise<void> {
+async function checkRandomHistory(draws: Draws, isReleased: boolean): Promise<void> {
   const maxBytes = isReleased ? draws.pick([300, 2_000, 20_000, 1_000_000]) : undefined;
   const make = (indexSeed: number) => new Replica({ indexSeed, releasedMaxBytes: maxBytes });
   const steady = make(draws.seed);
@@ -120,7 +120,7 @@ async function life(draws: Draws, isReleased: boolean): Promise<void> {
   const model = new Model(maxBytes);
   const clients = new Clients(draws, isReleased);
   const log: { batch: Batch; text: string }[] = [];
-  /** How far it was at which time. */
+  /** The last operation number at each point in time. */
   const applied: { ms: number; number: number }[] = [];
   let timestamp = start;
 
@@ -183,11 +183,15 @@ async function life(draws: Draws, isReleased: boolean): Promise<void> {
 }
 
 suite("replicas of one log (P3, P5)", () => {
-  test("a replica that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, byRound({ short: 2, long: 40 }), (draws) => life(draws, false));
+  test("a randomly restarting replica, a steady replica and the record model always agree", async () => {
+    await forSeedsAsync(1, byRound({ short: 2, long: 40 }), (draws) =>
+      checkRandomHistory(draws, false),
+    );
   });
 
-  test("so do replicas of a log that version 0.3.0 has written", async () => {
-    await forSeedsAsync(1, byRound({ short: 1, long: 20 }), (draws) => life(draws, true));
+  test("replicas of a log written by version 0.3.0 agree with each other and with the model", async () => {
+    await forSeedsAsync(1, byRound({ short: 1, long: 20 }), (draws) =>
+      checkRandomHistory(draws, true),
+    );
   });
 });

@@ -1,4 +1,4 @@
-/** The index of queues, deadlines and holders, compared with sorted arrays. */
+/** The index used for queues, deadlines and holders, compared with sorted arrays. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -13,8 +13,8 @@ function inOrder(a: Row, b: Row): number {
   return a[0] - b[0] || a[1] - b[1] || a[2] - b[2];
 }
 
-/** Rows grow and shrink by thousands, at the end, at the front and between. */
-function life(draws: Draws, width: 1 | 2 | 3): void {
+/** Adds and removes thousands of rows at the end, at the front and in the middle. */
+function checkRandomChanges(draws: Draws, width: 1 | 2 | 3): void {
   const rows = new SortedRows(width);
   const there = new Map<string, Row>();
   let next = 1;
@@ -60,14 +60,14 @@ function life(draws: Draws, width: 1 | 2 | 3): void {
   assert.equal(rows.first(), Infinity);
 }
 
-suite("sorted rows", () => {
+suite("SortedRows", () => {
   for (const width of [1, 2, 3] as const) {
-    test(`random lives of rows of ${width}`, () => {
-      forSeeds(1, byRound({ short: 1, long: 6 }), (draws) => life(draws, width));
+    test(`SortedRows of width ${width} matches a sorted array under random changes`, () => {
+      forSeeds(1, byRound({ short: 1, long: 6 }), (draws) => checkRandomChanges(draws, width));
     });
   }
 
-  test("two of them compare by their first", () => {
+  test("isAheadOf compares two indexes by their first rows", () => {
     const [a, b] = [new SortedRows(3), new SortedRows(3)];
     a.add(1, 5, 9);
     b.add(1, 6, 2);
@@ -75,7 +75,7 @@ suite("sorted rows", () => {
     assert.equal(b.isAheadOf(a), false);
   });
 
-  test("what is there is not added, and what is not there is not taken out", () => {
+  test("adding a duplicate row or deleting a missing row throws", () => {
     const rows = new SortedRows(2);
     rows.add(1, 2);
     rows.add(3, 4);
@@ -85,8 +85,8 @@ suite("sorted rows", () => {
   });
 });
 
-suite("a set of numbers", () => {
-  test("random lives, also with one number or none", () => {
+suite("NumberSet", () => {
+  test("a NumberSet matches a Set under random changes, also with one element or none", () => {
     forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
       const set = new NumberSet();
       const there = new Set<number>();

@@ -13,7 +13,7 @@ function newReplica(): Replica {
 }
 
 suite("machine stack", () => {
-  test("a group is all or nothing: the first operation that failed, why, and no trace of the others", () => {
+  test("an aborted group reports the first failed operation and leaves no trace", () => {
     const slab = new CheckedSlab();
     const replica = new Replica({ indexSeed: 5, slab });
     replica.one(1, set("a", "old", { expiryMs: 1_000 }));
@@ -36,10 +36,10 @@ suite("machine stack", () => {
       assert.deepEqual(replica.scan(10), ["a", "b"]);
       assert.equal(replica.read("a")?.value, "old");
     }
-    assert.equal(slab.blocks.size, 2, "nothing of a group that failed holds memory");
+    assert.equal(slab.blocks.size, 2, "an aborted group holds no memory");
   });
 
-  test("P8: a group that reads more than one answer may hold is not applied, and neither is its repeat later", () => {
+  test("P8: rejects a group whose reads exceed the response limit, also when it is repeated", () => {
     const replica = newReplica();
     replica.one(1, set("big", "x".repeat(limits.valueMaxBytes)));
     const reads = Math.floor(limits.answerMaxBytes / limits.valueMaxBytes);
@@ -60,7 +60,7 @@ suite("machine stack", () => {
     assert.deepEqual(replica.one(1, repeated), { kind: "error", code: "TOOLARGE", text });
   });
 
-  test("a condition in a group sees what stands before it in the group", () => {
+  test("a condition in a group sees the group's earlier writes", () => {
     const replica = newReplica();
     const outcome = replica.one(
       1,
@@ -76,7 +76,7 @@ suite("machine stack", () => {
     });
   });
 
-  test("every operation has a number: the group itself, each in it, and those that change nothing", () => {
+  test("numbers every operation, including groups, their members and no-ops", () => {
     const replica = newReplica();
     const numbers = (): number => replica.moment.number;
     replica.one(1, set("a", "1"));
@@ -95,7 +95,7 @@ suite("machine stack", () => {
     assert.equal(numbers(), 13, "a repeat is one operation");
   });
 
-  test("a group of the most operations there may be is applied", () => {
+  test("applies a group with the maximum number of operations", () => {
     const replica = newReplica();
     const requests = Array.from({ length: limits.groupMaxOperations }, (_, i) => set(`${i}`, "x"));
     const outcome = replica.one(1, group(...requests));
@@ -103,7 +103,7 @@ suite("machine stack", () => {
     assert.equal(replica.stack.records.count, limits.groupMaxOperations);
   });
 
-  test("an operation that only a later version knows is DATAVERSION", () => {
+  test("an operation code from a later version fails with DATAVERSION", () => {
     const replica = newReplica();
     const writer = new OperationWriter();
     writer.begin(250, undefined);
@@ -116,7 +116,7 @@ suite("machine stack", () => {
     });
   });
 
-  test("a group that holds more or fewer operations than it says is not applied", () => {
+  test("a group with a wrong operation count fails an assertion", () => {
     for (const said of [1, 3]) {
       const replica = newReplica();
       const writer = new OperationWriter();

@@ -1,10 +1,13 @@
-/** Patterns and time zones of other schedulers are read as meant, or refused with a remedy. */
+/**
+ * Cron patterns and time zones from other schedulers are read as intended, or rejected with a
+ * remedy.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { checkTimeZone, checkedPattern } from "../../src/machines/schedules/timing-check.ts";
 
 suite("the timing of a new schedule", () => {
-  test("patterns with one meaning are stored as they are written", () => {
+  test("stores an unambiguous cron pattern unchanged", () => {
     for (const cron of [
       " 30  3 * * 1-5 ",
       "@daily",
@@ -18,7 +21,7 @@ suite("the timing of a new schedule", () => {
       assert.equal(checkedPattern(cron), cron);
   });
 
-  test("a step from a number is stored as a range", () => {
+  test("stores a step with a start value, such as 0/5, as a range", () => {
     for (const [given, stored] of [
       ["0/5 * * * *", "0-59/5 * * * *"],
       ["5/15,7 1/6 2/10 FEB/3 *", "5-59/15,7 1-23/6 2-31/10 FEB-12/3 *"],
@@ -33,15 +36,15 @@ suite("the timing of a new schedule", () => {
     [/weekday must be a name/, ["0 0 12 ? * 2-6", "0 12 ? * 1", "0 0 9 ? * 6L", "0 0 9 ? * 6#3"]],
     [/as in "0 9 \* \* 1-6\/2"/, ["0 9 * * 1/2"]],
     [/it must be \[second\]/, ["cron(0 12 * * ? *)", "rate(5 minutes)", "@every 5m", ""]],
-    [/time zone as timeZone/, ["CRON_TZ=Asia/Tokyo 0 9 * * *", "TZ=UTC 0 9 * * *"]],
+    [/time zone in timeZone/, ["CRON_TZ=Asia/Tokyo 0 9 * * *", "TZ=UTC 0 9 * * *"]],
     [/^cron is /, ["60/5 * * * *", "0/0 * * * *", "0 0 0/2 * *", "H/5 * * * *", "@reboot"]],
   ] as const)
-    test(`refused: ${message.source}`, () => {
+    test(`rejects cron patterns with the message /${message.source}/`, () => {
       for (const cron of patterns)
         assert.throws(() => checkedPattern(cron), { code: "BADVALUE", message }, cron);
     });
 
-  test("an abbreviation of a time zone is refused if it has several meanings", () => {
+  test("rejects ambiguous time zone abbreviations and unknown zones", () => {
     for (const zone of "BST AST ART IST cst PST ECT SystemV/EST5EDT".split(" "))
       assert.throws(() => checkTimeZone(zone), /IANA time zone.*not an abbreviation/, zone);
     for (const zone of "CEST GMT+3 Berlin".split(" "))

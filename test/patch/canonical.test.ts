@@ -1,4 +1,4 @@
-/** One text for one value (RFC 8785), and equality as RFC 6902 §4.6 has it. */
+/** Canonical JSON text (RFC 8785), and equality as defined in RFC 6902 §4.6. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { sha256Hex } from "../../src/base/sha256.ts";
@@ -10,7 +10,7 @@ import { randomJson } from "./random-json.ts";
 import { byRound } from "../round.ts";
 
 suite("canonical JSON (RFC 8785)", () => {
-  test("the example of §3.2.2 and §3.2.4", () => {
+  test("canonicalizes the example of §3.2.2 and §3.2.4", () => {
     const value = JSON.parse(
       '{"numbers":[333333333.33333329,1E30,4.50,2e-3,0.000000000000000000000000001],"string":"\\u20ac$\\u000F\\u000aA\'\\u0042\\u0022\\u005c\\\\\\"\\/","literals":[null,true,false]}',
     ) as Json;
@@ -20,7 +20,7 @@ suite("canonical JSON (RFC 8785)", () => {
     );
   });
 
-  test("members are sorted by UTF-16 code units, as in the example of §3.2.3", () => {
+  test("sorts members by UTF-16 code units, as in the example of §3.2.3", () => {
     const value = JSON.parse(
       '{"\\u20ac":"Euro Sign","\\r":"Carriage Return","\\ufb33":"Hebrew Letter Dalet With Dagesh","1":"One","\\ud83d\\ude00":"Emoji: Grinning Face","\\u0080":"Control","\\u00f6":"Latin Small Letter O With Diaeresis"}',
     ) as Json;
@@ -38,11 +38,11 @@ suite("canonical JSON (RFC 8785)", () => {
     );
   });
 
-  test("names that look like numbers stand where their texts do", () => {
+  test("sorts numeric member names as strings", () => {
     assert.equal(canonicalText({ b: 1, "10": 2, "2": 3, a: 4 }), '{"10":2,"2":3,"a":4,"b":1}');
   });
 
-  test("numbers are written as Appendix B wants", () => {
+  test("formats numbers as specified in Appendix B", () => {
     const numbers: readonly (readonly [number, string])[] = [
       [0, "0"],
       [-0, "0"],
@@ -63,17 +63,17 @@ suite("canonical JSON (RFC 8785)", () => {
     for (const [number, text] of numbers) assert.equal(canonicalText(number), text);
   });
 
-  test("half a surrogate pair is escaped, so that the text has a form in UTF-8", () => {
+  test("escapes lone surrogates, so that the text can be encoded as UTF-8", () => {
     assert.equal(canonicalText({ "\udc00": "a\ud800b" }), '{"\\udc00":"a\\ud800b"}');
     assert.equal(canonicalText("😀"), '"😀"');
   });
 
-  test("a member __proto__ is a member", () => {
+  test("treats __proto__ as an ordinary member", () => {
     const text = '{"__proto__":{"a":1},"constructor":2}';
     assert.equal(canonicalText(JSON.parse(text) as Json), text);
   });
 
-  test("it is JSON, of the same value, whatever the order of members", () => {
+  test("canonical text parses to the same value and does not depend on member order", () => {
     for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const text = canonicalText(value);
@@ -85,7 +85,7 @@ suite("canonical JSON (RFC 8785)", () => {
     }
   });
 
-  test("equal are those with one text, and no others", () => {
+  test("two values are equal exactly when their canonical texts are equal", () => {
     let equal = 0;
     for (let seed = 1; seed <= byRound({ short: 400, long: 4_000 }); seed++) {
       const random = new SeededRandom(seed);
@@ -97,17 +97,17 @@ suite("canonical JSON (RFC 8785)", () => {
     assert.ok(equal > byRound({ short: 5, long: 50 }), `${equal} pairs were equal`);
   });
 
-  test("sha256 of the text's UTF-8 (FIPS 180-4, example B.1)", () => {
+  test("sha256Hex hashes the text's UTF-8 bytes (FIPS 180-4, example B.1)", () => {
     const abc = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert.equal(sha256Hex("abc"), abc);
-    // From the bytes C3 A9.
+    // The hash of the bytes C3 A9.
     const accented = "4a99557e4033c3539de2eb65472017cad5f9557f7a0625a09f1c3f6e2ba69c4c";
     assert.equal(sha256Hex("é"), accented);
   });
 });
 
 suite("weight", () => {
-  test("it is the bytes of the canonical text, and one for each container with something in it", () => {
+  test("a value weighs the bytes of its canonical text, plus one per non-empty container", () => {
     for (let seed = 1; seed <= byRound({ short: 300, long: 3_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const bytes = Buffer.byteLength(canonicalText(value));
@@ -115,7 +115,7 @@ suite("weight", () => {
     }
   });
 
-  test("all of Unicode's ends weigh what they are written in", () => {
+  test("every UTF-16 code unit weighs the bytes of its JSON encoding", () => {
     for (let code = 0; code <= 0xffff; code++) {
       const text = `${String.fromCharCode(code)}x`;
       const bytes = Buffer.byteLength(JSON.stringify(text));
@@ -124,7 +124,7 @@ suite("weight", () => {
     }
   });
 
-  test("what is lighter is found without looking at all of it", () => {
+  test("isLighter accepts a limit equal to the weight and rejects a lower one", () => {
     for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const value = randomJson(new SeededRandom(seed));
       const weight = weightOf(value);
@@ -144,7 +144,7 @@ function reversed(value: Json): Json {
   ) as Json;
 }
 
-/** Containers that are not empty. */
+/** Counts the non-empty containers. */
 function filled(value: Json): number {
   if (typeof value !== "object" || value === null) return 0;
   const inside = Object.values(value);

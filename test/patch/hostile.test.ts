@@ -1,4 +1,4 @@
-/** Patches that could break a JavaScript engine: inherited names and false indexes. */
+/** Patches that could trip up JavaScript code: inherited property names and invalid indexes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { canonicalText } from "../../src/patch/canonical.ts";
@@ -10,82 +10,82 @@ import { add, applyTo, copy, expect, failing, move, remove, replace, treeOf } fr
 /** Patches and their results. All are text, since `__proto__` in a literal is not a member. */
 const attacks = [
   {
-    title: "a member called __proto__ is added to an object as any other",
+    title: "add treats __proto__ as an ordinary member",
     document: "{}",
     patch: '[{"op":"add","path":"/__proto__","value":{"polluted":1}}]',
     gives: '{"__proto__":{"polluted":1}}',
   },
   {
-    title: "an own __proto__ can be walked through, changed, tested and removed",
+    title: "an own __proto__ member can be traversed, changed, tested and removed",
     document: '{"__proto__":{"a":1}}',
     patch:
       '[{"op":"test","path":"/__proto__/a","value":1},{"op":"replace","path":"/__proto__/a","value":2},{"op":"add","path":"/b","value":0},{"op":"copy","from":"/__proto__","path":"/c"},{"op":"remove","path":"/__proto__"}]',
     gives: '{"b":0,"c":{"a":2}}',
   },
   {
-    title: "a value with a member __proto__ comes in whole, also by copy and move",
+    title: "add, copy and move preserve a __proto__ member inside a value",
     document: "{}",
     patch:
       '[{"op":"add","path":"/a","value":{"__proto__":{"x":1},"y":2}},{"op":"copy","from":"/a","path":"/b"},{"op":"move","from":"/a/__proto__","path":"/c"}]',
     gives: '{"a":{"y":2},"b":{"__proto__":{"x":1},"y":2},"c":{"x":1}}',
   },
   {
-    title: "members called constructor, prototype and hasOwnProperty are members",
+    title: "constructor, prototype and hasOwnProperty are ordinary member names",
     document: '{"constructor":{"prototype":1}}',
     patch:
       '[{"op":"replace","path":"/constructor/prototype","value":2},{"op":"add","path":"/prototype","value":3},{"op":"add","path":"/hasOwnProperty","value":4}]',
     gives: '{"constructor":{"prototype":2},"hasOwnProperty":4,"prototype":3}',
   },
   {
-    title: 'a member may be called "-" or like an index',
+    title: 'a member name may be "-" or look like an index',
     document: '{"-":1}',
     patch: '[{"op":"replace","path":"/-","value":2},{"op":"add","path":"/01","value":3}]',
     gives: '{"-":2,"01":3}',
   },
   {
-    title: "a name that begins like another is not inside it",
+    title: "moving /a to /ab is not a move into itself",
     document: '{"a":1}',
     patch: '[{"op":"move","from":"/a","path":"/ab"}]',
     gives: '{"ab":1}',
   },
   {
-    title: "a part of the document can become the document",
+    title: "a nested value can be moved to the root",
     document: '{"a":{"b":[1]},"c":2}',
     patch: '[{"op":"move","from":"/a/b","path":""}]',
     gives: "[1]",
   },
   {
-    title: "a copy of the document into itself is a copy",
+    title: "copying the document into itself creates no cycle",
     document: '{"a":1}',
     patch: '[{"op":"copy","from":"","path":"/b"},{"op":"add","path":"/b/c","value":2}]',
     gives: '{"a":1,"b":{"a":1,"c":2}}',
   },
   {
-    title: "a copy is not the same value: what is done to one is not done to the other",
+    title: "changing a copy does not change the original",
     document: '{"a":{"x":[1]}}',
     patch: '[{"op":"copy","from":"/a","path":"/b"},{"op":"add","path":"/b/x/-","value":2}]',
     gives: '{"a":{"x":[1]},"b":{"x":[1,2]}}',
   },
   {
-    title: "tests compare by value: members in any order, 1.0 is 1, -0 is 0",
+    title: "test ignores member order, and treats 1.0 as 1 and -0 as 0",
     document: '{"a":{"x":1.0,"y":[-0]}}',
     patch: '[{"op":"test","path":"/a","value":{"y":[0],"x":1}}]',
     gives: '{"a":{"x":1,"y":[0]}}',
   },
   {
-    title: "~0 and ~1 are undone once: ~01 is ~1",
+    title: "pointer escapes are decoded once, so ~01 means ~1",
     document: '{"~1":1,"/":2}',
     patch: '[{"op":"remove","path":"/~01"},{"op":"test","path":"/~1","value":2}]',
     gives: '{"/":2}',
   },
   {
-    title: "names may be empty",
+    title: "member names may be empty",
     document: '{"":{"":1}}',
     patch: '[{"op":"test","path":"//","value":1},{"op":"add","path":"/","value":2}]',
     gives: '{"":2}',
   },
   {
-    title: "members that RFC 6902 does not define are passed over",
+    title: "ignores operation members that RFC 6902 does not define",
     document: "{}",
     patch:
       '[{"op":"add","path":"/a","value":1,"from":7,"~":{"t":[1,2]},"__proto__":{"op":"remove"}},{"op":"remove","path":"/a","value":3}]',
@@ -99,24 +99,24 @@ const attacks = [
   },
 ];
 
-/** Patches that fail, by reason. */
+/** Patches that fail, grouped by failure reason. */
 const failures: Record<string, [title: string, document: string, ...patch: object[]][]> = {
   missing: [
-    ["the inherited __proto__ is not there", "{}", add("/__proto__/polluted", 1)],
-    ["constructor.prototype is not there", "{}", add("/constructor/prototype/polluted", 1)],
-    ["nothing inherited is removed", "{}", remove("/toString")],
-    ["nothing inherited is replaced", "{}", replace("/constructor", 1)],
-    ["nothing inherited is copied", "{}", copy("/constructor", "/a")],
-    ["nothing inherited is moved", "{}", move("/__proto__", "/a")],
-    ["nothing inherited is tested", "{}", expect("/__proto__", {})],
+    ["add cannot traverse the inherited __proto__", "{}", add("/__proto__/polluted", 1)],
+    ["add cannot traverse constructor.prototype", "{}", add("/constructor/prototype/polluted", 1)],
+    ["cannot remove an inherited property", "{}", remove("/toString")],
+    ["cannot replace an inherited property", "{}", replace("/constructor", 1)],
+    ["cannot copy an inherited property", "{}", copy("/constructor", "/a")],
+    ["cannot move an inherited property", "{}", move("/__proto__", "/a")],
+    ["cannot test an inherited property", "{}", expect("/__proto__", {})],
     [
-      "null is a value and can be tested; what is not there is not null",
+      "a test for null matches a null member, but not a missing one",
       '{"a":null}',
       expect("/a", null),
       expect("/b", null),
     ],
     [
-      "a move to where it is does nothing, if it is there",
+      "a move to the same path is a no-op, but fails if the path is missing",
       '{"a":[1,2]}',
       move("/a/1", "/a/1"),
       move("", ""),
@@ -124,7 +124,7 @@ const failures: Record<string, [title: string, document: string, ...patch: objec
     ],
     ["the document cannot be removed", '{"a":1}', remove("")],
     [
-      "what an operation fails at takes back what was done before it",
+      "a failed operation rolls back the patch's earlier operations",
       '{"a":[1,2,3],"b":{"c":1}}',
       remove("/a/0"),
       move("/b/c", "/a/-"),
@@ -133,47 +133,42 @@ const failures: Record<string, [title: string, document: string, ...patch: objec
     ],
   ],
   "bad-index": [
-    ["an array's length is no element to replace", "[1,2]", replace("/length", 0)],
-    ["an array's length is nothing to copy", '{"a":[1,2]}', copy("/a/length", "/b")],
-    ["an array has no member __proto__ to add to", "[]", add("/__proto__/x", 1)],
-    ["an array's prototype is not replaced", "[]", add("/__proto__", [])],
-    ["an index has no leading zero", "[1,2]", remove("/01")],
-    ["an index has no sign", "[1,2]", remove("/-1")],
-    [
-      "an index has no exponent, fraction, blank or other digits",
-      "[1,2]",
-      expect("/1", 2),
-      expect("/1e0", 2),
-    ],
-    ['"-" is for add only: nothing is there to remove', "[1]", remove("/-")],
-    ['"-" is for add only: nothing is there to move from', "[1]", move("/-", "/0")],
+    ["cannot replace an array's length", "[1,2]", replace("/length", 0)],
+    ["cannot copy an array's length", '{"a":[1,2]}', copy("/a/length", "/b")],
+    ["cannot add to an array's __proto__", "[]", add("/__proto__/x", 1)],
+    ["cannot replace an array's prototype", "[]", add("/__proto__", [])],
+    ["rejects an index with a leading zero", "[1,2]", remove("/01")],
+    ["rejects a negative index", "[1,2]", remove("/-1")],
+    ["rejects an index with an exponent", "[1,2]", expect("/1", 2), expect("/1e0", 2)],
+    ['cannot remove the index "-"', "[1]", remove("/-")],
+    ['cannot move from the index "-"', "[1]", move("/-", "/0")],
   ],
   "not-container": [
-    ["a string has no elements", '{"a":"xyz"}', expect("/a/0", "x")],
-    ["a string's length is not there", '{"a":"xyz"}', copy("/a/length", "/b")],
-    ["nothing can be added to a number", '{"a":5}', add("/a/b", 1)],
+    ["cannot index into a string", '{"a":"xyz"}', expect("/a/0", "x")],
+    ["cannot copy a string's length", '{"a":"xyz"}', copy("/a/length", "/b")],
+    ["cannot add a member to a number", '{"a":5}', add("/a/b", 1)],
   ],
   "out-of-range": [
-    ["a huge index is out of range and makes no hole", "[1]", add("/4294967295", 1)],
+    ["rejects a huge index instead of creating a sparse array", "[1]", add("/4294967295", 1)],
     [
-      "an element can be added right behind the last, not further",
+      "can add an element directly after the last one, but no further",
       "[1]",
       add("/1", 2),
       add("/3", 3),
     ],
   ],
   "into-itself": [
-    ["nothing is moved into itself", '{"a":{"b":{}}}', move("/a", "/a/b/c")],
-    ["the document is not moved into itself", '{"a":1}', move("", "/b")],
+    ["cannot move a value into itself", '{"a":{"b":{}}}', move("/a", "/a/b/c")],
+    ["cannot move the document into itself", '{"a":1}', move("", "/b")],
   ],
   "test-failed": [
-    ["tests tell 1 from true, from its text and from an array of it", '{"a":1}', expect("/a", "1")],
+    ["test distinguishes a number from a string of its digits", '{"a":1}', expect("/a", "1")],
     [
-      "tests tell an array from an object with the same names",
+      "test distinguishes an array from an object with the same keys",
       '{"a":[1]}',
       expect("/a", { "0": 1 }),
     ],
-    ["tests do not see what an object inherits", '{"a":{"b":1}}', expect("/a", { toString: 1 })],
+    ["test does not match inherited properties", '{"a":{"b":1}}', expect("/a", { toString: 1 })],
   ],
 };
 for (const [gives, rows] of Object.entries(failures))
@@ -196,7 +191,7 @@ suite("hostile patches (RFC 6902, P6)", () => {
     });
   }
 
-  test("what the prototype of all objects was given by others is not seen", () => {
+  test("a patch does not see properties that other code added to Object.prototype", () => {
     const prototype = Object.prototype as unknown as Record<string, unknown>;
     prototype["planted"] = { deep: 1 };
     try {

@@ -1,12 +1,12 @@
-/** JSON text from outside: checks before parsing, and numbers that a double cannot hold. */
+/** Untrusted JSON text: checks before parsing, and numbers that a double cannot represent. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { inexactNumber, parseJson, repeatedName } from "../../src/patch/json-text.ts";
 import { cpuMsOf } from "../durations.ts";
 
-suite("JSON as text", () => {
-  test("an own member __proto__ stays one, and duplicate names count once, with the last value", () => {
+suite("parsing JSON text", () => {
+  test("keeps __proto__ as an own member, and the last value of a duplicate name", () => {
     const value = parseJson('{"__proto__":{"x":1},"a":1,"a":2}', "it");
     assert.deepEqual(Object.entries(value as object), [
       ["__proto__", { x: 1 }],
@@ -15,7 +15,7 @@ suite("JSON as text", () => {
     assert.equal(Object.getPrototypeOf(value), Object.prototype);
   });
 
-  test("a name that stands twice in one object is found, however it is written", () => {
+  test("finds a duplicate name within one object, however it is escaped", () => {
     for (const [text, name] of [
       ['{"a":1,"a":2}', "a"],
       ['[{"a":{"b":1}, "c":[{"b" :1},{"b":2 ,"\\u0062":3}]}]', "b"],
@@ -28,7 +28,7 @@ suite("JSON as text", () => {
       assert.equal(repeatedName(text), name, text);
   });
 
-  test("what is no JSON is refused, and named", () => {
+  test("rejects invalid JSON with BADJSON and names the input", () => {
     for (const text of [
       "",
       "{",
@@ -46,14 +46,14 @@ suite("JSON as text", () => {
       });
   });
 
-  test("numbers beyond a double's range are refused: they would become infinity, and null as text", () => {
+  test("rejects numbers that would overflow a double to infinity", () => {
     for (const text of ["1e999", "[-1E400]", '{"a":[1e309]}', `9${"0".repeat(400)}`])
       assert.throws(() => parseJson(text, "it"), { code: "BADJSON" });
     assert.deepEqual(parseJson('["1e999",1e308,1e-999]', "it"), ["1e999", 1e308, 0]);
   });
 
-  test("depth is bounded before anything is parsed; brackets in strings do not count (P8)", () => {
-    // A patch has two levels around its values.
+  test("P8: limits nesting depth before parsing, ignoring brackets inside strings", () => {
+    // A patch wraps its values in two more levels.
     const max = limits.documentDepthMaxCount + 2;
     assert.ok(Array.isArray(parseJson(deep(max), "it")));
     assert.throws(() => parseJson(deep(max + 1), "it"), { code: "TOOLARGE" });
@@ -68,13 +68,13 @@ suite("JSON as text", () => {
     assert.throws(() => parseJson(`["\\\\",${deep(max)}]`, "it"), { code: "TOOLARGE" });
   });
 
-  test("length is bounded before anything is parsed (P8)", () => {
+  test("P8: limits the length of JSON text before parsing", () => {
     const text = `"${"x".repeat(limits.documentMaxBytes)}"`;
     assert.throws(() => parseJson(text, "it"), { code: "TOOLARGE", message: /documentMaxBytes/ });
   });
 });
 
-suite("numbers that a double does not hold (RFC 8259 §6)", () => {
+suite("numbers that a double cannot represent (RFC 8259 §6)", () => {
   const held = [
     "0",
     "-0",
@@ -107,18 +107,18 @@ suite("numbers that a double does not hold (RFC 8259 §6)", () => {
   ];
 
   for (const text of held)
-    test(`${text} is held`, () => assert.equal(inexactNumber(text), undefined));
+    test(`accepts ${text} as exact`, () => assert.equal(inexactNumber(text), undefined));
   for (const text of lost)
-    test(`${text} is not`, () => assert.equal(inexactNumber(`[${text}]`), text));
+    test(`reports ${text} as inexact`, () => assert.equal(inexactNumber(`[${text}]`), text));
 
-  test("the first one is named, wherever it stands", () => {
+  test("reports the first inexact number in a text", () => {
     assert.equal(
       inexactNumber('{"a":[0.1,-12345678901234567890],"b":98765432109876543210}'),
       "-12345678901234567890",
     );
   });
 
-  test("digits in strings and names are text", () => {
+  test("ignores digits inside strings and member names", () => {
     assert.equal(
       inexactNumber('{"12345678901234567890":"\\"12345678901234567890\\\\"}'),
       undefined,
@@ -126,7 +126,7 @@ suite("numbers that a double does not hold (RFC 8259 §6)", () => {
     assert.equal(inexactNumber('["\\\\",12345678901234567890]'), "12345678901234567890");
   });
 
-  test("long texts take no long time: digits, zeros, escapes, quotes (P8)", () => {
+  test("P8: scans long sequences of digits, zeros and escaped quotes in bounded time", () => {
     const spentMs = cpuMsOf(() => {
       const zeros = `1${"0".repeat(1_000_000)}1`;
       assert.equal(inexactNumber(zeros), zeros);

@@ -1,4 +1,4 @@
-/** Small patches that ask for great size, depth or work are refused as a whole. */
+/** Small patches that demand excessive size, depth or work are rejected as a whole. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -9,7 +9,7 @@ import { decodePatch } from "../../src/patch/patch.ts";
 import { add, applyTo, copy, expect, failing, move, replace, treeOf } from "./trees.ts";
 
 suite("hostile patches: limits (P8)", () => {
-  test("30 copies of the document into itself fail at once, and change nothing", () => {
+  test("D14: a patch that copies the document into itself 30 times fails early, changing nothing", () => {
     const tree = treeOf('{"a":"0123456789"}');
     const patch = Array.from({ length: 30 }, (_, at) => ({
       op: "copy",
@@ -19,14 +19,14 @@ suite("hostile patches: limits (P8)", () => {
     const failure = applyTo(tree, patch);
     assert.equal(failure?.reason, "too-large");
     assert.equal(canonicalText(tree.value), '{"a":"0123456789"}');
-    // Each copy doubles the document, and the first one over the limit ends the patch.
+    // Each copy doubles the document, and the first copy over the limit aborts the patch.
     assert.ok(
       failure.operation < Math.log2(limits.documentMaxBytes),
       `${failure.operation} copies`,
     );
   });
 
-  test("thousands of copies over one and the same place fail, though the document stays small", () => {
+  test("thousands of copies to the same path fail, although the document stays small", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(1_000_000), b: 0 }));
     const again = Array.from({ length: 10_000 }, () => copy("/a", "/b"));
     const failure = applyTo(tree, again);
@@ -34,19 +34,19 @@ suite("hostile patches: limits (P8)", () => {
     assert.equal(failure?.operation, Math.floor(limits.documentMaxBytes / 1_000_002));
   });
 
-  test("each patch has its own bound: what was copied before does not count", () => {
+  test("the limit on copied bytes applies to each patch separately", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(1_000_000), b: 0 }));
     const patch = [copy("/a", "/b")];
     for (let patches = 0; patches < 40; patches++) assert.equal(applyTo(tree, patch), undefined);
   });
 
-  test("thousands of elements at the front of a huge array fail; at its end they do not", () => {
+  test("1,000 insertions fail at the front of a huge array, but succeed at its end", () => {
     const array = JSON.stringify(Array.from({ length: 1_000_000 }, () => 0));
     assert.equal(failing(array, thousandAt("/0")).reason, "too-large");
     assert.equal(applyTo(treeOf(array), thousandAt("/-")), undefined);
   });
 
-  test("thousands of moves of something large deeper and back fail", () => {
+  test("a patch that moves a large value deeper and back hundreds of times fails", () => {
     const tree = treeOf(JSON.stringify({ a: { x: "y".repeat(1_000_000) }, b: {} }));
     const moves = Array.from({ length: 1_000 }, (_, at) =>
       at % 2 === 0 ? move("/a", "/b/a") : move("/b/a", "/a"),
@@ -54,7 +54,7 @@ suite("hostile patches: limits (P8)", () => {
     assert.equal(applyTo(tree, moves)?.reason, "too-large");
   });
 
-  test("the operation that makes the document too large fails, not the one before", () => {
+  test("reports the operation that makes the document too large, not an earlier one", () => {
     const grow = [add("/a", "x".repeat(90)), add("/b", "x".repeat(90))];
     const tree = treeOf("{}");
     const failure = tree.apply(decodePatch(grow), undefined, { upsert: false, maxWeight: 110 });
@@ -62,7 +62,7 @@ suite("hostile patches: limits (P8)", () => {
     assert.equal(canonicalText(tree.value), "{}");
   });
 
-  test("what is too large already may shrink, and stay", () => {
+  test("a document that is already too large may shrink or keep its size, but not grow", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(200), b: 1 }));
     const shrink = [replace("/b", 2), replace("/a", "x".repeat(190))];
     const tight = { upsert: false, maxWeight: 100 };
@@ -71,7 +71,7 @@ suite("hostile patches: limits (P8)", () => {
     assert.equal(tree.apply(decodePatch(grow), undefined, tight)?.reason, "too-large");
   });
 
-  test("a document nests 256 levels, by add, copy and move, and not one more", () => {
+  test("add, copy and move cannot nest a document deeper than 256 levels", () => {
     const max = limits.documentDepthMaxCount;
     const nest = (levels: number): unknown => [add("/x", nested(levels))];
     assert.equal(applyTo(treeOf("{}"), nest(max - 1)), undefined);
@@ -85,7 +85,7 @@ suite("hostile patches: limits (P8)", () => {
     assert.equal(treeOf(half).apply(deep, undefined, upsert)?.reason, "too-deep");
   });
 
-  test("a value of a patch nests 256 levels and not one more", () => {
+  test("a value in a patch may nest at most 256 levels", () => {
     const max = limits.documentDepthMaxCount;
     assert.equal(decodePatch([add("", nested(max))]).length, 1);
     assert.throws(
@@ -94,7 +94,7 @@ suite("hostile patches: limits (P8)", () => {
     );
   });
 
-  test("what is said of a failed test is short, however large the values are", () => {
+  test("a failure report stays short, however large the values or the path", () => {
     const tree = treeOf(JSON.stringify({ big: Array.from({ length: 100_000 }, () => "x") }));
     const path = `/${"p".repeat(100_000)}`;
     const failed = applyTo(tree, [expect("/big", "y".repeat(100_000))]);
@@ -104,7 +104,7 @@ suite("hostile patches: limits (P8)", () => {
     assert.ok(missing !== undefined && missing.text.length < 1_000);
   });
 
-  test("a failed test says what it wanted and what was there, as it was then", () => {
+  test("a failed test reports the expected value and the actual value at that time", () => {
     const tree = treeOf('{"a":{"b":[1]}}');
     const failure = applyTo(tree, [expect("/a", 7)]);
     applyTo(tree, [add("/a/b/-", 2)]);

@@ -1,4 +1,4 @@
-/** What is a JSON Patch and what is not (RFC 6902 §3, §4), and pointers (RFC 6901). */
+/** Validation of JSON Patches (RFC 6902 §3, §4) and JSON Pointers (RFC 6901). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -9,7 +9,7 @@ import { arrayIndex, parsePointer, pointerText } from "../../src/patch/pointer.t
 import { randomJson, randomPatch } from "./random-json.ts";
 
 suite("JSON Pointers (RFC 6901)", () => {
-  test("the examples of §5", () => {
+  test("parses and formats the example pointers of §5", () => {
     const examples: readonly (readonly [string, readonly string[]])[] = [
       ["", []],
       ["/foo", ["foo"]],
@@ -30,12 +30,12 @@ suite("JSON Pointers (RFC 6901)", () => {
     }
   });
 
-  test("a pointer begins with a slash, and ~ stands before 0 or 1 (§3)", () => {
+  test("a pointer must begin with a slash, and ~ must be followed by 0 or 1 (§3)", () => {
     for (const text of ["a", "a/b", " /a", "#/a", "/~", "/~2", "/a~/b", "/~~0"])
       assert.throws(() => parsePointer(text), SyntaxError, text);
   });
 
-  test("an array index is 0 or has no leading zero (§4)", () => {
+  test("an array index consists of digits without a leading zero (§4)", () => {
     for (const [token, index] of [
       ["0", 0],
       ["7", 7],
@@ -61,46 +61,50 @@ suite("JSON Pointers (RFC 6901)", () => {
   });
 });
 
-suite("what is a JSON Patch (RFC 6902 §3, §4)", () => {
+suite("decoding a JSON Patch (RFC 6902 §3, §4)", () => {
   const bad: readonly (readonly [string, unknown, RegExp])[] = [
-    ["an object is none", { op: "add", path: "", value: 1 }, /array/],
-    ["null is none", null, /array/],
-    ["text is none", "[]", /array/],
-    ["an operation is an object", ["add"], /operation 0/],
-    ["an operation is no array", [[]], /operation 0/],
-    ["an operation has an op", [{ path: "" }], /operation 0 has no "op"/],
-    ["an inherited op is none", [Object.create({ op: "remove", path: "/a" })], /no "op"/],
+    ["an object as a patch", { op: "add", path: "", value: 1 }, /array/],
+    ["null as a patch", null, /array/],
+    ["a string as a patch", "[]", /array/],
+    ["a string as an operation", ["add"], /operation 0/],
+    ["an array as an operation", [[]], /operation 0/],
+    ["an operation without an op", [{ path: "" }], /operation 0 has no "op"/],
+    ["an inherited op", [Object.create({ op: "remove", path: "/a" })], /no "op"/],
     [
-      "an op is known",
+      "an unknown op",
       [
         { op: "remove", path: "/a" },
         { op: "spam", path: "" },
       ],
       /"op" of operation 1 is "spam"/,
     ],
-    ["ops are spelled in small letters", [{ op: "ADD", path: "", value: 1 }], /"ADD"/],
-    ["an op is text", [{ op: ["add"], path: "", value: 1 }], /"op" of operation 0/],
-    ["a path is wanted", [{ op: "remove" }], /no "path"/],
-    ["a path is text", [{ op: "remove", path: 1 }], /"path" of operation 0 is 1/],
-    ["a path is no list of tokens", [{ op: "remove", path: ["a"] }], /"path"/],
-    ["a path is a pointer", [{ op: "remove", path: "a" }], /begin with "\/"/],
-    ["a value is wanted, of add", [{ op: "add", path: "" }], /no "value"/],
-    ["a value is wanted, of replace", [{ op: "replace", path: "" }], /no "value"/],
-    ["a value is wanted, of test", [{ op: "test", path: "" }], /no "value"/],
-    ["undefined is no value", [{ op: "test", path: "", value: undefined }], /no "value"/],
-    ["a source is wanted, of move", [{ op: "move", path: "/a" }], /no "from"/],
-    ["a source is wanted, of copy", [{ op: "copy", path: "/a", value: 1 }], /no "from"/],
-    ["a source is a pointer", [{ op: "copy", path: "/a", from: "b~" }], /"from" of operation 0/],
-    ["NaN is no JSON", [{ op: "add", path: "", value: { a: [Number.NaN] } }], /NaN/],
-    ["infinity is no JSON", [{ op: "add", path: "", value: -Infinity }], /-Infinity/],
-    ["a date is no JSON", [{ op: "add", path: "", value: new Date(0) }], /not JSON/],
-    ["a map is no JSON", [{ op: "add", path: "", value: [new Map()] }], /not JSON/],
-    ["a bigint is no JSON", [{ op: "add", path: "", value: 1n }], /not JSON/],
-    ["a function is no JSON", [{ op: "add", path: "", value: { toJSON: () => 1 } }], /not JSON/],
-    ["undefined is no element", [{ op: "add", path: "", value: [1, undefined] }], /not JSON/],
+    ["an op in upper case", [{ op: "ADD", path: "", value: 1 }], /"ADD"/],
+    ["an op that is not a string", [{ op: ["add"], path: "", value: 1 }], /"op" of operation 0/],
+    ["an operation without a path", [{ op: "remove" }], /no "path"/],
+    ["a path that is not a string", [{ op: "remove", path: 1 }], /"path" of operation 0 is 1/],
+    ["a list of tokens as a path", [{ op: "remove", path: ["a"] }], /"path"/],
+    ["a path that is not a pointer", [{ op: "remove", path: "a" }], /begin with "\/"/],
+    ["add without a value", [{ op: "add", path: "" }], /no "value"/],
+    ["replace without a value", [{ op: "replace", path: "" }], /no "value"/],
+    ["test without a value", [{ op: "test", path: "" }], /no "value"/],
+    ["undefined as a value", [{ op: "test", path: "", value: undefined }], /no "value"/],
+    ["move without a source", [{ op: "move", path: "/a" }], /no "from"/],
+    ["copy without a source", [{ op: "copy", path: "/a", value: 1 }], /no "from"/],
+    [
+      "a source that is not a pointer",
+      [{ op: "copy", path: "/a", from: "b~" }],
+      /"from" of operation 0/,
+    ],
+    ["NaN in a value", [{ op: "add", path: "", value: { a: [Number.NaN] } }], /NaN/],
+    ["infinity as a value", [{ op: "add", path: "", value: -Infinity }], /-Infinity/],
+    ["a Date as a value", [{ op: "add", path: "", value: new Date(0) }], /not JSON/],
+    ["a Map in a value", [{ op: "add", path: "", value: [new Map()] }], /not JSON/],
+    ["a bigint as a value", [{ op: "add", path: "", value: 1n }], /not JSON/],
+    ["a function in a value", [{ op: "add", path: "", value: { toJSON: () => 1 } }], /not JSON/],
+    ["undefined as an array element", [{ op: "add", path: "", value: [1, undefined] }], /not JSON/],
   ];
   for (const [title, patch, words] of bad) {
-    test(title, () => {
+    test(`rejects ${title}`, () => {
       assert.throws(
         () => decodePatch(patch),
         (error) =>
@@ -109,7 +113,7 @@ suite("what is a JSON Patch (RFC 6902 §3, §4)", () => {
     });
   }
 
-  test("operations are counted (P8)", () => {
+  test("P8: limits the number of operations in a patch", () => {
     const max = limits.documentPatchMaxOperations;
     assert.equal(decodePatch(removals(max)).length, max);
     assert.throws(() => decodePatch(removals(max + 1)), {
@@ -118,7 +122,7 @@ suite("what is a JSON Patch (RFC 6902 §3, §4)", () => {
     });
   });
 
-  test("a pointer has no more tokens than a document has levels (P8)", () => {
+  test("P8: limits a pointer's tokens to the maximum document depth", () => {
     const max = limits.documentDepthMaxCount;
     assert.equal(decodePatch([{ op: "remove", path: "/a".repeat(max) }]).length, 1);
     assert.throws(() => decodePatch([{ op: "remove", path: "/a".repeat(max + 1) }]), {
@@ -126,24 +130,24 @@ suite("what is a JSON Patch (RFC 6902 §3, §4)", () => {
     });
   });
 
-  test("the patch shares nothing with what it was made of", () => {
+  test("a decoded patch shares no objects with its input", () => {
     const value = { a: [1] };
     const patch = decodePatch([{ op: "add", path: "", value }]);
     value.a.push(2);
     assert.deepEqual(patch, [{ op: "add", path: [], value: { a: [1] } }]);
   });
 
-  test("a member that is undefined is left out, as its JSON would", () => {
+  test("omits undefined members, as JSON.stringify does", () => {
     const patch = decodePatch([{ op: "add", path: "", value: { a: undefined, b: 1 } }]);
     assert.deepEqual(patch.map(operationJson), [{ op: "add", path: "", value: { b: 1 } }]);
   });
 
-  test("members of other operations are not taken over", () => {
+  test("drops members that do not belong to the operation", () => {
     const [operation] = decodePatch([{ op: "remove", path: "/a", from: "/b", value: 1, "~": {} }]);
     assert.deepEqual(operation, { op: "remove", path: ["a"] });
   });
 
-  test("what is decoded is written as it was", () => {
+  test("random patches round-trip through JSON", () => {
     for (let seed = 1; seed <= 500; seed++) {
       const random = new SeededRandom(seed);
       const patch = randomPatch(random, randomJson(random));

@@ -1,4 +1,7 @@
-/** Seeded values and patches, with dangerous names and false indexes. Most operations apply. */
+/**
+ * Seeded random values and patches, with dangerous names and invalid indexes. Most of the
+ * operations succeed.
+ */
 import { chance, randomBelow, type Random } from "../../src/base/random.ts";
 import type { Json } from "../../src/base/json.ts";
 import type { ParsedOperation, Patch } from "../../src/patch/patch.ts";
@@ -55,7 +58,7 @@ export function randomJson(random: Random, levels = 3, { names } = anyShape): Js
   return Object.fromEntries(entries) as Json;
 }
 
-/** Of one to `most` operations, each made for the document as those before it leave it. */
+/** Returns 1 to `most` operations, each generated for the result of the earlier ones. */
 export function randomPatch(random: Random, document: Json, most = 5, shape = anyShape): Patch {
   const sketch = new Tree(structuredCloneOf(document));
   const count = 1 + randomBelow(random, most);

@@ -16,7 +16,7 @@ interface Case {
   readonly comment?: string;
   readonly doc: Json;
   readonly patch: unknown;
-  /** Absent together with `error`: the patch can be done, whatever comes of it. */
+  /** If both this and `error` are absent, the patch must succeed but its result is not checked. */
   readonly expected?: Json;
   readonly error?: string;
   readonly disabled?: boolean;
@@ -30,8 +30,8 @@ for (const file of ["tests.json", "spec_tests.json"]) {
   const cases = JSON.parse(readFileSync(join(folder, file), "utf8")) as readonly Case[];
   const enabled = cases.filter(({ disabled, patch }) => disabled !== true && patch !== undefined);
 
-  suite(`json-patch-tests, ${file} (RFC 6902)`, () => {
-    test("the file has its cases", () => {
+  suite(`D1: json-patch-tests, ${file} (RFC 6902)`, () => {
+    test("the file contains at least 16 enabled cases", () => {
       assert.ok(enabled.length >= 16, `${enabled.length} cases`);
     });
 

@@ -14,16 +14,16 @@ import { weightOf } from "../../src/patch/weight.ts";
 import { plainNames, randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
 import { byRound } from "../round.ts";
 
-/** The short round plays a tenth of the seeds. */
+/** The short round runs a tenth of the seeds. */
 const share = byRound({ short: 0.1, long: 1 });
 
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 
-/** With a small limit, so that it is met. */
+/** Options with a limit small enough for random patches to reach. */
 const tight = { upsert: true, maxWeight: 400 };
 
 suite("patches on random documents (RFC 6902, P6)", () => {
-  test("a patch that fails changes nothing, and says which of its operations cannot be done", () => {
+  test("a failed patch changes nothing and reports the operation that failed", () => {
     let failed = 0;
     forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
@@ -47,7 +47,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     assert.ok(failed > 150 * share && failed < 1_350 * share, `${failed} failed`);
   });
 
-  test("undo leads back to the same text and weight, over many patches, in the reverse order", () => {
+  test("undoing many patches in reverse order restores each earlier text and weight", () => {
     forSeeds(400 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const done: { undo: Undo; text: string; weight: number }[] = [];
@@ -64,14 +64,14 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     });
   });
 
-  test("what was undone can be done again, any number of times, with the same outcome", () => {
+  test("undone patches can be reapplied repeatedly with the same outcomes", () => {
     forSeeds(400 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const patches: Patch[] = [];
       const first = run();
       for (let again = 0; again < 3; again++) assert.deepEqual(run(), first);
 
-      /** Does all patches and takes them back. */
+      /** Applies all patches, undoes them, and returns their outcomes. */
       function run(): unknown[] {
         const undos: Undo[] = [];
         const outcomes: unknown[] = [];
@@ -87,7 +87,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     });
   });
 
-  test("the inverse is a strict patch that leads back, and asking for it changes nothing", () => {
+  test("the inverse patch restores the document, and computing it changes nothing", () => {
     let operations = 0;
     forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
@@ -101,7 +101,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
       assert.equal(inverse.length, undo.size);
       assert.equal(canonicalText(tree.value), after);
 
-      // As those see it who are told it in JSON.
+      // Passes the inverse through JSON, as a client would receive it.
       const told = decodePatch(JSON.parse(JSON.stringify(inverse.map(operationJson))));
       const other = new Tree(JSON.parse(after) as Json);
       assert.equal(other.apply(told, undefined, strict), undefined);
@@ -117,7 +117,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     assert.ok(operations > 1_000 * share, `${operations} operations`);
   });
 
-  test("weight is a function of the value alone", () => {
+  test("a document's weight depends only on its value", () => {
     forSeeds(1_500 * share, (random) => {
       const tree = new Tree(randomJson(random));
       for (let patches = 0; patches < 4; patches++) {
@@ -128,7 +128,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     });
   });
 
-  test("the outcome does not depend on the order of members, nor on what was undone before", () => {
+  test("a patch's outcome depends neither on member order nor on earlier undone patches", () => {
     forSeeds(1_500 * share, (random) => {
       const value = randomJson(random);
       const worn = new Tree(structuredCloneOf(value));
@@ -149,7 +149,7 @@ suite("patches on random documents (RFC 6902, P6)", () => {
     });
   });
 
-  test("a patch is not changed by being done, nor by what is done to the document later", () => {
+  test("applying a patch, or later patches, does not mutate the patch", () => {
     forSeeds(1_000 * share, (random) => {
       const tree = new Tree(randomJson(random));
       const patch = randomPatch(random, tree.value);
@@ -162,18 +162,19 @@ suite("patches on random documents (RFC 6902, P6)", () => {
   });
 });
 
-suite("patches as another library does them (RFC 6902)", () => {
+suite("comparison with another JSON Patch library (RFC 6902)", () => {
   /*
-   * The library rfc6902 differs from the RFC. It skips names that are dangerous in JavaScript, so
-   * none is used. It cannot replace the root, so the document is wrapped in an object.
-   * It accepts some invalid operations, so only missing members and failed tests are compared. It
-   * goes on after a failure, so its first one counts.
-   * Against §4.4, it finds the target of a move before it removes the source. That matters if the
-   * source stands earlier in an array on the target's path.
+   * The library rfc6902 differs from the RFC in these ways:
+   * - It skips names that are dangerous in JavaScript, so the test uses none.
+   * - It cannot replace the root, so the document is wrapped in an object.
+   * - It accepts some invalid operations, so only missing members and failed tests are compared.
+   * - It continues after a failure, so only its first failure counts.
+   * - Contrary to §4.4, it resolves a move's target before it removes the source. That matters if
+   *   the source is an earlier element of an array on the target's path.
    */
   const shape = { names: plainNames };
 
-  test("rfc6902 makes the same documents, and fails at the same missing members and tests", () => {
+  test("rfc6902 produces the same documents and fails on the same missing members and tests", () => {
     let done = 0;
     let failed = 0;
     forSeeds(2_500 * share, (random) => {
@@ -204,7 +205,7 @@ suite("patches as another library does them (RFC 6902)", () => {
   });
 });
 
-/** The seed of a failure is in its message. */
+/** Runs `check` for `count` seeds, and adds the seed to the message of a failure. */
 function forSeeds(count: number, check: (random: SeededRandom) => void): void {
   const first = 1 + randomBelow(new SeededRandom(20), 1_000_000);
   for (let seed = first; seed < first + count; seed++) {

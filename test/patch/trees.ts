@@ -17,7 +17,7 @@ export function applyTo(tree: Tree, patch: unknown): PatchFailure | undefined {
   return tree.apply(decodePatch(patch), undefined, options);
 }
 
-/** The failure of a patch, which must leave the document unchanged. */
+/** Asserts that the patch fails and leaves the document unchanged. Returns the failure. */
 export function failing(document: string, patch: unknown): PatchFailure {
   const tree = treeOf(document);
   const failure = applyTo(tree, patch);

@@ -1,4 +1,4 @@
-/** Strict patches made of lenient ones. */
+/** Converting lenient patches, whose `replace` creates a missing member, into strict ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { chance } from "../../src/base/random.ts";
@@ -17,19 +17,24 @@ import { byRound } from "../round.ts";
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 const lenient = { ...strict, upsert: true };
 
-suite("replace that makes what is missing (the exercise)", () => {
+suite("replace as an upsert, as the exercise requires", () => {
   const example: readonly (readonly [title: string, document: Json, patch: Json, gives: Json])[] = [
-    ["the exercise's own example", {}, [replace("/0", []), add("/0/-", "Hello")], ["add", "add"]],
-    ["what is there stays a replace", { a: 1 }, [replace("/a", 2)], ["replace"]],
     [
-      "what an operation before it took away is made again",
+      "converts the exercise's example",
+      {},
+      [replace("/0", []), add("/0/-", "Hello")],
+      ["add", "add"],
+    ],
+    ["keeps a replace of an existing member", { a: 1 }, [replace("/a", 2)], ["replace"]],
+    [
+      "recreates a member that an earlier operation removed",
       { a: 1 },
       [remove("/a"), replace("/a", 2), replace("/a", 3)],
       ["remove", "add", "replace"],
     ],
-    ["only the last token may be missing", {}, [replace("/a/b", 2)], ["replace"]],
-    ["no element is made", [], [replace("/0", 2)], ["replace"]],
-    ["an inherited member is missing", {}, [replace("/toString", 2)], ["add"]],
+    ["does not create a missing parent", {}, [replace("/a/b", 2)], ["replace"]],
+    ["does not create an array element", [], [replace("/0", 2)], ["replace"]],
+    ["treats an inherited property as missing", {}, [replace("/toString", 2)], ["add"]],
   ];
   for (const [title, document, patch, ops] of example) {
     test(title, () => {
@@ -39,7 +44,7 @@ suite("replace that makes what is missing (the exercise)", () => {
     });
   }
 
-  test("the strict patch does strictly what the given one does leniently, and nothing is changed by asking", () => {
+  test("the converted strict patch has the lenient patch's effect, and converting changes nothing", () => {
     let rewritten = 0;
     for (let seed = 1; seed <= byRound({ short: 200, long: 2_000 }); seed++) {
       const random = new SeededRandom(seed);
@@ -59,7 +64,7 @@ suite("replace that makes what is missing (the exercise)", () => {
     assert.ok(rewritten > byRound({ short: 10, long: 100 }), `${rewritten} patches were changed`);
   });
 
-  test("a patch that would fill the memory does not (P8)", () => {
+  test("P8: converting a patch that doubles the document 60 times does not exhaust memory", () => {
     const tree = new Tree({ a: "0123456789" });
     const patch = decodePatch([
       replace("/b", 1),
@@ -70,7 +75,7 @@ suite("replace that makes what is missing (the exercise)", () => {
   });
 });
 
-/** Some `add`s become `replace`s, of what mostly is not there. */
+/** Turns some `add` operations into `replace` operations, usually of missing members. */
 function missingRandomly(random: SeededRandom, patch: Patch): Patch {
   return patch.map((operation) =>
     operation.op === "add" && chance(random, 0.5) ? { ...operation, op: "replace" } : operation,

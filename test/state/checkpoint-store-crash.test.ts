@@ -29,13 +29,13 @@ import { byRound } from "../round.ts";
 const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });
 const third = rows({ "1/b": undefined, "1/a": "again", "3/e": "e".repeat(2_000) });
-/** So much that three runs of it are worth a merge. */
+/** Enough rows that three such runs trigger a merge. */
 const bulk = (body: string): Rows =>
   new Map(Array.from({ length: 60 }, (_, i) => [`1/${i}`, body.repeat(6_000)]));
 
 interface Attempt {
   readonly name: string;
-  /** What is on the disk before. */
+  /** The checkpoints on disk before the attempt. */
   readonly before: readonly Rows[];
   run(store: CheckpointStore): Promise<unknown>;
 }
@@ -62,7 +62,7 @@ const attempts: readonly Attempt[] = [
     run: (store) => store.maybeMerge(0),
   },
   {
-    name: "a merge with a delta added meanwhile",
+    name: "a merge with a concurrent delta",
     before: [bulk("x"), bulk("y"), bulk("z")],
     run: (store) =>
       Promise.all([
@@ -81,8 +81,8 @@ async function prepared(attempt: Attempt): Promise<World> {
   return world;
 }
 
-/** The recovered state before and after the attempt, and its number of disk operations. */
-async function courseOf(world: World, attempt: Attempt) {
+/** Returns the recovered state before and after the attempt, and its count of disk operations. */
+async function dryRun(world: World, attempt: Attempt) {
   const before = await restartedOn(cloneWorld(world));
   const done = cloneWorld(world);
   const { store } = await openStore(done);
@@ -93,9 +93,9 @@ async function courseOf(world: World, attempt: Attempt) {
   return { before, after: await restartedOn(done), operations };
 }
 
-/** After the crash: one of the states, whole, nothing left over, and the next checkpoint works. */
+/** Checks that a start recovers an allowed state, removes leftovers and can checkpoint again. */
 async function recovers(world: World, allowed: readonly string[], what: string): Promise<void> {
-  const found = await labelled(`${what}: it does not start`, restartedOn(world));
+  const found = await labelled(`${what}: the store does not open`, restartedOn(world));
   assert.ok(allowed.includes(found), `${what}: found ${found.slice(0, 300)}`);
   const { store } = await openStore(world);
   await world.clock.drive(store.removeLeftovers());
@@ -108,11 +108,11 @@ async function recovers(world: World, allowed: readonly string[], what: string):
   assert.match(await restartedOn(world), /"position":99.*"9\/after","the crash"/, what);
 }
 
-suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
+suite("P1, P7: a crash leaves either the old or the new state intact", () => {
   for (const attempt of attempts) {
-    test(`at every operation of ${attempt.name}, with every torn point`, async () => {
+    test(`recovers from a crash or torn write at every disk operation of ${attempt.name}`, async () => {
       const world = await prepared(attempt);
-      const { before, after, operations } = await courseOf(world, attempt);
+      const { before, after, operations } = await dryRun(world, attempt);
       assert.ok(operations > 4);
       for (let n = 0; n < operations; n++) {
         const cut = cloneWorld(world);
@@ -139,11 +139,11 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
     });
   }
 
-  test("also when the process is killed and the power goes later", async () => {
+  test("recovers the same state if a power loss follows a killed process and its restart", async () => {
     const attempt = attempts[1];
     assert.ok(attempt !== undefined);
     const world = await prepared(attempt);
-    const { operations } = await courseOf(world, attempt);
+    const { operations } = await dryRun(world, attempt);
     for (let n = 0; n < operations; n++) {
       const cut = cloneWorld(world);
       const { store } = await openStore(cut);
@@ -157,19 +157,19 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
       await opened.store.close();
       for (let seed = 0; seed < byRound({ short: 2, long: 8 }); seed++) {
         const crashed = crashedClone(cut, new SeededRandom(seed));
-        // What a process has found when it started stays: it has trimmed its log by it.
+        // The state found at startup must be durable, because the process trims its log up to it.
         await recovers(crashed, [found], `killed at ${n}, power lost with seed ${seed}`);
       }
     }
   });
 });
 
-suite("P7: an error of the disk leaves the store as it was", () => {
+suite("P7: a disk error leaves the store unchanged", () => {
   for (const attempt of attempts) {
     for (const code of ["ENOSPC", "EIO"]) {
-      test(`${code} at every operation of ${attempt.name}`, async () => {
+      test(`survives ${code} at every disk operation of ${attempt.name}`, async () => {
         const world = await prepared(attempt);
-        const { before, after, operations } = await courseOf(world, attempt);
+        const { before, after, operations } = await dryRun(world, attempt);
         for (let n = 0; n < operations; n++) {
           const failing = cloneWorld(world);
           const { store } = await openStore(failing);
@@ -186,14 +186,15 @@ suite("P7: an error of the disk leaves the store as it was", () => {
             (error: unknown) => error,
           );
           const what = `${code} at operation ${n}, ${failed}`;
-          if (failed !== "unlink") assert.ok(outcome instanceof DiskError, `${what}: not told`);
-          if (outcome !== undefined && !attempt.name.includes("meanwhile")) {
+          if (failed !== "unlink")
+            assert.ok(outcome instanceof DiskError, `${what}: the error was not reported`);
+          if (outcome !== undefined && !attempt.name.includes("concurrent")) {
             assert.deepEqual(store.state, stateBefore, what);
             const mine = `${JSON.stringify(store.state)} ${textOf(await loadRows(failing, store))}`;
             assert.equal(mine, before, what);
           }
-          await crashesWell(failing, n, what, [before, after]);
-          if (outcome !== undefined && !attempt.name.includes("meanwhile")) {
+          await checkCrashAfterError(failing, n, what, [before, after]);
+          if (outcome !== undefined && !attempt.name.includes("concurrent")) {
             await failing.clock.drive(attempt.run(store));
           } else {
             await addRows(failing, store, rows({}), { position: 3 });
@@ -201,7 +202,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
           const named = store.runs.map((run) => `${String(run.id).padStart(8, "0")}.run`);
           assert.deepEqual(filesOf(failing), [...named, "manifest"].sort(), `${what}: left over`);
           await store.close();
-          if (!attempt.name.includes("meanwhile") && outcome !== undefined) {
+          if (!attempt.name.includes("concurrent") && outcome !== undefined) {
             assert.equal(await restartedOn(failing), after, what);
           }
         }
@@ -209,7 +210,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
     }
   }
 
-  test("a failed sync of a run is never tried again on the same file", async () => {
+  test("after a failed sync, writes the run to a new file instead of retrying the sync", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, first);
     world.disk.fail({ on: "sync", code: "EIO", path: /\.run$/ });
@@ -224,7 +225,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
     assert.equal(await restartedOn(world), `{} ${textOf(applied(first, second))}`);
   });
 
-  test("a disk that is really full: the delta is refused, reads go on, room brings it back", async () => {
+  test("on a full disk, a delta fails and reads still work, until space is freed", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, bulk("x"));
     const used = world.disk.capacityBytes - world.disk.freeBytesSync("/data");
@@ -240,7 +241,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
     assert.equal(textOf(await loadRows(world, store)), textOf(bulk("y")));
   });
 
-  test("damage found by a merge is told, and changes nothing", async () => {
+  test("a merge that finds a damaged run reports it and changes nothing", async () => {
     const { world, store } = await newStore();
     for (const body of ["x", "y", "z"]) await addRows(world, store, bulk(body));
     world.disk.flipBit("/data/partitions/0007/00000002.run", 200_000, 3);
@@ -256,25 +257,30 @@ suite("P7: an error of the disk leaves the store as it was", () => {
   });
 });
 
-/** The power goes right after the error, in several ways. */
-async function crashesWell(world: World, n: number, what: string, allowed: readonly string[]) {
+/** Simulates several random power losses right after the error. */
+async function checkCrashAfterError(
+  world: World,
+  n: number,
+  what: string,
+  allowed: readonly string[],
+) {
   for (let seed = 0; seed < byRound({ short: 1, long: 6 }); seed++) {
     const crashed = crashedClone(world, new SeededRandom(n * 10 + seed));
     const found = await restartedOn(crashed);
-    // A merge and a delta together have four outcomes; the delta alone decides what is found.
+    // A concurrent merge and delta can end in four ways, but only the delta affects the state.
     assert.ok(allowed.includes(found), `${what}, crash ${seed}: found ${found.slice(0, 300)}`);
   }
 }
 
-suite("P1, P7: random lives of a store", () => {
-  test("what was acknowledged last, or a later attempt, is there after any crash", async () => {
+suite("P1, P7: random histories of a checkpoint store", () => {
+  test("any crash recovers the last acknowledged checkpoint or a later attempt", async () => {
     for (let seed = 1; seed <= byRound({ short: 1, long: 12 }); seed++)
-      await labelled(`seed ${seed}`, randomLife(seed));
+      await labelled(`seed ${seed}`, checkRandomHistory(seed));
   });
 });
 
-/** Checkpoints, merges, errors of the disk and crashes in any order, against the model. */
-async function randomLife(seed: number): Promise<void> {
+/** Runs checkpoints, merges, disk errors and crashes in random order against the model. */
+async function checkRandomHistory(seed: number): Promise<void> {
   const random = new SeededRandom(seed);
   const world = newWorld();
   let { store } = await openStore(world);
@@ -293,7 +299,7 @@ async function randomLife(seed: number): Promise<void> {
     }
     const willCrash = randomBelow(random, 6) === 0;
     if (willCrash) world.disk.failAfter(randomBelow(random, 25));
-    // Of a small live size, so that every other time there is a merge.
+    // Half of the calls claim that no bytes are live, which triggers a merge.
     merging = Promise.all([merging, store.maybeMerge(randomBelow(random, 2) * 2 ** 30)]);
     merging.catch(() => {});
     const text = `{"step":${step}} ${textOf(live)}`;
@@ -317,7 +323,7 @@ async function randomLife(seed: number): Promise<void> {
       const found = await restartedOn(world);
       assert.ok(allowed.includes(found), `step ${step}: found ${found.slice(0, 300)}`);
       ({ store } = await openStore(world));
-      // Every change since is in the log, and comes again from there.
+      // All changes since the checkpoint are replayed from the log.
       dirty = new Map([...(await loadRows(world, store))].map(([name]) => [name, undefined]));
       dirty = new Map([...dirty, ...live]);
       allowed = [found];
@@ -337,6 +343,6 @@ function randomRows(random: SeededRandom): Rows {
   return changes;
 }
 
-test("the model of these tests counts live bytes as the store wants them", () => {
+test("the test model counts live bytes the same way as the store", () => {
   assert.equal(liveBytesOf(rows({ "12/key": "body" })), 3 + 4 + 10);
 });

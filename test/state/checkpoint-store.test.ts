@@ -28,7 +28,7 @@ import type { Rows } from "./run-rows.ts";
 /** Each reading advances the clock by half a slice. */
 class RestlessClock implements Clock {
   readonly clock = new SimulatedClock();
-  /** Called when work asks for a turn of the event loop. */
+  /** Called whenever background work yields to the event loop. */
   onTurn: () => void = () => {};
 
   wallMs(): number {
@@ -71,7 +71,7 @@ suite("checkpoint store", () => {
     assert.equal((await openStore(world)).manifest, undefined);
   });
 
-  test("the first rows become the base, without deletions; later ones deltas, newest wins", async () => {
+  test("writes a base without deletions first, then deltas, and the newest row wins", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "old", "1/b": "b", "1/gone": undefined }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new", "2/a": "other table" }), { at: 2 });
@@ -88,7 +88,7 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, again.store)), textOf(expected));
   });
 
-  test("without rows no run is written, and the state is replaced all the same", async () => {
+  test("a checkpoint without rows writes no run but still updates the manifest's state", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({}), { position: 10 });
     await addRows(world, store, rows({ "1/never there": undefined }), { position: 11 });
@@ -100,7 +100,7 @@ suite("checkpoint store", () => {
     assert.deepEqual((await openStore(world)).manifest?.state, { position: 13 });
   });
 
-  test("the state is copied when it is handed over", async () => {
+  test("addDelta copies the state object, so later changes to it are not stored", async () => {
     const { world, store } = await newStore();
     const state = { position: 1, deep: { list: [1, "two", null] } };
     const adding = store.addDelta(new SortedRows(rows({ "1/a": "a" })), state);
@@ -110,7 +110,7 @@ suite("checkpoint store", () => {
     assert.deepEqual(store.state, { position: 1, deep: { list: [1, "two", null] } });
   });
 
-  test("leftovers of a crash are removed once the start is sure, other files are left alone", async () => {
+  test("removeLeftovers deletes files left by a crash, and keeps unrelated files", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "a" }));
     await store.close();
@@ -118,14 +118,14 @@ suite("checkpoint store", () => {
       world.disk.openSync(`${directory}/${name}`, "create").closeSync();
     }
     const again = await openStore(world);
-    assert.equal(filesOf(world).length, 5, "a start that may be refused changes nothing");
+    assert.equal(filesOf(world).length, 5, "opening the store removes nothing");
     await world.clock.drive(again.store.removeLeftovers());
     assert.deepEqual(filesOf(world), ["00000001.run", "manifest", "notes.txt"]);
     await addRows(world, again.store, rows({ "1/b": "b" }));
     assert.equal(again.store.runs[1]?.id, 10, "an id that was used is not used again");
   });
 
-  test("a merge of all makes a base: newest rows, no deletions, old files removed", async () => {
+  test("a full merge writes a base with only the live rows and removes the old files", async () => {
     const { world, store } = await newStore();
     let live: Rows = new Map();
     const steps = [manyRows(300, "x".repeat(6_000)), manyRows(200, "y".repeat(9_000))];
@@ -146,7 +146,7 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, again.store)), textOf(live));
   });
 
-  test("a merge of deltas among themselves keeps deletions, which hide rows of the base", async () => {
+  test("a merge of deltas keeps the deletions that hide rows of the base", async () => {
     const { world, store } = await newStore();
     let live = manyRows(1_000, "base ".repeat(20));
     await addRows(world, store, live);
@@ -164,7 +164,7 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });
 
-  test("keys of one order hash are kept apart, in load and in merge", async () => {
+  test("load and merge distinguish keys that have the same order hash", async () => {
     for (const [a, b] of [
       ["costarring", "liquid"],
       ["declinate", "macallums"],
@@ -187,7 +187,7 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });
 
-  test("a new base takes the place of all runs, of which none is read; a check names what has rotted", async () => {
+  test("check names a damaged run, and a new base replaces all runs without reading them", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "a", "1/b": "b" }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new" }), { at: 2 });
@@ -209,7 +209,7 @@ suite("checkpoint store", () => {
     await again.store.close();
   });
 
-  test("deltas added during a merge stay behind it", async () => {
+  test("a delta added during a merge is ordered after the merged run", async () => {
     const { world, store } = await newStore();
     let live = manyRows(300, "x".repeat(6_000));
     await addRows(world, store, live, { at: 1 });
@@ -232,7 +232,7 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, again.store)), textOf(live));
   });
 
-  test("close ends a merge early, keeps what was, and waits for a delta", async () => {
+  test("close aborts a merge, keeps the existing runs and waits for a pending delta", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, manyRows(300, "x".repeat(6_000)));
     await addRows(world, store, manyRows(300, "y".repeat(6_000)));
@@ -248,7 +248,7 @@ suite("checkpoint store", () => {
     assert.deepEqual((await openStore(world)).manifest?.state, { last: true });
   });
 
-  test("writing, merging and loading give the event loop back after each slice", async () => {
+  test("writing, merging and loading yield to the event loop after each slice", async () => {
     const restless = new RestlessClock();
     const clock = restless.clock;
     const disk = new SimulatedFileSystem({ clock, directories: ["/data"] });
@@ -272,14 +272,14 @@ suite("checkpoint store", () => {
     await clock.drive(store.load(() => (longest = Math.max(longest, ++sinceTurn))));
     assert.ok(longest <= 128, `${longest} rows were loaded without a turn`);
     turns = 0;
-    assert.equal(await clock.drive(store.maybeMerge(0)), false, "below the constant");
+    assert.equal(await clock.drive(store.maybeMerge(0)), false, "too small to merge");
     await clock.drive(store.addDelta(new SortedRows(manyRows(count, "c".repeat(60))), {}));
     turns = 0;
     assert.equal(await clock.drive(store.maybeMerge(0)), true);
     assert.ok(turns > count / 40, `${turns} turns while ${count} rows were merged`);
   });
 
-  test("rows leave in large writes, and a large run is synced little by little", async () => {
+  test("writes rows in large blocks and syncs a large run incrementally", async () => {
     const { world, store } = await newStore();
     const writes: number[] = [];
     let unsynced = 0;

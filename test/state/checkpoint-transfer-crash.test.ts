@@ -22,11 +22,11 @@ suite(
   "P1, P7: a crash or an error during a transfer leaves the old checkpoint or the new one",
   () => {
     const cases: readonly { name: string; before: readonly Rows[]; sent: readonly Rows[] }[] = [
-      { name: "over a checkpoint", before: [first, second], sent: [second, first] },
-      { name: "as the first", before: [], sent: [first, second] },
+      { name: "when replacing a checkpoint", before: [first, second], sent: [second, first] },
+      { name: "when receiving a first checkpoint", before: [], sent: [first, second] },
     ];
     for (const { name, before, sent: contents } of cases) {
-      test(`${name}: the power goes at every operation, and the disk keeps any part`, async () => {
+      test(`recovers from a power loss at every disk operation ${name}`, async () => {
         const sent = await sentOf(...contents);
         const { world: start, store: begun } = await copyWith(...before);
         await begun.close();
@@ -58,7 +58,7 @@ suite(
         }
       });
 
-      test(`${name}: ENOSPC and EIO at every operation are told, and the next attempt works`, async () => {
+      test(`reports ENOSPC and EIO at every disk operation ${name}, and a retry works`, async () => {
         const sent = await sentOf(...contents);
         const { world: start, store: begun } = await copyWith(...before);
         await begun.close();
@@ -81,7 +81,8 @@ suite(
             );
             if (failed === "") break;
             const what = `${code} at operation ${n}, ${failed}`;
-            if (failed !== "unlink") assert.ok(outcome instanceof DiskError, `${what}: not told`);
+            if (failed !== "unlink")
+              assert.ok(outcome instanceof DiskError, `${what}: the error was not reported`);
             if (outcome !== undefined) {
               assert.equal(await found({ world: failing, store }), old, what);
               const crashed = crashedClone(failing, new SeededRandom(n));
@@ -99,10 +100,10 @@ suite(
   },
 );
 
-/** A start finds one whole state and removes leftovers. Checkpoints and transfers work again. */
+/** Checks that a start recovers an allowed state, removes leftovers and can checkpoint again. */
 async function recovers(world: World, allowed: readonly string[], what: string): Promise<void> {
   const text = await restartedOn(world).catch((error: unknown) => {
-    throw new Error(`${what}: it does not start`, { cause: error });
+    throw new Error(`${what}: the store does not open`, { cause: error });
   });
   assert.ok(allowed.includes(text), `${what}: found ${text.slice(0, 300)}`);
   const { store } = await openStore(world);

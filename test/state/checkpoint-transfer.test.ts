@@ -1,4 +1,4 @@
-/** A transferred checkpoint arrives whole or is refused, and is adopted atomically. */
+/** A transferred checkpoint either arrives intact or is rejected, and is adopted atomically. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -32,8 +32,8 @@ import {
 } from "./transfer-world.ts";
 import type { Sent } from "./transfer-world.ts";
 
-suite("P1, P5: a checkpoint goes from one copy to another", () => {
-  test("rows and state are the sender's, under run ids that the receiver never had, and its own are gone", async () => {
+suite("P1, P5: transferring a checkpoint between replicas", () => {
+  test("adoption replaces the receiver's rows and state with the sender's, under new run ids", async () => {
     const sent = await sentOf(bulk("w"), second, bulk("x"));
     const { world, store } = await copyWith(bulk("y"), bulk("z"));
     const before = store.runs.map(({ id }) => id);
@@ -53,7 +53,7 @@ suite("P1, P5: a checkpoint goes from one copy to another", () => {
     assert.equal(await restartedOn(world), `{"position":4} ${textOf(live)}`);
   });
 
-  test("into a store that has none yet, and with fields of the receiver's own", async () => {
+  test("an empty store adopts a checkpoint and adds its own fields to the state", async () => {
     const sent = await sentOf(first);
     const { world, store } = await copyWith();
     const received = await world.clock.drive(receive(store, sent));
@@ -65,7 +65,7 @@ suite("P1, P5: a checkpoint goes from one copy to another", () => {
     assert.throws(() => store.adopt(received), /closed/);
   });
 
-  test("a checkpoint without rows, and one that was adopted itself", async () => {
+  test("transfers a checkpoint without rows, and a checkpoint that was itself adopted", async () => {
     const one = await copyWith(rows({}));
     const two = await copyWith(first);
     const three = await copyWith();
@@ -76,10 +76,10 @@ suite("P1, P5: a checkpoint goes from one copy to another", () => {
     const onward = await two.world.clock.drive(two.store.exportFiles().then((e) => readAll(e)));
     await three.world.clock.drive(take(three.store, onward));
     assert.equal(await found(three), adoptedText(8, first));
-    assert.throws(() => three.store.adopt({ state: {}, runs: [] }), /by the store that received/);
+    assert.throws(() => three.store.adopt({ state: {}, runs: [] }), /or is another store's/);
   });
 
-  test("a merge that is under way is ended, wherever it is, and what it wrote is gone", async () => {
+  test("adoption aborts a running merge at any point and removes the merge's output", async () => {
     const sent = await sentOf(first);
     let ended = 0;
     for (let n = 0; ; n++) {
@@ -102,8 +102,8 @@ suite("P1, P5: a checkpoint goes from one copy to another", () => {
   });
 });
 
-suite("P1: what is given out stays", () => {
-  test("while merges, deltas and an adoption replace it, and goes with the last release", async () => {
+suite("P1: exported checkpoint files", () => {
+  test("exported files outlive merges, deltas and an adoption, until the last release", async () => {
     const { world, store } = await copyWith(bulk("x"), bulk("y"), second);
     const one = await world.clock.drive(store.exportFiles());
     const whole = await world.clock.drive(readAll(one));
@@ -132,7 +132,7 @@ suite("P1: what is given out stays", () => {
     assert.equal(await found(copy), adoptedText(3, bulk("x"), bulk("y"), second));
   });
 
-  test("a release removes nothing that a manifest of unknown fate may name", async () => {
+  test("releasing an export removes no file that a possibly durable manifest names", async () => {
     const { world, store } = await copyWith(first);
     const exported = await world.clock.drive(store.exportFiles());
     world.disk.onOperation = ({ kind, path }) => {
@@ -147,7 +147,7 @@ suite("P1: what is given out stays", () => {
     assert.equal(await restartedOn(world), `{"position":2} ${textOf(applied(first, second))}`);
   });
 
-  test("a crash forgets what was given out; the next start removes it", async () => {
+  test("the first start after a crash removes files that were kept only for an export", async () => {
     const { world, store } = await copyWith(bulk("x"), bulk("y"), second);
     await world.clock.drive(store.exportFiles());
     await world.clock.drive(store.maybeMerge(0));
@@ -159,7 +159,7 @@ suite("P1: what is given out stays", () => {
     assert.deepEqual(filesOf(world), ["00000004.run", "manifest"]);
   });
 
-  test("a close ends it, and leaves no file open", async () => {
+  test("closing the store finishes a pending read of an export and rejects later ones", async () => {
     const { world, store } = await copyWith(bulk("x"));
     const exported = await world.clock.drive(store.exportFiles());
     const name = must(exported.files[0]).name;
@@ -190,8 +190,8 @@ function flipped(bytes: Buffer, at: number): Buffer {
   return copy;
 }
 
-suite("P7: what does not arrive whole is refused", () => {
-  test("every byte of a small checkpoint with a bit turned over", async () => {
+suite("P7: validation of a received checkpoint", () => {
+  test("rejects a received checkpoint with a flipped bit in any byte", async () => {
     const sent = await sentOf(rows({ "1/a": "body of a", "2/b": "body of b" }));
     for (let at = 0; at < sent.manifest.length; at++)
       await refused({ ...sent, manifest: flipped(sent.manifest, at) }, `manifest, byte ${at}`);
@@ -202,7 +202,7 @@ suite("P7: what does not arrive whole is refused", () => {
     }
   });
 
-  test("pieces that are missing, too many, of another file, out of order, or of another partition", async () => {
+  test("rejects truncated, missing, unknown or swapped files, and an unusable manifest", async () => {
     const sent = await sentOf(first, second, bulk("x"));
     const [one, two] = [must(sent.files[0]), must(sent.files[1])];
     const rest = sent.files.slice(1);
@@ -223,7 +223,7 @@ suite("P7: what does not arrive whole is refused", () => {
     await refused({ manifest: Buffer.alloc(0), files: [] }, "no manifest");
   });
 
-  test("abandoned in the middle, or by a close: nothing is left", async () => {
+  test("abandoning a transfer or closing the store leaves no received files", async () => {
     const sent = await sentOf(bulk("x"));
     const { name, content } = must(sent.files[0]);
     const { world, store } = await copyWith(second);

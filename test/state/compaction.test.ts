@@ -33,7 +33,7 @@ async function checkpoint(state: State, copy: State): Promise<void> {
 }
 
 suite("compaction", () => {
-  test("frees sparse chunks, and the next checkpoint finds the moved rows", async () => {
+  test("compaction frees sparse chunks, and the next checkpoint finds the moved rows", async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const random = new SeededRandom(seed);
       const [state, copy] = [new State(seed), new State(0)];
@@ -56,7 +56,7 @@ suite("compaction", () => {
     }
   });
 
-  test("leaves frozen rows, and those of a table whose owner keeps addresses", async () => {
+  test("compaction skips frozen rows and tables that are not movable", async () => {
     const state = new State(1);
     const tables = [state.addMovableTable(1), state.addTable(2)];
     const addresses = (): number[][] =>

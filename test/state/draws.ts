@@ -1,4 +1,4 @@
-/** Draws for random tests, from one seed that a failure names. */
+/** Random values for tests, generated from one seed that a failure reports. */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { labelled } from "../labelled.ts";
@@ -17,7 +17,7 @@ export class Draws {
     return this.#random.u32() % limit;
   }
 
-  /** True once in `times`. */
+  /** Returns true with probability 1 / `times`. */
   oneIn(times: number): boolean {
     return this.below(times) === 0;
   }
@@ -31,7 +31,7 @@ export class Draws {
   }
 }
 
-/** Runs `body` for so many seeds; what it throws names the seed. */
+/** Runs `body` for `count` seeds, and adds the seed to the message of a failure. */
 export function forSeeds(from: number, count: number, body: (draws: Draws) => void): void {
   for (let seed = from; seed < from + count; seed++) {
     try {
@@ -44,7 +44,7 @@ export function forSeeds(from: number, count: number, body: (draws: Draws) => vo
   }
 }
 
-/** As {@link forSeeds}, one after another. */
+/** Like {@link forSeeds}, but awaits each seed before starting the next. */
 export async function forSeedsAsync(
   from: number,
   count: number,

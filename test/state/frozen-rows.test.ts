@@ -6,8 +6,8 @@ import { RestlessClock } from "./restless-clock.ts";
 import { World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
 
 /**
- * Different keys with one order hash. In FNV-1a, colliding keys still collide after the same
- * suffix. So each pair of colliding suffixes doubles the set.
+ * Returns distinct keys with the same order hash. In FNV-1a, colliding keys still collide after the
+ * same suffix, so each pair of colliding suffixes doubles the set.
  */
 function keysOfOneOrderHash(count: number): Buffer[] {
   let keys = [Buffer.alloc(0)];
@@ -18,7 +18,7 @@ function keysOfOneOrderHash(count: number): Buffer[] {
   return keys.slice(0, count);
 }
 
-/** Two words that behind `start` have one order hash, found by trying. */
+/** Searches for two 4-byte suffixes that give the same order hash when appended to `start`. */
 function collidingWords(start: Buffer): readonly [Buffer, Buffer] {
   const seen = new Map<number, number>();
   const key = Buffer.concat([start, Buffer.alloc(4)]);
@@ -36,7 +36,7 @@ function collidingWords(start: Buffer): readonly [Buffer, Buffer] {
 }
 
 suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
-  test("ten thousand keys of one order hash are sorted by key, and not in quadratic time", async () => {
+  test("sorts 10,000 keys with the same order hash by key, in less than quadratic time", async () => {
     const keys = keysOfOneOrderHash(10_000);
     assert.equal(new Set(keys.map((key) => orderHash(key, 0, key.length))).size, 1);
     const world = new World(1);
@@ -50,14 +50,14 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     };
     const run = await writeRun(world.freeze().rows, new RestlessClock(0.01));
     assert.equal(run.length, keys.length);
-    // Insertion sort takes 25 million comparisons of keys here.
+    // Insertion sort would need 25 million key comparisons here.
     assert.ok(
       comparisons >= keys.length - 1 && comparisons < 250_000,
       `${comparisons} comparisons`,
     );
   });
 
-  test("tables come in the order of their ids, deletions among their rows", async () => {
+  test("frozen rows are ordered by table id, with deletions among their table's rows", async () => {
     const world = new World(1);
     const [low, high] = [must(world.tables[0]), must(world.tables[1])];
     const keys = Array.from({ length: 300 }, (_, i) => Buffer.from(`key ${i}`));
@@ -77,7 +77,7 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     assert.equal(run.filter(({ body }) => body === undefined).length, 100);
   });
 
-  test("P8: sorting looks at the clock and rests when its slice is over, and the rows stay as they were frozen", async () => {
+  test("P8: sorting yields after each time slice, and concurrent writes do not affect the rows", async () => {
     const world = new World(1);
     const table = must(world.tables[0]);
     const keys = Array.from({ length: 5_000 }, (_, i) => Buffer.from(`key number ${i}`));
@@ -86,7 +86,7 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     const clock = new RestlessClock(0.5);
     let next = 0;
     clock.onTurn = () => {
-      // Replaces, removes and adds while it sorts.
+      // Replaces, removes and adds rows during the sort.
       for (let i = 0; i < 100; i++, next++) {
         const key = must(keys[(next * 7) % keys.length]);
         if (next % 3 === 0) table.remove(key, false);
@@ -96,14 +96,14 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     };
     const run = await writeRun(rows, clock);
     assert.ok(clock.turns >= 10, `${clock.turns} turns of the event loop`);
-    // 2 ms of a clock that goes 0.5 ms with each look, and the looks at the ends of a slice.
-    assert.ok(clock.mostLooks <= 6, `${clock.mostLooks} looks in one slice`);
+    // A 2 ms slice at 0.5 ms per clock reading, plus one reading at each end of the slice.
+    assert.ok(clock.mostLooks <= 6, `${clock.mostLooks} clock readings in one slice`);
     assertSame(bodiesOf([run], 1), must(bodies[0]), "what was frozen");
     world.thaw(true, 100, clock.onTurn);
     world.check([...keys, ...Array.from({ length: next }, (_, i) => Buffer.from(`new ${i + 1}`))]);
   });
 
-  test("nothing changed: no row", async () => {
+  test("freezing an unchanged state yields no rows", async () => {
     const world = new World(1);
     const { rows } = world.freeze();
     assert.deepEqual(await writeRun(rows, new RestlessClock(1)), []);

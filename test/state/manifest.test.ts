@@ -19,7 +19,7 @@ const manifest: Manifest = {
 };
 
 suite("manifest", () => {
-  test("is one line of JSON with sorted names and one line of checksum", () => {
+  test("a manifest is one line of JSON with sorted names, followed by a checksum line", () => {
     const line =
       '{"format":1,"nextRun":13,"partition":7,"runs":[' +
       '{"bytes":200,"checksum":4000000000,"id":11,"kind":"base","rows":3},' +
@@ -30,7 +30,7 @@ suite("manifest", () => {
     assert.deepEqual(decodeManifest(encodeManifest(manifest), "manifest", 7), manifest);
   });
 
-  test("any state of JSON comes back as it was, and equal states are equal bytes", () => {
+  test("any JSON state round-trips, and equal states encode to equal bytes", () => {
     const state = fc.dictionary(fc.string(), fc.jsonValue());
     fc.assert(
       fc.property(state, (content) => {
@@ -43,7 +43,7 @@ suite("manifest", () => {
     );
   });
 
-  test("P7: arbitrary bytes are refused with a code, never a crash", () => {
+  test("P7: rejects arbitrary bytes as a manifest with a coded error, and never crashes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, sealed) => {
         const line = Buffer.from(bytes);
@@ -60,7 +60,7 @@ suite("manifest", () => {
     );
   });
 
-  test("what is not JSON or too long is a bug of ours", () => {
+  test("encoding a state that is not JSON or is too large fails an assertion", () => {
     assert.throws(() => sortedJson({ position: 1n }), AssertionError);
     assert.throws(() => sortedJson({ position: Number.NaN }), AssertionError);
     assert.throws(() => sortedJson({ position: undefined }), AssertionError);

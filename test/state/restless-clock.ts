@@ -1,4 +1,4 @@
-/** Time passes with each reading, and a test can act between two slices of work. */
+/** A clock that advances with each reading, and lets a test act between slices of work. */
 import type { Clock, Timer } from "../../src/base/time/clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 
@@ -6,13 +6,13 @@ export class RestlessClock implements Clock {
   readonly #timers = new SimulatedClock();
   readonly #stepMs: number;
   #nowMs = 0;
-  /** Looks at the time since the last turn, and the most there ever were. */
+  /** The number of clock readings since the last turn. `mostLooks` is its maximum so far. */
   looks = 0;
   mostLooks = 0;
   turns = 0;
   onTurn: () => void = () => {};
 
-  /** `stepMs`: how much time passes with each look. */
+  /** `stepMs` is the time that passes with each reading. */
   constructor(stepMs: number) {
     this.#stepMs = stepMs;
   }

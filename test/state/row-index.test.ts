@@ -5,7 +5,7 @@ import { RowIndex } from "../../src/state/row-index.ts";
 import { type Draws, forSeeds } from "./draws.ts";
 import { byRound } from "../round.ts";
 
-/** The slot of the row with this hash and address; -1 if there is none. */
+/** Returns the slot of the row with this hash and address, or -1 if there is none. */
 function slotOf(index: RowIndex, hash: number, address: number): number {
   for (let slot = index.find(hash); slot >= 0; slot = index.next(hash, slot)) {
     if (index.addressAt(slot) === address) return slot;
@@ -19,13 +19,13 @@ function remove(index: RowIndex, hash: number, address: number): void {
   index.removeAt(slot);
 }
 
-/** Address → hash, and the index it should equal. */
+/** An index together with its model, a map from address to hash. */
 class Pair {
   readonly index: RowIndex;
   readonly model = new Map<number, number>();
   #nextAddress = 1;
 
-  /** `partBits`: few, so that a few rows already take several parts. */
+  /** A small `partBits` makes even a few rows span several parts. */
   constructor(partBits?: number) {
     this.index = new RowIndex(partBits);
   }
@@ -65,14 +65,14 @@ class Pair {
       met.sort((a, b) => a - b),
       [...model.keys()].sort((a, b) => a - b),
     );
-    // Between 1/8 and 7/10 full, except for one smallest part per bit that crowded hashes share.
+    // The index is 1/8 to 7/10 full, plus one minimal part per bit that clustered hashes share.
     const slots = index.memoryBytes / 8;
     assert.ok(model.size <= slots * 0.7, `${model.size} rows in ${slots} slots`);
     assert.ok(slots <= 8 * model.size + 17 * 16, `${model.size} rows in ${slots} slots`);
   }
 }
 
-/** Hashes that crowd: few different ones, many at either end of the table. */
+/** Hash distributions: uniform, few distinct values, and clustered at the ends of the table. */
 const crowds: readonly ((draws: Draws) => number)[] = [
   (draws) => draws.below(2 ** 32),
   (draws) => draws.pick([0, 1, 2, 0xffff_ffff, 0xffff_fffe]),
@@ -85,13 +85,13 @@ function drawHash(draws: Draws, crowd: number): number {
   return must(crowds[crowd])(draws);
 }
 
-/** Hashes that lie apart. */
+/** Returns well-distributed hashes. */
 function hashOf(row: number): number {
   return (row * 2_654_435_761) >>> 0;
 }
 
 suite("row index", () => {
-  test("rows of equal hash are all found, and only they", () => {
+  test("a lookup finds all rows with the given hash and no others", () => {
     const pair = new Pair();
     const same = Array.from({ length: 9 }, () => pair.insert(0xdead_beef));
     pair.insert(0xdead_bee0);
@@ -103,7 +103,7 @@ suite("row index", () => {
     assert.equal(index.find(0xdead_beee), -1);
   });
 
-  test("a crowd at the end of the slots goes on at their beginning, and comes back when there is room", () => {
+  test("colliding rows wrap around from the last slot to the first, and survive removals", () => {
     const pair = new Pair();
     const last = Array.from({ length: 4 }, () => pair.insert(0xffff_ffff));
     const first = Array.from({ length: 3 }, () => pair.insert(0));
@@ -114,13 +114,13 @@ suite("row index", () => {
     }
   });
 
-  test("addresses of all 32 bits are kept", () => {
+  test("the index preserves all 32 bits of an address", () => {
     const index = new RowIndex();
     index.insert(5, 0xffff_ffff);
     assert.equal(index.addressAt(index.find(5)), 0xffff_ffff);
   });
 
-  test("an index that has been emptied is as small as a new one", () => {
+  test("an emptied index is as small as a new one", () => {
     const pair = new Pair();
     const addresses = Array.from({ length: 10_000 }, (_, i) =>
       pair.insert((i * 2_654_435_761) >>> 0),
@@ -132,7 +132,7 @@ suite("row index", () => {
     pair.check();
   });
 
-  test("however large the index, a row that comes or goes moves one part of it", () => {
+  test("an insertion or removal resizes at most one part, however large the index", () => {
     const index = new RowIndex();
     const rows = 200_000;
     const partBytes = 4_096 * 8;
@@ -149,7 +149,7 @@ suite("row index", () => {
     assert.equal(index.count, 0);
   });
 
-  test("random histories equal a map, for hashes that crowd as for hashes that do not", () => {
+  test("the index matches a map under random changes, with uniform and clustered hashes", () => {
     forSeeds(1, byRound({ short: 15, long: 150 }), (draws) => {
       const pair = new Pair(draws.pick([4, 5, 12]));
       const crowd = draws.seed % crowds.length;
@@ -168,7 +168,7 @@ suite("row index", () => {
     });
   });
 
-  test("a scan meets what is there all the time exactly once, whatever comes, goes and resizes between its calls", () => {
+  test("a scan visits each permanent row exactly once, despite concurrent changes and resizes", () => {
     forSeeds(1_000, byRound({ short: 40, long: 400 }), (draws) => {
       const pair = new Pair(draws.pick([4, 5, 12]));
       const crowd = draws.seed % crowds.length;
@@ -183,11 +183,11 @@ suite("row index", () => {
         const before = cursor;
         const count = draws.pick([0, 1, 1, 2, 7, 50]);
         cursor = pair.index.scan(cursor, count, (address) => {
-          assert.ok(must(pair.model.get(address)) >= before, "a row below the cursor is met");
+          assert.ok(must(pair.model.get(address)) >= before, "visited a row below the cursor");
           met.set(address, (met.get(address) ?? 0) + 1);
         });
         assert.ok(cursor === 0 || cursor > before, "a scan goes forward");
-        // Now and then most go or many come, so that the index shrinks or grows between two calls.
+        // Occasionally removes or adds many rows, so the index shrinks or grows between calls.
         const storm = draws.oneIn(6) ? 150 : draws.below(6);
         const coming = draws.oneIn(2);
         for (let i = 0; i < storm; i++) {
@@ -201,15 +201,15 @@ suite("row index", () => {
         assert.ok(++calls < 100_000, "a scan ends");
       } while (cursor !== 0);
       for (const [address, times] of met) {
-        assert.equal(times, 1, `row ${address} is met ${times} times`);
+        assert.equal(times, 1, `row ${address} was visited ${times} times`);
         assert.ok(ever.has(address));
       }
       for (const address of atStart)
-        if (!removed.has(address)) assert.ok(met.has(address), `row ${address} is not met`);
+        if (!removed.has(address)) assert.ok(met.has(address), `row ${address} was not visited`);
     });
   });
 
-  test("one call of a scan meets at least as many as it was asked for, if there are", () => {
+  test("each scan call except the last visits at least the requested number of rows", () => {
     const pair = new Pair();
     for (let i = 0; i < 1_000; i++) pair.insert((i * 2_654_435_761) >>> 0);
     let total = 0;
@@ -217,7 +217,7 @@ suite("row index", () => {
     do {
       let met = 0;
       cursor = pair.index.scan(cursor, 10, () => met++);
-      if (cursor !== 0) assert.ok(met >= 10 && met < 30, `${met} are met`);
+      if (cursor !== 0) assert.ok(met >= 10 && met < 30, `${met} rows visited`);
       total += met;
     } while (cursor !== 0);
     assert.equal(total, 1_000);

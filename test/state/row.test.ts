@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { keyHash, keyHashWords } from "../../src/state/row.ts";
 
 suite("row", () => {
-  test("P8: keys that have one hash in MurmurHash3, whatever the seed, have others here", () => {
+  test("P8: the key hash separates keys that collide in MurmurHash3 for every seed", () => {
     const same = ["6463626168676665", "0cc2416c6867b529"].map((hex) => Buffer.from(hex, "hex"));
     for (const seed of [0, 1, 12_345, 0xffff_ffff]) {
       const words = keyHashWords(seed);

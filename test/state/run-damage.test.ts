@@ -31,7 +31,7 @@ async function smallWorld(): Promise<World> {
   return world;
 }
 
-/** 30 blocks and a row larger than two reads. */
+/** Creates a run with 30 blocks and one row that is larger than two reads. */
 async function largeWorld(): Promise<World> {
   const { world, store } = await newStore();
   const content = new Map([["1/large", "L".repeat(1_100_000)]]);
@@ -41,7 +41,7 @@ async function largeWorld(): Promise<World> {
   return world;
 }
 
-/** A start must fail with this code, name the file, and remove nothing. */
+/** Asserts that opening fails with this code, names the file, and removes nothing. */
 async function refused(world: World, path: string, code = "DATADAMAGED"): Promise<string> {
   const before = filesOf(world);
   const error = await restartedOn(world).then(
@@ -59,9 +59,9 @@ function threeBlocks(letter: string): ReadonlyMap<string, string> {
   return new Map([0, 1, 2].map((i) => [`1/${i}`, letter.repeat(60_000)]));
 }
 
-suite("P7: what is damaged on disk is refused and named", () => {
+suite("P7: damaged checkpoint files are rejected and named", () => {
   for (const path of [basePath, deltaPath, manifestPath]) {
-    test(`every single bit of a small ${path.slice(directory.length + 1)}`, async () => {
+    test(`detects every flipped bit in a small ${path.slice(directory.length + 1)}`, async () => {
       const world = await smallWorld();
       const whole = await restartedOn(world);
       const bytes = world.disk.contents(path).length;
@@ -76,7 +76,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     });
   }
 
-  test("single bits all over a run of many blocks, with the block's place", async () => {
+  test("detects flipped bits throughout a large run and reports the offset", async () => {
     const world = await largeWorld();
     const seed = 20_260_101;
     const random = new SeededRandom(seed);
@@ -91,7 +91,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     }
   });
 
-  test("a run that is missing, and a manifest that is missing beside runs", async () => {
+  test("detects a missing run, and a missing manifest when runs exist", async () => {
     for (const path of [basePath, deltaPath, manifestPath]) {
       const world = await smallWorld();
       world.disk.loseFile(path);
@@ -99,7 +99,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     }
   });
 
-  test("a file cut at any length", async () => {
+  test("detects a checkpoint file truncated to any length", async () => {
     const world = await smallWorld();
     for (const path of [basePath, deltaPath, manifestPath]) {
       const bytes = world.disk.contents(path).length;
@@ -111,7 +111,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     }
   });
 
-  test("bytes too many", async () => {
+  test("detects trailing bytes in a checkpoint file", async () => {
     for (const path of [basePath, deltaPath, manifestPath]) {
       const world = await smallWorld();
       const bytes = world.disk.contents(path).length;
@@ -120,7 +120,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     }
   });
 
-  test("a whole run in the place of another, and another partition's files", async () => {
+  test("detects a run replaced by another valid run, and another partition's manifest", async () => {
     const world = await smallWorld();
     const swapped = world.disk.contents(basePath);
     world.disk.truncateFile(deltaPath, 0);
@@ -133,7 +133,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     await refused(other, manifestPath);
   });
 
-  test("two whole blocks that changed places, and a block that is there twice", async () => {
+  test("detects swapped and duplicated blocks", async () => {
     const { world, store } = await newStore();
     const content = new Map<string, string>();
     for (let i = 0; i < 4; i++) content.set(`1/${i}`, String(i).repeat(60_000));
@@ -152,7 +152,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     await refused(twice, basePath);
   });
 
-  test("a block of an earlier file that is whole and in its place", async () => {
+  test("detects a valid but stale block from an earlier file at the same offset", async () => {
     const [world, earlier] = [newWorld(), newWorld()];
     for (const [one, body] of [
       [world, "n"],
@@ -169,7 +169,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     await refused(world, basePath);
   });
 
-  test("a sector that cannot be read", async () => {
+  test("reports an unreadable sector as damage", async () => {
     const world = await largeWorld();
     for (const start of [0, 700_000, 1_400_000]) {
       const bad = cloneWorld(world);
@@ -182,7 +182,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     await refused(bad, manifestPath);
   });
 
-  test("a format of a later version is told apart from damage", async () => {
+  test("reports a format from a later version as DATAVERSION, not as damage", async () => {
     const world = await smallWorld();
     const header = Buffer.from(world.disk.contents(basePath).slice(0, 32));
     header.writeUInt32LE(2, 8);
@@ -196,7 +196,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
     await refused(other, manifestPath, "DATAVERSION");
   });
 
-  test("a manifest whose checksum holds and whose content makes no sense", async () => {
+  test("rejects a manifest with a valid checksum but invalid content", async () => {
     const world = await smallWorld();
     const line = Buffer.from(world.disk.contents(manifestPath)).toString().split("\n")[0] ?? "";
     const changes = [

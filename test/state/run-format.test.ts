@@ -22,14 +22,14 @@ function hashOf(text: string): number {
 }
 
 suite("run file", () => {
-  test("the order hash is FNV-1a, 32 bit, of the key alone", () => {
+  test("the order hash is the 32-bit FNV-1a hash of the key", () => {
     // Test vectors of Fowler, Noll and Vo.
     assert.equal(hashOf(""), 0x811c9dc5);
     assert.equal(hashOf("a"), 0xe40c292c);
     assert.equal(hashOf("foobar"), 0xbf9cf968);
   });
 
-  test("its name is its id in eight digits or more, and nothing else is taken for one", () => {
+  test("a run's file name is its id in at least eight digits, and no other name is accepted", () => {
     assert.equal(runFileName(12), "00000012.run");
     assert.equal(runIdOf("00000012.run"), 12);
     assert.equal(runIdOf(runFileName(123_456_789)), 123_456_789);
@@ -44,7 +44,7 @@ suite("run file", () => {
     }
   });
 
-  test("its bytes are those that docs/inside/checkpoint-format.md draws", async () => {
+  test("a run file has the layout shown in docs/inside/checkpoint-format.md", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "3/a": "BODY" }));
     const bytes = Buffer.from(world.disk.contents(`${directory}/00000001.run`));
@@ -90,7 +90,7 @@ suite("run file", () => {
     await store.close();
   });
 
-  test("what was written is read again: any table, key of 0 to 255 bytes, body or deletion", async () => {
+  test("random rows round-trip through a run, for any table and keys of 0 to 255 bytes", async () => {
     const name = fc
       .tuple(fc.integer({ min: 0, max: 255 }), fc.string({ unit: "binary-ascii", maxLength: 255 }))
       .map(([table, key]) => `${table}/${key}`);
@@ -104,7 +104,7 @@ suite("run file", () => {
     );
   });
 
-  test("rows of every size around a block and a read come back whole", async () => {
+  test("rows with sizes around the block size and the read size round-trip", async () => {
     const sizes = [0, 1, limits.runBlockBytes, limits.runReadBytes, 2 * limits.runReadBytes];
     const content = new Map<string, string>();
     for (const size of sizes) {
@@ -116,7 +116,7 @@ suite("run file", () => {
     assert.equal(textOf(await writtenAndRead(content)), textOf(content));
   });
 
-  test("rows out of order or twice are a bug of ours and refused", () => {
+  test("writing rows out of order, twice, or with an oversized key fails an assertion", () => {
     const { disk } = newWorld();
     disk.makeDirectorySync(directory);
     let id = 0;

@@ -29,7 +29,7 @@ function runsOf(...sizes: readonly number[]): RunInfo[] {
   }));
 }
 
-/** Rounds of a delta and a possible merge, with sizes only. `merged` gives a merge's result. */
+/** Simulates deltas and merges using only their sizes. `merged` returns a merge's output size. */
 class Sizes {
   runs: RunInfo[] = [];
   written = 0;
@@ -62,7 +62,7 @@ class Sizes {
 const sum = (sizes: readonly number[]): number => sizes.reduce((all, size) => all + size, 0);
 
 suite("planning a merge", () => {
-  test("nothing to merge: no run, one run, little garbage, few deltas", () => {
+  test("plans no merge for zero or one run, little garbage, or few deltas", () => {
     assert.equal(planMerge([], 0), undefined);
     assert.equal(planMerge(runsOf(100 * MB), 0), undefined, "one run alone is not written again");
     assert.equal(planMerge(runsOf(GB, 900 * MB), GB), undefined);
@@ -71,25 +71,25 @@ suite("planning a merge", () => {
     assert.equal(planMerge(few, 17 * KB), undefined);
   });
 
-  test("over twice the live bytes plus the constant all become one base", () => {
+  test("merges all runs into a base above twice the live bytes plus mergeMinBytes", () => {
     const over = runsOf(GB, 900 * MB, 100 * MB + limits.mergeMinBytes, 1);
     assert.deepEqual(planMerge(over, GB), { from: 0, to: 4 });
     assert.deepEqual(planMerge(runsOf(100 * MB, 1), 0), { from: 0, to: 2 });
   });
 
-  test("too many deltas: the small ones are merged, the large base is left alone", () => {
+  test("with too many deltas, merges the small ones and leaves a large base alone", () => {
     const small = Array.from({ length: limits.deltasMaxCount }, () => 100 * KB);
     assert.deepEqual(planMerge(runsOf(GB, 10 * MB, ...small), GB), { from: 2, to: 18 });
     assert.deepEqual(planMerge(runsOf(GB, KB, ...small), GB), { from: 1, to: 18 });
     assert.deepEqual(planMerge(runsOf(MB, KB, ...small), 10 * MB), { from: 0, to: 18 });
   });
 
-  test("one merge never opens more runs than its limit, the oldest first", () => {
+  test("a merge reads at most mergeRunsMaxCount runs, oldest first", () => {
     const many = runsOf(...Array.from({ length: 200 }, () => MB));
     assert.deepEqual(planMerge(many, 0), { from: 0, to: limits.mergeRunsMaxCount });
   });
 
-  test("new rows beside a base of 1 GB: few runs, and each byte is written about 8 times until the state has doubled", () => {
+  test("doubling a 1 GB state with new rows keeps few runs and write amplification below 9", () => {
     const sizes = new Sizes(GB, sum);
     const rounds = 10_000;
     for (let round = 1; round <= rounds; round++) sizes.add(100 * KB, GB + round * 100 * KB);
@@ -98,7 +98,7 @@ suite("planning a merge", () => {
     assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
   });
 
-  test("a backlog of large deltas is not merged until there are twice as many", () => {
+  test("does not merge large deltas until there are twice the usual maximum", () => {
     const sizes = new Sizes(128 * MB, sum);
     for (let round = 1; round <= 2 * limits.deltasMaxCount; round++) sizes.add(128 * MB, 10 * GB);
     assert.equal(sizes.written, 2 * limits.deltasMaxCount * 128 * MB);
@@ -106,7 +106,7 @@ suite("planning a merge", () => {
     assert.equal(sizes.runs.length, 1);
   });
 
-  test("few hot rows beside a base of 1 GB: each byte is written about twice, the base never", () => {
+  test("overwriting a few hot rows keeps write amplification below 2 and never rewrites the base", () => {
     const sizes = new Sizes(GB, (merged, withBase) => {
       assert.ok(!withBase, "the base is written again");
       return Math.max(...merged);
@@ -117,7 +117,7 @@ suite("planning a merge", () => {
     assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2);
   });
 
-  test("overwrites all over the state: each byte is written a few times, the runs stay below the bound", () => {
+  test("overwriting the whole state keeps write amplification below 8 and disk usage bounded", () => {
     const live = 100 * MB;
     const sizes = new Sizes(live, (merged) => Math.min(sum(merged), live));
     for (let round = 1; round <= 10_000; round++) {
@@ -129,7 +129,7 @@ suite("planning a merge", () => {
   });
 });
 
-/** Plays rounds of changes on a simulated disk and watches what is on it at every write. */
+/** Applies rounds of changes on a simulated disk, and measures disk usage at every operation. */
 async function mostOnDisk(rounds: number, changesOf: (round: number) => Rows) {
   const { world, store } = await newStore();
   const { disk } = world;
@@ -156,7 +156,7 @@ async function mostOnDisk(rounds: number, changesOf: (round: number) => Rows) {
     given += bytes;
     liveBytes = Math.max(before, liveBytesOf(live));
     await addRows(world, store, changes, { round });
-    // A merge works on what was there before: while it runs, that is what it must not exceed.
+    // A merge reads the earlier data, so the earlier live size sets the bound while it runs.
     await world.clock.drive(store.maybeMerge(liveBytesOf(live)));
     liveBytes = liveBytesOf(live);
     const bound = 2 * liveBytes + limits.mergeMinBytes;
@@ -172,10 +172,10 @@ function body(round: number, bytes: number): string {
   return String(round).padEnd(bytes, "b");
 }
 
-suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
+suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
   const constant = 1.5 * limits.mergeMinBytes + 64 * KB;
 
-  test("one immortal row beside endless overwrites", async () => {
+  test("disk usage stays bounded with one permanent row and constant overwrites of others", async () => {
     const { over, final, runBytes } = await mostOnDisk(
       byRound({ short: 60, long: 300 }),
       (round) => {
@@ -190,7 +190,7 @@ suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
     assert.ok(runBytes < 1.4 * MB, `${runBytes} bytes for 100 KB that live`);
   });
 
-  test("overwrites all over a state of 3 MB, and few bytes written for each given", async () => {
+  test("disk usage and write amplification stay bounded when a 3 MB state is overwritten", async () => {
     const { over, written, given } = await mostOnDisk(
       byRound({ short: 100, long: 200 }),
       (round) => {
@@ -207,7 +207,7 @@ suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
     assert.ok(written < 5 * given, `${written} bytes written for ${given}`);
   });
 
-  test("a state that grows to 3 MB and is deleted row by row, twice", async () => {
+  test("disk usage stays bounded when the state twice grows to 3 MB and is deleted", async () => {
     const { over, final, runBytes } = await mostOnDisk(240, (round) => {
       const changes = new Map<string, string | undefined>();
       const phase = round % 120;
@@ -222,7 +222,7 @@ suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
     assert.ok(runBytes <= limits.mergeMinBytes);
   });
 
-  test("a base far larger than the deltas is not written again with every merge of them", async () => {
+  test("merging small deltas does not rewrite a much larger base", async () => {
     const { world, store } = await newStore();
     const base = new Map(Array.from({ length: 400 }, (_, i) => [`1/${i}`, body(i, 10 * KB)]));
     await addRows(world, store, base);

@@ -20,7 +20,7 @@ interface Row {
   readonly body: string | undefined;
 }
 
-/** The rows in the order of a run. Every other row has its body apart from its key. */
+/** Yields rows in run order. Every second row has a gap between its key and its body. */
 export class SortedRows implements RowSource {
   readonly #rows: readonly Row[];
   #at = -1;
@@ -63,7 +63,7 @@ function inOrder(a: Row, b: Row): number {
   return a.table - b.table || a.hash - b.hash || Buffer.compare(a.key, b.key);
 }
 
-/** What lives after the changes, as `load` would tell it. */
+/** Returns the live rows after the changes, as `load` would report them. */
 export function applied(before: Rows, changes: Rows): Rows {
   const after = new Map(before);
   for (const [name, body] of changes) {
@@ -77,7 +77,7 @@ export function rows(content: Readonly<Record<string, string | undefined>>): Row
   return new Map(Object.entries(content));
 }
 
-/** Bytes of the live rows as the store wants them counted. */
+/** Counts the bytes of the live rows as the store expects. */
 export function liveBytesOf(live: Rows): number {
   let bytes = 0;
   for (const [name, body] of live)
@@ -85,7 +85,7 @@ export function liveBytesOf(live: Rows): number {
   return bytes;
 }
 
-/** Equal text for equal rows. */
+/** Serializes rows for comparison. */
 export function textOf(content: Rows): string {
   return JSON.stringify([...content].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -100,7 +100,7 @@ export function newWorld(): World {
   return { clock, disk: new SimulatedFileSystem({ clock, directories: ["/data"] }) };
 }
 
-/** The same disk before another process. */
+/** Clones the disk, as another process would find it. */
 export function cloneWorld({ clock, disk }: World): World {
   return { clock, disk: disk.clone() };
 }
@@ -145,7 +145,7 @@ export async function loadRows({ clock }: World, store: CheckpointStore): Promis
   return live;
 }
 
-/** What a process that starts on this disk finds: its state and rows as text. */
+/** Opens the store as a new process would, and returns its state and rows as text. */
 export async function restartedOn(world: World): Promise<string> {
   const { store } = await openStore(world);
   const found = `${JSON.stringify(store.state)} ${textOf(await loadRows(world, store))}`;

@@ -7,13 +7,13 @@ import { byRound } from "../round.ts";
 
 const chunkBytes = 65_536;
 
-/** Sizes at and around the edges of the classes, and beyond them. */
+/** Sizes at and around the boundaries of the size classes, and above the largest class. */
 const edges = [
   0, 1, 8, 23, 24, 25, 32, 33, 255, 256, 257, 264, 272, 273, 511, 512, 513, 544, 545, 4_096, 4_097,
   4_352, 4_353, 8_191, 8_192, 8_193, 65_535, 65_536, 65_537, 1_048_576,
 ];
 
-/** Writes a pattern of the block's own over all of it. */
+/** Fills a block with a pattern derived from its address and size. */
 function mark(slab: Slab, address: number, bytes: number): void {
   const offset = slab.offset(address);
   slab.buffer(address).fill((address * 31 + bytes) & 0xff, offset, offset + bytes);
@@ -32,11 +32,11 @@ function drawSize(draws: Draws): number {
   return draws.oneIn(8) ? draws.below(8_193) : draws.below(300);
 }
 
-/** Bytes of a slab whose blocks are all free: at most one chunk for each size class. */
+/** The maximum size of a slab whose blocks are all free: one chunk for each size class. */
 const retainedMaxBytes = 110 * chunkBytes;
 
 suite("slab", () => {
-  test("a block of every edge size holds its bytes, on a multiple of 8, none at address 0", () => {
+  test("blocks of all boundary sizes keep their bytes, are 8-byte aligned and have nonzero addresses", () => {
     const slab = new Slab();
     const blocks = [...edges, ...edges].map((bytes) => ({ bytes, address: slab.allocate(bytes) }));
     for (const { address, bytes } of blocks) {
@@ -47,7 +47,7 @@ suite("slab", () => {
     for (const { address, bytes } of blocks) assertMark(slab, address, bytes);
   });
 
-  test("words and buffer of a block are the same memory", () => {
+  test("words() and buffer() expose the same memory of a block", () => {
     const slab = new Slab();
     for (const bytes of [24, 40, 8_192, 100_000]) {
       slab.allocate(bytes);
@@ -57,7 +57,7 @@ suite("slab", () => {
     }
   });
 
-  test("rounding loses at most 16 bytes below 257 bytes and 6.25 % above", () => {
+  test("rounds small blocks up to a multiple of 8 (at least 24), and larger ones by about 6.25 %", () => {
     for (
       let bytes = 1;
       bytes <= 8_192;
@@ -72,7 +72,7 @@ suite("slab", () => {
     }
   });
 
-  test("a chunk is filled to its end and not beyond", () => {
+  test("allocates a new chunk exactly when the current one is full", () => {
     for (const bytes of [24, 32, 40, 272, 1_000, 4_352, 7_000, 8_192]) {
       const slab = new Slab();
       const first = slab.allocate(bytes);
@@ -85,7 +85,7 @@ suite("slab", () => {
     }
   });
 
-  test("blocks from 8 to 64 KiB lose at most 3.2 %, and a freed one is reused", () => {
+  test("blocks from 8 to 64 KiB waste at most 3.2 %, and a freed block is reused", () => {
     for (let bytes = 8_193; bytes <= chunkBytes; bytes += 257) {
       const slab = new Slab();
       const first = slab.allocate(bytes);
@@ -99,7 +99,7 @@ suite("slab", () => {
     }
   });
 
-  test("a large block is a chunk of its own and is given back at once", () => {
+  test("a large block gets its own chunk, which is released as soon as the block is freed", () => {
     const slab = new Slab();
     const address = slab.allocate(1_048_577);
     assert.equal(slab.memoryBytes, 1_048_640);
@@ -108,7 +108,7 @@ suite("slab", () => {
     assert.equal(slab.allocate(8_193), address, "its number is used again");
   });
 
-  test("of the chunks of one class that hold no block, all but one are given back", () => {
+  test("keeps only one empty chunk for each size class", () => {
     for (const order of ["first to last", "last to first", "odd before even"]) {
       const slab = new Slab();
       const addresses = Array.from({ length: 10_000 }, () => slab.allocate(64));
@@ -120,7 +120,7 @@ suite("slab", () => {
     }
   });
 
-  test("what was freed is used again before new memory is taken", () => {
+  test("reuses freed blocks before allocating new memory", () => {
     const slab = new Slab();
     const addresses = Array.from({ length: 5_000 }, () => slab.allocate(100));
     const taken = slab.memoryBytes;
@@ -132,7 +132,7 @@ suite("slab", () => {
     assert.equal(new Set(addresses).size, addresses.length);
   });
 
-  test("freeing the last block of a chunk twice is a bug that is found", () => {
+  test("a double free of a chunk's last block fails an assertion", () => {
     const slab = new Slab();
     const large = slab.allocate(100_000);
     const small = slab.allocate(24);
@@ -142,10 +142,10 @@ suite("slab", () => {
     assert.throws(() => slab.free(small), AssertionError);
   });
 
-  test("random histories: no block touches another, and nothing leaks", () => {
+  test("random allocations and frees neither overlap nor leak", () => {
     forSeeds(1, byRound({ short: 3, long: 30 }), (draws) => {
       const slab = new Slab();
-      // Every other history has one size class, whose many chunks come and go in any order.
+      // Every second history uses one size class, whose many chunks fill and empty in any order.
       const oneClass = draws.seed % 2 === 0;
       const live: { address: number; bytes: number }[] = [];
       const dropOne = (): void => {
@@ -157,7 +157,7 @@ suite("slab", () => {
         slab.free(block.address);
       };
       for (let step = 0; step < 3_000; step++) {
-        // Grows in the first third, then stays, then shrinks.
+        // The live set grows in the first third of the steps, then stays constant, then shrinks.
         const grow = step < 1_000 ? 3 : step < 2_000 ? 2 : 1;
         if (live.length > 0 && draws.below(4) >= grow) dropOne();
         else {
@@ -176,7 +176,7 @@ suite("slab", () => {
       }
       while (live.length > 0) dropOne();
       assert.ok(slab.memoryBytes <= retainedMaxBytes, `${slab.memoryBytes} bytes are left`);
-      // Of the drawn sizes only this one has a shorter chunk. Exactly one of those is now left.
+      // Of the sizes drawn, only this one uses a shorter chunk. Exactly one such chunk remains.
       slab.free(slab.allocate(8_193));
       const shortChunkBytes = 7 * 8_448;
       assert.equal(slab.memoryBytes % chunkBytes, shortChunkBytes, "only whole chunks are left");

@@ -37,14 +37,14 @@ function textOf(tables: readonly Table[]): string {
   return rows.sort().join("\n");
 }
 
-/** A state of two tables. */
+/** Creates a state with two tables. */
 function newState(seed: number): { state: State; slab: CheckedSlab; tables: readonly Table[] } {
   const slab = new CheckedSlab();
   const state = new State(seed, slab);
   return { state, slab, tables: [state.addTable(3), state.addTable(1)] };
 }
 
-/** Loads what is on the disk into a new state. */
+/** Loads the checkpoint on disk into a new state. */
 async function loaded(world: World, seed: number): Promise<ReturnType<typeof newState>> {
   const fresh = newState(seed);
   const { store } = await openStore(world);
@@ -53,7 +53,7 @@ async function loaded(world: World, seed: number): Promise<ReturnType<typeof new
   return fresh;
 }
 
-async function randomLife(draws: Draws): Promise<void> {
+async function checkRandomHistory(draws: Draws): Promise<void> {
   const world = newWorld();
   const { state, slab, tables } = newState(draws.seed);
   let { store } = await openStore(world);
@@ -75,7 +75,7 @@ async function randomLife(draws: Draws): Promise<void> {
     assert.equal(state.changedRows, 0);
     assert.throws(() => state.freeze(), AssertionError);
     const clock = new RestlessClock(1);
-    // Groups that roll back, too, between the slices.
+    // Changes rows between the slices, sometimes in a group that rolls back.
     clock.onTurn = () => {
       const inGroup = draws.oneIn(2);
       if (inGroup) state.undo.begin();
@@ -103,11 +103,11 @@ async function randomLife(draws: Draws): Promise<void> {
 }
 
 suite("state", () => {
-  test("what a checkpoint wrote loads to the rows and digest of the moment of the freeze, whatever changed meanwhile", async () => {
-    await forSeedsAsync(1, byRound({ short: 1, long: 3 }), randomLife);
+  test("a checkpoint restores the rows and digest as of the freeze, despite concurrent changes", async () => {
+    await forSeedsAsync(1, byRound({ short: 1, long: 3 }), checkRandomHistory);
   });
 
-  test("live bytes are keys, bodies and ten bytes for each row of all tables", () => {
+  test("liveBytes counts the key, the body and ten more bytes for each row of every table", () => {
     const { state, tables } = newState(1);
     put(must(tables[0]), "abc", "12345");
     put(must(tables[1]), "", "");
@@ -118,7 +118,7 @@ suite("state", () => {
     assert.equal(state.changedRows, 2);
   });
 
-  test("memory is given back when rows go and a checkpoint has been written", async () => {
+  test("frees the memory of deleted rows once a checkpoint completes", async () => {
     const { state, slab, tables } = newState(1);
     for (let i = 0; i < 20_000; i++) put(must(tables[0]), `key ${i}`, "a body of some bytes");
     const full = state.memoryBytes;
@@ -132,7 +132,7 @@ suite("state", () => {
     assert.equal(state.liveBytes, 0);
   });
 
-  test("the end of a checkpoint of many rows goes in slices (P8)", async () => {
+  test("P8: thawing a checkpoint of many rows works in slices", async () => {
     const { state, tables } = newState(1);
     for (let i = 0; i < 20_000; i++) put(must(tables[0]), `key ${i}`, "body");
     const frozen = state.freeze();
@@ -142,7 +142,7 @@ suite("state", () => {
     assert.equal(state.changedRows, 20_000);
   });
 
-  test("a checkpoint with rows of an unknown table is one of a later version: DATAVERSION", () => {
+  test("loading a row of an unknown table fails with DATAVERSION", () => {
     const { state } = newState(1);
     assert.throws(() => state.load(77, Buffer.from("key"), 0, 3, 3, 0, false), {
       code: "DATAVERSION",
@@ -150,7 +150,7 @@ suite("state", () => {
     });
   });
 
-  test("a table id is 1 to 255 and used once", () => {
+  test("a table id must be unique and between 1 and 255", () => {
     const state = new State(1);
     state.addTable(255);
     for (const id of [0, 256, 255]) assert.throws(() => state.addTable(id), AssertionError);
@@ -158,7 +158,7 @@ suite("state", () => {
     assert.equal(state.table(7), undefined);
   });
 
-  test("a freeze is ended before the next, and no thaw comes without one", async () => {
+  test("thawing the same frozen rows twice fails an assertion", async () => {
     const { state } = newState(1);
     const frozen = state.freeze();
     await state.thaw(frozen, true, new RestlessClock(1));

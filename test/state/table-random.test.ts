@@ -1,4 +1,4 @@
-/** Random histories of tables against their model; see table-world.ts for what is compared. */
+/** Compares tables with their model under random histories. table-world.ts has the checks. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { keyHash, keyHashWords } from "../../src/state/row.ts";
@@ -8,7 +8,7 @@ import { RestlessClock } from "./restless-clock.ts";
 import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
 import { byRound } from "../round.ts";
 
-/** Every world has this seed, so that {@link collidingKeys} collide in its indexes too. */
+/** Every world uses this seed, so that {@link collidingKeys} also collide in its indexes. */
 const indexSeed = 12_345;
 
 /** The first two pairs of short keys that collide under `hash`, found by search. */
@@ -31,13 +31,16 @@ function hashInIndex(key: Buffer): number {
   return keyHash(key, 0, key.length, words);
 }
 
-/** What these bytes change of the hash of a key in which so many stand before them. */
+/** Returns how `bytes` change a key's hash when they are appended at offset `before`. */
 function added(before: number, bytes: Buffer): number {
   const start = Buffer.alloc(before);
   return hashInIndex(Buffer.concat([start, bytes])) ^ hashInIndex(start);
 }
 
-/** `whole` begins with `start` and has its hash: bytes from 4 on and from 6 on add the same. */
+/**
+ * Finds a key `whole` that has the same hash as its prefix `start`. The hash contributions of its
+ * bytes 4–5 and 6–9 cancel out.
+ */
 function prefixCollision(): { start: Buffer; whole: Buffer } {
   const start = Buffer.from("abcd");
   const seen = new Map<number, Buffer>();
@@ -98,7 +101,7 @@ class History {
     await this.empty();
   }
 
-  /** One change, or a group of some. */
+  /** Applies one change, or a group of several. */
   act(): void {
     const { draws, world } = this;
     if (!draws.oneIn(3)) this.#change();
@@ -130,7 +133,7 @@ class History {
     for (let i = this.draws.below(4); i > 0; i--) this.act();
   };
 
-  /** A checkpoint under concurrent changes. It may fail, and it may hold all rows. */
+  /** Takes a checkpoint under concurrent changes. It may fail, and it may include all rows. */
   async checkpoint(): Promise<void> {
     const { draws, world } = this;
     const whole = draws.oneIn(4);
@@ -161,7 +164,7 @@ class History {
     }
   }
 
-  /** Another process loads what is durable. */
+  /** Simulates a restart that loads the durable runs. */
   restart(): void {
     const world = new World(indexSeed);
     world.load(this.runs);
@@ -173,7 +176,7 @@ class History {
     this.world = world;
   }
 
-  /** All rows go; after a checkpoint not one block may be left. */
+  /** Removes all rows, and checks that no block remains after a checkpoint. */
   async empty(): Promise<void> {
     const { world } = this;
     for (const table of world.tables) for (const key of this.keys) table.remove(key, false);
@@ -190,8 +193,8 @@ class History {
   }
 }
 
-suite("tables, random histories", () => {
-  test("the keys are such that their hashes collide", () => {
+suite("random table histories", () => {
+  test("the test keys have the intended hash collisions", () => {
     assert.equal(hashInIndex(prefix.start), hashInIndex(prefix.whole));
     assert.equal(new Set(keyPool.map(hashInIndex)).size, keyPool.length - 3);
     assert.equal(
@@ -200,13 +203,13 @@ suite("tables, random histories", () => {
     );
   });
 
-  test("rows, digest, hooks, changes and memory equal the model, through groups, checkpoints, failures and restarts", async () => {
+  test("tables match the model through groups, checkpoints, failed checkpoints and restarts", async () => {
     await forSeedsAsync(1, byRound({ short: 20, long: 500 }), async (draws) =>
       new History(draws).run(60),
     );
   });
 
-  test("the same over long lives", async () => {
+  test("tables match the model over long random histories", async () => {
     await forSeedsAsync(100_000, byRound({ short: 1, long: 3 }), async (draws) =>
       new History(draws).run(byRound({ short: 500, long: 2_000 })),
     );

@@ -13,14 +13,14 @@ import { UndoList } from "../../src/state/undo-list.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
 import { CheckedSlab } from "./checked-slab.ts";
 
-/** A key as the index sees it: live, or deleted and not yet forgotten by a checkpoint. */
+/** A key in the index: either live, or deleted and waiting for a checkpoint. */
 interface Entry {
   readonly body: Buffer | undefined;
   /** Changed since the last freeze. */
   readonly changed: boolean;
-  /** No checkpoint knows the key. */
+  /** No checkpoint contains the key. */
   readonly fresh: boolean;
-  /** Still as it was frozen. */
+  /** Unchanged since it was frozen. */
   readonly frozen: boolean;
 }
 
@@ -34,12 +34,12 @@ export interface RunRow {
   readonly body: Buffer | undefined;
 }
 
-/** Key as the model writes it: every byte a character. */
+/** Converts a key to the model's form, with one character per byte. */
 function nameOf(key: Uint8Array): string {
   return Buffer.from(key).toString("latin1");
 }
 
-/** The share of the digest of one row, from nothing but table, key and body. */
+/** Computes one row's contribution to the digest from its table, key and body alone. */
 function hashOf(table: number, key: Buffer, body: Buffer): number {
   const bytes = Buffer.alloc(Math.ceil((4 + key.length + body.length) / 4) * 4);
   bytes[1] = key.length;
@@ -50,7 +50,7 @@ function hashOf(table: number, key: Buffer, body: Buffer): number {
   return rowHash(words, 0, 4 + key.length + body.length, table);
 }
 
-/** One table, its model, and a mirror that only the hook writes. */
+/** One table, its model, and a mirror that only the `onChange` hook writes. */
 export class TableWorld {
   readonly table: Table;
   readonly #world: World;
@@ -65,7 +65,7 @@ export class TableWorld {
     this.#world = world;
     const { slab, undo, sum, hashWords } = world;
     this.table = new Table({ id, slab, hashWords, undo, sum });
-    this.table.onChange = (before, after) => this.#told(before, after);
+    this.table.onChange = (before, after) => this.#onChange(before, after);
   }
 
   put(key: Buffer, body: Buffer): void {
@@ -102,7 +102,7 @@ export class TableWorld {
     this.#before = undefined;
   }
 
-  /** Counts some live rows as changed; returns where to go on, 0 at the end. */
+  /** Marks some live rows as changed. Returns the next cursor, or 0 at the end. */
   touch(fromHash: number, count: number): number {
     const { table } = this;
     const names: string[] = [];
@@ -124,7 +124,7 @@ export class TableWorld {
     return this.#frozenList;
   }
 
-  /** Thaws up to `count` rows more; returns whether there are more. */
+  /** Thaws up to `count` more rows. Returns whether any remain. */
   thaw(durable: boolean, count: number): boolean {
     const from = this.#thawed;
     const to = Math.min(from + count, this.#frozenList.length);
@@ -159,14 +159,14 @@ export class TableWorld {
     this.#mirror = new Map(this.bodies());
   }
 
-  /** What lives now. */
+  /** Returns the live rows. */
   bodies(): Bodies {
     const live = new Map<string, Buffer>();
     for (const [name, { body }] of this.#entries) if (body !== undefined) live.set(name, body);
     return live;
   }
 
-  /** Cheap: counts. */
+  /** A cheap check that compares only the row counts. */
   checkCounts(): void {
     let live = 0;
     let changed = 0;
@@ -178,7 +178,7 @@ export class TableWorld {
     assert.equal(this.table.changedCount, changed, "changedCount");
   }
 
-  /** Everything of this table; returns its share of digest and live bytes. */
+  /** Fully checks this table. Returns its contribution to the digest and the live bytes. */
   check(keys: readonly Buffer[]): { digest: number; liveBytes: number } {
     this.checkCounts();
     const { table } = this;
@@ -195,7 +195,7 @@ export class TableWorld {
       digest += hashOf(table.id, key, body);
       liveBytes += key.length + body.length;
     }
-    assertSame(this.#mirror, live, "what the hook told");
+    assertSame(this.#mirror, live, "the rows reported to the hook");
     const each = new Map<string, Buffer>();
     table.each((address) => each.set(nameOf(this.#keyAt(address)), this.#bodyAt(address)));
     assertSame(each, live, "each");
@@ -227,18 +227,18 @@ export class TableWorld {
     if (entry.body === undefined && entry.fresh && entry.changed) this.#entries.delete(name);
   }
 
-  #told(before: number, after: number): void {
-    assert.ok(before !== 0 || after !== 0, "a change of nothing");
-    assert.notEqual(before, after, "a change to itself");
+  #onChange(before: number, after: number): void {
+    assert.ok(before !== 0 || after !== 0, "a change must involve a row");
+    assert.notEqual(before, after, "a row must not replace itself");
     if (before !== 0) {
       const name = nameOf(this.#keyAt(before));
       const held = this.#mirror.get(name);
-      assert.ok(held?.equals(this.#bodyAt(before)), "the hook is told of a row that was not there");
+      assert.ok(held?.equals(this.#bodyAt(before)), "the hook received an unknown old row");
       this.#mirror.delete(name);
     }
     if (after !== 0) {
       const name = nameOf(this.#keyAt(after));
-      assert.ok(!this.#mirror.has(name), "the hook is not told what was replaced");
+      assert.ok(!this.#mirror.has(name), "the hook did not receive the replaced row");
       this.#mirror.set(name, Buffer.from(this.#bodyAt(after)));
     }
   }
@@ -260,7 +260,7 @@ export function assertSame(found: Bodies, expected: Bodies, what: string): void 
     assert.ok(found.get(name)?.equals(body), `${what}: row ${JSON.stringify(name)}`);
 }
 
-/** Two tables over one slab, one undo list and one digest, as a partition has them. */
+/** Two tables that share a slab, an undo list and a digest, as in a partition. */
 export class World {
   readonly hashWords: Uint32Array;
   readonly slab = new CheckedSlab();
@@ -304,7 +304,7 @@ export class World {
     return { rows: new FrozenRows(this.slab, parts), bodies };
   }
 
-  /** Ends the freeze in slices of `sliceRows`, with `between` after each. */
+  /** Thaws in slices of `sliceRows`, and calls `between` after each slice. */
   thaw(durable: boolean, sliceRows: number, between: () => void): void {
     for (const table of this.tables) {
       while (table.thaw(durable, sliceRows)) between();
@@ -328,14 +328,14 @@ export class World {
     }
     assert.equal(this.sum.value, digest % 2 ** 48, "digest");
     assert.equal(this.sum.liveBytes, liveBytes, "live bytes");
-    // Outside of groups and freezes nothing but the rows in the indexes holds memory.
+    // Outside groups and freezes, only the rows in the indexes hold memory.
     if (this.inGroup || this.#frozen) return;
     const needed = this.tables.reduce((sum, table) => sum + table.blocks, 0);
     assert.equal(this.slab.blocks.size, needed, "blocks in use");
   }
 }
 
-/** Sorts and copies the frozen rows, and checks their order. `rows` has the oldest table first. */
+/** Sorts and copies the frozen rows, and checks that they are ordered by table, hash and key. */
 export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow[]> {
   await frozen.sort(clock);
   const rows: RunRow[] = [];
@@ -349,7 +349,7 @@ export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow
     if (frozen.deleted) assert.equal(body.length, 0, "a deletion has no body");
     if (last !== undefined) {
       const order = last.table - table || last.hash - hash || Buffer.compare(last.key, key);
-      assert.ok(order < 0, "rows are out of order, or a key stands twice");
+      assert.ok(order < 0, "rows are out of order, or a key appears twice");
     }
     last = { table, hash, key };
     rows.push({ table, key, body: frozen.deleted ? undefined : body });
@@ -357,7 +357,7 @@ export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow
   return rows;
 }
 
-/** What lives in table `id` after the runs, oldest first. */
+/** Returns the live rows of table `id` after applying the runs, oldest first. */
 export function bodiesOf(runs: readonly (readonly RunRow[])[], id: number): Bodies {
   const live = new Map<string, Buffer>();
   for (const run of runs) {

@@ -8,14 +8,14 @@ const b = Buffer.from("b");
 const one = Buffer.from("one");
 const two = Buffer.from("two");
 
-/** A world, its first table and its model. */
+/** Returns a world, its first table, and a function that compares them with the model. */
 function newWorld(): { world: World; rows: World["tables"][number]; check: () => void } {
   const world = new World(1);
   return { world, rows: must(world.tables[0]), check: () => world.check([a, b]) };
 }
 
 suite("table", () => {
-  test("a row put and removed between two checkpoints leaves nothing to write and no memory", () => {
+  test("a row added and removed between checkpoints leaves nothing to write and no memory", () => {
     const { world, rows, check } = newWorld();
     rows.put(a, one);
     rows.put(a, two);
@@ -25,7 +25,7 @@ suite("table", () => {
     check();
   });
 
-  test("the same in one group", () => {
+  test("a row added and removed within one group leaves nothing to write", () => {
     const { world, rows, check } = newWorld();
     world.begin();
     rows.put(a, one);
@@ -37,7 +37,7 @@ suite("table", () => {
     check();
   });
 
-  test("several changes of one key in a group are one change, or none when it is rolled back", () => {
+  test("several changes to one key in a group count as one change, or none after a rollback", () => {
     for (const commit of [true, false]) {
       const { world, rows, check } = newWorld();
       rows.put(a, one);
@@ -56,7 +56,7 @@ suite("table", () => {
     }
   });
 
-  test("a row that a checkpoint knows is not listed as changed by a group that was rolled back", () => {
+  test("a rolled-back group does not mark a checkpointed row as changed", () => {
     const { world, rows, check } = newWorld();
     rows.put(a, one);
     world.freeze();
@@ -68,7 +68,7 @@ suite("table", () => {
     check();
   });
 
-  test("P1: a change stays to be written when its checkpoint failed and a group over it was rolled back meanwhile", () => {
+  test("P1: rows stay changed after a failed checkpoint, even if a group rolls back during the thaw", () => {
     const { world, rows, check } = newWorld();
     rows.put(a, one);
     rows.put(b, one);
@@ -86,7 +86,7 @@ suite("table", () => {
     check();
   });
 
-  test("a frozen row that a group replaces is there again after the rollback, and its block lives on", () => {
+  test("a rollback restores a frozen row that the group replaced, and keeps its block", () => {
     const { world, rows, check } = newWorld();
     rows.put(a, one);
     world.freeze();
@@ -100,7 +100,7 @@ suite("table", () => {
     assert.equal(rows.table.find(a, 0, 1) > 0, true);
   });
 
-  test("a deletion leaves memory once a checkpoint has written it", () => {
+  test("a deletion is freed from memory once a checkpoint has written it", () => {
     const { world, rows, check } = newWorld();
     rows.put(a, one);
     world.freeze();
@@ -114,7 +114,7 @@ suite("table", () => {
     check();
   });
 
-  test("the digest tells where the key ends and in which table a row is", () => {
+  test("the digest depends on a row's table and on the boundary between key and body", () => {
     const digests = new Set<number>();
     for (const table of [0, 1]) {
       for (const cut of [0, 1, 2, 3]) {
@@ -129,7 +129,7 @@ suite("table", () => {
     assert.equal(digests.size, 8);
   });
 
-  test("the digest does not depend on the index seed nor on the order of changes (P5)", () => {
+  test("P5: the digest depends neither on the index seed nor on the order of changes", () => {
     const keys = Array.from({ length: 50 }, (_, i) => Buffer.from(`key ${i}`));
     const forth = new World(1);
     for (const key of keys) must(forth.tables[0]).put(key, one);
@@ -143,7 +143,7 @@ suite("table", () => {
     assert.notEqual(forth.sum.value, 0);
   });
 
-  test("the list of changes is no longer than what stood in it at once, however many rows come and go", () => {
+  test("the change list does not grow beyond its peak size when rows are added and removed", () => {
     const { world } = newWorld();
     const { table } = must(world.tables[0]);
     const keys = Array.from({ length: 50 }, (_, i) => Buffer.from(`key ${i}`));
@@ -160,7 +160,7 @@ suite("table", () => {
     assert.throws(() => rows.put(Buffer.alloc(256, 1), one), AssertionError);
   });
 
-  test("groups do not nest, and end only if begun", () => {
+  test("asserts that undo groups do not nest, and that commit and rollback follow begin", () => {
     const { world } = newWorld();
     assert.throws(() => world.undo.commit(), AssertionError);
     assert.throws(() => world.undo.rollback(), AssertionError);

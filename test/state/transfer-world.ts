@@ -1,4 +1,4 @@
-/** Stores to send and to receive checkpoints, and what is found in them. */
+/** Fixtures for sending and receiving checkpoints, and for inspecting the stores. */
 import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import type { ExportedCheckpoint } from "../../src/state/checkpoint-transfer.ts";
 import { addRows, applied, loadRows, rows, textOf, newStore } from "./run-rows.ts";
@@ -21,7 +21,7 @@ export async function copyWith(...contents: readonly Rows[]): Promise<Copy> {
   return { world, store };
 }
 
-/** What a sender gives, as a receiver gets it. */
+/** A checkpoint as it is transferred. */
 export interface Sent {
   readonly manifest: Buffer;
   readonly files: readonly { readonly name: string; readonly content: Buffer }[];
@@ -37,7 +37,7 @@ export async function readAll(exported: ExportedCheckpoint, piece = 4_000): Prom
   return { manifest: Buffer.from(exported.manifest), files };
 }
 
-/** The checkpoint of a copy of some contents, as it is sent. */
+/** Creates a store with these contents and returns its exported checkpoint. */
 export async function sentOf(...contents: readonly Rows[]): Promise<Sent> {
   const { world, store } = await copyWith(...contents);
   const sent = await world.clock.drive(store.exportFiles().then((exported) => readAll(exported)));
@@ -63,7 +63,7 @@ export async function take(store: CheckpointStore, sent: Sent): Promise<void> {
   await store.adopt(await receive(store, sent));
 }
 
-/** What a start finds after content was adopted as its `position`. */
+/** Returns what a start should find after adopting these contents at `position`. */
 export function adoptedText(position: number, ...contents: readonly Rows[]): string {
   const live = contents.reduce(applied, rows({}));
   return `{"installed":1,"position":${position}} ${textOf(live)}`;

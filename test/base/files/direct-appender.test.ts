@@ -1,5 +1,6 @@
 /**
- * Appends past the page cache leave the same file as plain writes, but for zeros behind the end.
+ * Appends that bypass the page cache produce the same file as ordinary writes, except for zero
+ * padding after the last byte.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,7 +12,10 @@ import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { TemporaryDirectory } from "../../resources.ts";
 
-/** A file of four pages of "."; its direct writes take whole pages only, and meet `faults`. */
+/**
+ * Creates a file of four pages of ".". Its direct writes record the pages that they cover, and fail
+ * with the error codes in `faults`, in order.
+ */
 function appender(faults: string[] = []) {
   const files = new MemoryFileSystem();
   const cached = files.openSync("log", "create");
@@ -35,7 +39,7 @@ function appender(faults: string[] = []) {
 }
 
 suite("DirectAppender", () => {
-  test("writes whole pages: the earlier bytes, the new bytes, zeros", () => {
+  test("writes whole pages, keeping earlier bytes and padding with zeros", () => {
     const { file, pages, text } = appender();
     file.writeSync(Buffer.alloc(8_000, "a"), 100);
     file.writeSync(Buffer.alloc(100, "b"), 8_100);
@@ -45,7 +49,7 @@ suite("DirectAppender", () => {
     assert.equal(pages.join(" "), "0,2 1,2 2,1");
   });
 
-  test("a write that found no space can be repeated", () => {
+  test("accepts another append after a write fails with ENOSPC", () => {
     const { file, text } = appender(["", "ENOSPC"]);
     file.writeSync(Buffer.alloc(10, "a"), 0);
     assert.throws(() => file.writeSync(Buffer.alloc(5_000, "b"), 10), { code: "ENOSPC" });
@@ -53,7 +57,7 @@ suite("DirectAppender", () => {
     assert.equal(text(), "10a 6c 4080_ 12288. ");
   });
 
-  test("after a refusal of the system all goes through the cache", () => {
+  test("falls back to cached writes after a direct write fails with EINVAL", () => {
     const { file, pages, text } = appender(["EINVAL"]);
     file.writeSync(Buffer.alloc(10, "a"), 0);
     file.writeSync(Buffer.alloc(10, "b"), 10);
@@ -61,7 +65,7 @@ suite("DirectAppender", () => {
     assert.deepEqual(pages, []);
   });
 
-  test("on a real disk a reader sees every append, and the file keeps its odd length", async () => {
+  test("on a real disk, readers see every append and the file keeps its unaligned length", async () => {
     using folder = new TemporaryDirectory();
     const path = `${folder.path}/log`;
     const random = new SeededRandom(11);
@@ -75,7 +79,7 @@ suite("DirectAppender", () => {
       const size = step === 20 || step === 41 ? 1_500_000 : (sizes[random.u32() % 4] ?? 0);
       const bytes = content.subarray(at, at + size);
       const seen = Buffer.alloc(bytes.length);
-      // The reader caches the old page, also during the write.
+      // This read pulls the old page into the cache, possibly during the write.
       const early = reader.read(Buffer.alloc(1), at);
       if (step % 2 === 0) file.writeSync(bytes, at);
       else await file.write(bytes, at);

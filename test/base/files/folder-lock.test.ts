@@ -1,4 +1,6 @@
-/** Ownership of a data folder. Real processes are in test/processes/handover.test.ts. */
+/**
+ * Locking of a data directory. Tests with real processes are in test/processes/handover.test.ts.
+ */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -22,7 +24,7 @@ const listener = {
   lost: (error: Error): void => void losses.push(error.message),
 };
 
-/** As a machine that sees nobody's locks: a network volume, or no command `flock`. */
+/** Claims the directory without file locks, as on a network volume or without `flock`. */
 function claim(changes: { system?: boolean } = {}): Promise<() => void> {
   return claimFolder({
     directory: folder,
@@ -43,16 +45,16 @@ function writeOwner(changes: object): void {
   fs.writeFileSync(`${folder}/owner.json`, `${text.padEnd(511)}\n`);
 }
 
-suite("the owner of a data folder", { skip: process.platform !== "linux" }, () => {
+suite("the data directory lock", { skip: process.platform !== "linux" }, () => {
   beforeEach(() => {
     folder = fs.mkdtempSync(join(tmpdir(), "truba-folder-"));
     [notes, losses] = [[], []];
   });
   afterEach(() => fs.rmSync(folder, { recursive: true, force: true }));
 
-  test("is named to those who are refused, and to commands that only look", async () => {
+  test("names the lock's owner to rejected processes and to read-only commands", async () => {
     const lock = await lockFolder(folder);
-    const told = /is in use by this very process, since 20\d\d-/;
+    const told = /is in use by this process, since 20\d\d-/;
     await assert.rejects(lockFolder(folder), { code: "DATALOCKED", message: told });
     writeOwner({ pid: 7, host: "web-1" });
     await assert.rejects(lockFolder(folder), { message: /in use by process 7 on web-1, since 20/ });
@@ -63,18 +65,20 @@ suite("the owner of a data folder", { skip: process.platform !== "linux" }, () =
     assert.deepEqual(fs.readdirSync(folder), before);
   });
 
-  test("cannot be robbed by deleting a file", async () => {
+  test("keeps the directory locked after its files are deleted", async () => {
     const lock = await lockFolder(folder);
     for (const name of fs.readdirSync(folder)) fs.rmSync(join(folder, name));
     await assert.rejects(lockFolder(folder), { code: "DATALOCKED" });
     lock.release();
   });
 
-  test("may be an earlier version, which holds a socket named by the path; and keeps one out", async () => {
+  test("excludes, and is excluded by, an earlier version that locks with an abstract socket", async () => {
     const name = `\0truba-${createHash("sha256").update(fs.realpathSync(folder)).digest("hex")}`;
     const earlier = createServer().listen(name);
     await once(earlier, "listening");
-    await assert.rejects(lockFolder(folder), { message: /in use by a process with an earlier/ });
+    await assert.rejects(lockFolder(folder), {
+      message: /in use by a process that runs an earlier/,
+    });
     earlier.close();
     const lock = await lockFolder(folder);
     const late = createServer().listen(name);
@@ -83,41 +87,41 @@ suite("the owner of a data folder", { skip: process.platform !== "linux" }, () =
     lock.release();
   });
 
-  test("on another machine keeps the folder by its signs of life", async () => {
+  test("an owner on another machine keeps the directory while it writes heartbeats", async () => {
     const release = await claim();
-    // As its own beats look to another machine.
+    // Simulates the heartbeats of an owner on another machine.
     let beats = 1_000;
     writeOwner({ network: "another" });
     const alive = setInterval(() => writeOwner({ network: "another", beats: beats++ }), 30).unref();
     await assert.rejects(claim(), { code: "DATALOCKED" });
     clearInterval(alive);
-    assert.match(notes.join("\n"), /last used by .*waiting up to 0.4 s for a sign of life/);
+    assert.match(notes.join("\n"), /last used by .*waiting up to 0.4 s for its heartbeat/);
     release();
   });
 
-  test("on another machine loses it when it gives none, and is told when it goes on", async () => {
+  test("a silent remote owner loses the directory, and a displaced owner is notified", async () => {
     const release = await claim();
     const first = owner();
     release();
-    // The machine stands still; its file stays.
+    // The other machine hangs and leaves its owner file in place.
     fs.writeFileSync(`${folder}/owner.json`, JSON.stringify({ ...first, network: "another" }));
     const second = await claim();
-    assert.match(notes.join("\n"), /has given none and loses/);
+    assert.match(notes.join("\n"), /no heartbeat from .*; taking over/);
     assert.deepEqual(losses, []);
     writeOwner({ run: "a third one", pid: 9, host: "web-9" });
     await sleep(200);
     assert.match(losses[0] ?? "", /was taken over by process 9 on web-9/);
     second();
-    assert.equal(owner()["pid"], 9, "what is another's stays");
+    assert.equal(owner()["pid"], 9, "the new owner's file is not removed");
   });
 
-  test("that has gone in order leaves nothing to wait for", async () => {
+  test("claims a cleanly released directory without waiting", async () => {
     (await claim())();
     (await claim())();
     assert.deepEqual(notes, []);
   });
 
-  test("who has the lock of the system on a disk of this machine waits for nobody", async () => {
+  test("with a file lock on a local disk, ignores a stale or corrupt owner file", async () => {
     (await lockFolder(folder)).release();
     const release = await claim({ system: true });
     const left = fs.readFileSync(`${folder}/owner.json`);

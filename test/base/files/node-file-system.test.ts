@@ -20,7 +20,7 @@ fileSystemContract("NodeFileSystem", () => ({
   ...temporary(),
 }));
 
-// The locks of other systems are socket files, which Linux has too.
+// Other platforms lock with socket files, which can be tested on Linux too.
 fileSystemContract("NodeFileSystem with locks as on macOS", () => ({
   files: new NodeFileSystem("darwin"),
   run: (promise) => promise,
@@ -28,7 +28,7 @@ fileSystemContract("NodeFileSystem with locks as on macOS", () => ({
 }));
 
 suite("NodeFileSystem", () => {
-  test("one directory under two names is one lock", async () => {
+  test("a directory and a symbolic link to it share one lock", async () => {
     using folder = new TemporaryDirectory();
     const root = folder.path;
     const files = new NodeFileSystem();
@@ -40,17 +40,13 @@ suite("NodeFileSystem", () => {
   });
 
   const skip = fs.existsSync("/proc/self") ? false : "there is no /proc";
-  test(
-    "where there can be no directories making one is refused, and does not go on for ever",
-    { skip },
-    () => {
-      const files = new NodeFileSystem();
-      for (const path of ["/proc/truba", "/proc/truba/data"])
-        assert.throws(() => files.makeDirectorySync(path), { code: "ENOENT" });
-    },
-  );
+  test("creating a directory under /proc fails instead of looping forever", { skip }, () => {
+    const files = new NodeFileSystem();
+    for (const path of ["/proc/truba", "/proc/truba/data"])
+      assert.throws(() => files.makeDirectorySync(path), { code: "ENOENT" });
+  });
 
-  test("a file system without sync of directories is warned of once, by path; other errors are thrown", async () => {
+  test("warns once if directory fsync is unsupported, and throws on other fsync errors", async () => {
     using folder = new TemporaryDirectory();
     const root = folder.path;
     const warned: object[] = [];
@@ -69,20 +65,20 @@ suite("NodeFileSystem", () => {
     assert.throws(() => files.syncDirectorySync(root), { message: `EIO: fsync '${root}'` });
   });
 
-  test("free space is counted in the blocks of the file system, not in transfers", () => {
+  test("computes free space from the fragment size, not the transfer size", () => {
     const told = { bavail: 10_000, bsize: 1_048_576, frsize: 4_096 };
     {
       using _ = replaced({ statfsSync: () => told });
       assert.equal(new NodeFileSystem().freeBytesSync("/"), 40_960_000);
     }
-    // As Node tells it before version 24.21: `stat` knows the blocks.
+    // Node before 24.21 does not report `frsize`, so the size comes from the `stat` command.
     const { bsize } = fs.statfsSync("/");
     using _ = replaced({ statfsSync: () => ({ bavail: 10_000, bsize: 1_048_576 }) });
     const expected = process.platform === "linux" ? 10_000 * bsize : 10_000 * 1_048_576;
     assert.equal(new NodeFileSystem().freeBytesSync("/"), expected);
   });
 
-  test("an error of an open file names its path", () => {
+  test("an error on an open file includes the file's path", () => {
     using folder = new TemporaryDirectory();
     const root = folder.path;
     const handle = new NodeFileSystem().openSync(`${root}/file`, "create");
@@ -97,7 +93,7 @@ suite("NodeFileSystem", () => {
   });
 });
 
-/** Puts other functions into the place of Node's, until the end of the block. */
+/** Replaces functions of `node:fs` until the end of the block. */
 function replaced(functions: object): Disposable {
   const all: object = builtin;
   const before = Object.fromEntries(

@@ -1,4 +1,4 @@
-/** The overlay behaves like the files below it, and leaves them alone. */
+/** The overlay behaves like a copy of the underlying file system, and never modifies it. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { FileSystem } from "../../../src/base/files/file-system.ts";
@@ -32,8 +32,8 @@ function outcomeOf(act: () => void): unknown {
   }
 }
 
-suite("an overlay of files", () => {
-  test("equals a copy under random writes, renames and removals", () => {
+suite("OverlayFileSystem", () => {
+  test("an overlay matches a real copy under random writes, renames and removals", () => {
     for (let seed = 1; seed <= byRound({ short: 4, long: 20 }); seed++) {
       const random = new SeededRandom(seed);
       const lower = filled();

@@ -15,7 +15,7 @@ networkContract("NodeNetwork", () => ({
 }));
 
 suite("NodeNetwork", () => {
-  test("a reset by the peer is closed, once, also in a pause, and no error escapes", async () => {
+  test("reports a reset by the peer as one closed event, even while paused", async () => {
     const network = new NodeNetwork();
     const ends: RecordingEnd[] = [];
     const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
@@ -33,7 +33,7 @@ suite("NodeNetwork", () => {
     await listener.close();
   });
 
-  test("a connection that was over before it was bound is told closed", async () => {
+  test("reports closed for a connection that was destroyed before it was bound", async () => {
     const network = new NodeNetwork();
     const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (connection) =>
       connection.destroy(),
@@ -47,7 +47,7 @@ suite("NodeNetwork", () => {
     await listener.close();
   });
 
-  test("a socket whose handle has another shape is served by its streams", async (t) => {
+  test("falls back to the stream API when a socket's handle has no file descriptor", async (t) => {
     const server = createServer({ pauseOnConnect: true });
     t.after(() => server.close());
     const accepted = new Promise<Socket>((resolve) => server.once("connection", resolve));
@@ -63,8 +63,8 @@ suite("NodeNetwork", () => {
     assert.deepEqual([socket.bytesRead, socket.bytesWritten], [4, 5]);
   });
 
-  const noTimers = existsSync("/proc/net/tcp") ? false : "Linux tells the timers of sockets";
-  test("both ends ask a silent peer whether it is there", { skip: noTimers }, async () => {
+  const noTimers = existsSync("/proc/net/tcp") ? false : "only Linux exposes socket timers";
+  test("enables TCP keepalive on both ends of a connection", { skip: noTimers }, async () => {
     const network = new NodeNetwork();
     const ends: RecordingEnd[] = [];
     const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
@@ -73,7 +73,7 @@ suite("NodeNetwork", () => {
     const connection = await network.connect(listener.address);
     while (ends.length === 0) await wait(1);
     const port = listener.address.port.toString(16).toUpperCase().padStart(4, "0");
-    // Both ends of an established connection (01), each with its timer: 02 = keepalive.
+    // Selects both ends of the established connection (state 01). Timer 02 is keepalive.
     const timers = readFileSync("/proc/net/tcp", "utf8")
       .split("\n")
       .map((line) => line.trim().split(/\s+/))
@@ -94,7 +94,7 @@ suite("NodeNetwork", () => {
     assert.deepEqual(mock.calls[0]?.arguments, [true]);
   });
 
-  test("a host that is not there is the operating system's error", async () => {
+  test("connecting to a closed port or an unknown host fails with the system's error code", async () => {
     const network = new NodeNetwork();
     const listener = await network.listen({ host: "127.0.0.1", port: 0 }, () => {});
     await listener.close();

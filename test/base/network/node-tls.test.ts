@@ -1,4 +1,4 @@
-/** TLS on a port that also takes plain connections (docs/operations/security.md#tls). */
+/** TLS on a port that also accepts plain connections (docs/operations/security.md#tls). */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectSocket, createServer } from "node:net";
@@ -18,7 +18,7 @@ import type { Issued } from "../../certificates.ts";
 import { networkContract, RecordingEnd } from "../../contract/network.ts";
 import { listenLocally } from "../../resources.ts";
 
-/** Listens in the clear and starts TLS at the first bytes, as the client port does. */
+/** Accepts plain connections and starts TLS on the first bytes, as the client port does. */
 class EncryptedNetwork implements Network {
   readonly #plain = new NodeNetwork();
   readonly #encryption: NodeTls;
@@ -49,7 +49,7 @@ class EncryptedNetwork implements Network {
   }
 }
 
-/** Answers the end of whatever comes. */
+/** Records everything that arrives on the connection. */
 function record(connection: Connection): RecordingEnd {
   return new RecordingEnd(connection);
 }
@@ -67,7 +67,7 @@ suite("TLS", { skip: noOpenssl }, () => {
     pass: (ms) => wait(ms),
   }));
 
-  suite("a port that encrypts", () => {
+  suite("a TLS listener", () => {
     let listener: Listener;
     let accepted: RecordingEnd[];
 
@@ -79,7 +79,7 @@ suite("TLS", { skip: noOpenssl }, () => {
       });
       return { [Symbol.asyncDispose]: () => listener.close() };
     };
-    /** Connects, sends a word, and tells what came of it at both ends. */
+    /** Connects and sends "hello". Returns the client's error and the text the server received. */
     const attempt = async (options: ConnectionOptions) => {
       const socket = connectTls({ host: "127.0.0.1", port: listener.address.port, ...options });
       let error = "";
@@ -93,13 +93,13 @@ suite("TLS", { skip: noOpenssl }, () => {
       return { error, heard: must(accepted[0]).text };
     };
 
-    test("accepts a client that trusts its authority", async () => {
+    test("accepts a client that trusts the server's certificate authority", async () => {
       await using _ = await listen();
       const { error, heard } = await attempt({ ca: authority.certificate });
       assert.deepEqual({ error, heard }, { error: "", heard: "hello" });
     });
 
-    test("is refused by a client that trusts another authority, and its owner is told closed", async () => {
+    test("reports closed when the client does not trust the server's certificate", async () => {
       await using _ = await listen();
       const { error, heard } = await attempt({ ca: stranger.certificate });
       assert.equal(error, "UNABLE_TO_VERIFY_LEAF_SIGNATURE");
@@ -107,14 +107,14 @@ suite("TLS", { skip: noOpenssl }, () => {
       assert.deepEqual(must(accepted[0]).told.slice(-1), ["closed"]);
     });
 
-    test("speaks TLS 1.2 and 1.3, nothing older", async () => {
+    test("accepts TLS 1.2 and 1.3 and rejects older versions", async () => {
       for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
         await using _ = await listen();
         const { heard } = await attempt({ ca: authority.certificate, maxVersion: version });
         assert.equal(heard, "hello", version);
       }
       await using _old = await listen();
-      // The default level of OpenSSL has given up what is older.
+      // OpenSSL's default security level disables the older versions.
       const old = {
         minVersion: "TLSv1",
         maxVersion: "TLSv1.1",
@@ -125,7 +125,7 @@ suite("TLS", { skip: noOpenssl }, () => {
       assert.equal(heard, "");
     });
 
-    test("with authorities for clients: takes their certificates, and no other, and not none", async () => {
+    test("with a client authority set, rejects untrusted and missing client certificates", async () => {
       const shown = [
         { of: client, heard: "hello" },
         { of: strangeClient, heard: "" },
@@ -140,7 +140,7 @@ suite("TLS", { skip: noOpenssl }, () => {
       }
     });
 
-    test("takes a handshake that arrives byte by byte", async () => {
+    test("completes a handshake that arrives one byte at a time", async () => {
       await using _ = await listen();
       const slow = await slowRelay(listener.address.port);
       const socket = connectTls({ host: "127.0.0.1", port: slow.port, ca: authority.certificate });
@@ -151,7 +151,7 @@ suite("TLS", { skip: noOpenssl }, () => {
       await slow.close();
     });
 
-    test("what is no handshake, or only the start of one, ends in closed and nothing else", async () => {
+    test("reports only closed for an invalid or truncated handshake", async () => {
       for (const bytes of [
         Buffer.from([0x16]),
         Buffer.from("\x16 no handshake at all, I am afraid", "latin1"),
@@ -166,7 +166,7 @@ suite("TLS", { skip: noOpenssl }, () => {
       }
     });
 
-    test("destroyed in the middle of a handshake: the socket closes", async () => {
+    test("closes the socket when the connection is destroyed during the handshake", async () => {
       await using _ = await listen();
       const socket = connectSocket(listener.address.port, "127.0.0.1");
       socket.on("error", () => {});
@@ -179,8 +179,8 @@ suite("TLS", { skip: noOpenssl }, () => {
     });
   });
 
-  suite("a connection made by TLS", () => {
-    test("is refused when the certificate is of nobody trusted, or names another host", async () => {
+  suite("an outgoing TLS connection", () => {
+    test("rejects a server certificate that is untrusted or issued for another host", async () => {
       const listening = new EncryptedNetwork({ server, trust });
       const listener = await listening.listen({ host: "127.0.0.1", port: 0 }, record);
       const nobody = new NodeTlsNetwork({ authorities: stranger.certificate });
@@ -201,7 +201,7 @@ suite("TLS", { skip: noOpenssl }, () => {
   });
 });
 
-/** Passes everything on, towards the server one byte at a time. */
+/** Relays traffic in both directions, and one byte at a time towards the server. */
 async function slowRelay(port: number): Promise<{ port: number; close(): Promise<void> }> {
   const sockets: Socket[] = [];
   const relay = createServer((inward) => {

@@ -1,4 +1,4 @@
-/** Certificates and keys as people save and join them, compared with OpenSSL. */
+/** Certificate and key files as users save and concatenate them, checked against OpenSSL. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ function pemOf(reading: PemReading): string {
 }
 
 function problemOf(reading: PemReading): string {
-  assert.ok("problem" in reading, "it was taken");
+  assert.ok("problem" in reading, "the file should have been rejected");
   return reading.problem;
 }
 
@@ -30,14 +30,14 @@ const subjects = (pem: string): string[] =>
     new X509Certificate(one).subject.replace("CN=", ""),
   );
 
-suite("PEM as people save it", { skip: noOpenssl }, () => {
+suite("reading PEM files", { skip: noOpenssl }, () => {
   let made: Certificates;
   before(() => {
     made = new Certificates();
   });
   after(() => made[Symbol.dispose]());
 
-  test("marks, line ends of Windows and old Macs, text around, and files that were joined without a line end", () => {
+  test("tolerates byte-order marks, CR and CRLF, extra text and missing line endings", () => {
     const { authority, stranger } = made;
     const both = ["authority", "stranger"];
     for (const text of [
@@ -50,7 +50,7 @@ suite("PEM as people save it", { skip: noOpenssl }, () => {
       assert.deepEqual(subjects(pemOf(readCertificates(bytes(text)))), both);
   });
 
-  test("a chain in any order begins with the certificate of the key", () => {
+  test("reorders a chain so that it begins with the key's certificate", () => {
     const { server, authority, stranger } = made;
     const given = stranger.certificate + authority.certificate + server.certificate;
     const chain = chainOf(pemOf(readCertificates(bytes(given))), server.key);
@@ -58,26 +58,35 @@ suite("PEM as people save it", { skip: noOpenssl }, () => {
     assert.equal(chainOf(authority.certificate, server.key), undefined);
   });
 
-  test("one file may hold key and certificate", () => {
+  test("reads a key and a certificate from the same file", () => {
     const both = bytes(made.server.key + made.server.certificate);
     assert.deepEqual(subjects(pemOf(readCertificates(both))), ["server"]);
     assert.match(pemOf(readKey(both)), /^-----BEGIN PRIVATE KEY-----\n/);
   });
 
-  test("what cannot be taken is refused by its cause", () => {
+  test("rejects an unusable certificate or key file and names the cause", () => {
     const { server } = made;
     const locked = made.file("locked.key", "");
     const encrypt = `pkcs8 -topk8 -in ${server.keyFile} -out ${locked} -passout pass:x`;
     execFileSync("openssl", encrypt.split(" "));
     assert.match(problemOf(readKey(readFileSync(locked))), /encrypted with a passphrase/);
-    assert.match(problemOf(readKey(bytes(server.certificate))), /no private key, but certificate/);
+    assert.match(
+      problemOf(readKey(bytes(server.certificate))),
+      /no private key \(found: certificate/,
+    );
     assert.match(problemOf(readKey(bytes(server.key + server.key))), /more than one/);
-    assert.match(problemOf(readCertificates(bytes(server.key))), /no certificate, but private key/);
+    assert.match(
+      problemOf(readCertificates(bytes(server.key))),
+      /no certificate \(found: private key/,
+    );
     const der = new X509Certificate(server.certificate).raw;
     assert.match(problemOf(readCertificates(der)), /DER or PKCS #12/);
     const wide = Buffer.from(mark + server.certificate, "utf16le");
-    assert.match(problemOf(readCertificates(wide)), /UTF-16; it must be saved as UTF-8/);
-    assert.match(problemOf(readCertificates(bytes(server.certificate.slice(0, 300)))), /cut off/);
-    assert.match(problemOf(readCertificates(bytes("secret"))), /nothing in PEM/);
+    assert.match(problemOf(readCertificates(wide)), /UTF-16; save it as UTF-8/);
+    assert.match(
+      problemOf(readCertificates(bytes(server.certificate.slice(0, 300)))),
+      /is truncated/,
+    );
+    assert.match(problemOf(readCertificates(bytes("secret"))), /no PEM data/);
   });
 });

@@ -1,11 +1,11 @@
-/** The one reader of durations, and what it makes of nearly right ones. */
+/** Parsing of durations, and suggestions for near misses. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
 import { durationText, durationSuggestion, readDuration } from "../../../src/base/time/duration.ts";
 
 suite("durations as text", () => {
-  test("numbers with their units, each unit once and the larger ones first", () => {
+  test("parses a duration whose units appear once each, largest first", () => {
     for (const [text, ms] of [
       ["500ms", 500],
       ["5s", 5_000],
@@ -35,27 +35,27 @@ suite("durations as text", () => {
       assert.equal(readDuration(text, "s"), undefined, text);
   });
 
-  test("a number without a unit has that of its place, and none where there is none", () => {
+  test("gives a bare number the default unit, and rejects it if there is no default", () => {
     assert.equal(readDuration("30", "s"), 30_000);
     assert.equal(readDuration("30", "ms"), 30);
     assert.equal(readDuration("0.5", "d"), 43_200_000);
     assert.equal(readDuration("30"), undefined);
   });
 
-  test("what is finer than a millisecond is rounded up, exactly", () => {
+  test("rounds fractions of a millisecond up, without floating-point error", () => {
     assert.equal(readDuration("4.35s"), 4_350);
     assert.equal(readDuration("0.0001ms"), 1);
     assert.equal(readDuration("1.1s"), 1_100);
   });
 
-  test("beyond 2^53 - 1 ms, and in text of any length, is no duration", () => {
+  test("rejects a duration above 2^53 - 1 ms and very long text", () => {
     assert.equal(readDuration("9007199254740991ms"), Number.MAX_SAFE_INTEGER);
     assert.equal(readDuration("9007199254740992ms"), undefined);
     assert.equal(readDuration("999999999999999d"), undefined);
     assert.equal(readDuration(`${"1".repeat(1_000_000)}s`), undefined);
   });
 
-  test("whole milliseconds are written as they are read", () => {
+  test("a whole number of milliseconds round-trips through its text", () => {
     assert.equal(durationText(90_000), "1m30s");
     assert.equal(durationText(0), "0s");
     fc.assert(
@@ -65,7 +65,7 @@ suite("durations as text", () => {
     );
   });
 
-  test("nearly right ones lead to the right one", () => {
+  test("suggests the intended duration for a near miss", () => {
     for (const [given, meant] of [
       ["30 s", "30s"],
       ["30\u00a0s", "30s"],

@@ -4,7 +4,7 @@ import { afterSilence } from "../../../src/base/time/clock.ts";
 import { ExactTimer, type TimerHost } from "../../../src/base/time/exact-timer.ts";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 
-/** A platform whose timers are early when it likes, and hold 2^31 - 1 ms. */
+/** A platform whose timers may fire early and are limited to 2^31 - 1 ms. */
 class Platform implements TimerHost {
   nowMs = 0;
   readonly steps: number[] = [];
@@ -26,8 +26,8 @@ class Platform implements TimerHost {
   }
 }
 
-suite("timers over those of the platform", () => {
-  test("one that comes early is set again; a long one goes in steps", () => {
+suite("timers built on platform timers", () => {
+  test("re-arms a timer that fires early, and splits a long delay into steps", () => {
     const platform = new Platform();
     let ran = 0;
     const timer = new ExactTimer(platform, 2 ** 31 + 9.5, () => ran++);
@@ -42,7 +42,7 @@ suite("timers over those of the platform", () => {
     timer.cancel();
   });
 
-  test("one that comes after a standstill lets the input be read first, and can still be cancelled then", () => {
+  test("after a process stall, a timer waits for pending input and can still be cancelled", () => {
     const platform = new Platform();
     const ran: string[] = [];
     for (const name of ["kept", "cancelled"]) {
@@ -56,7 +56,7 @@ suite("timers over those of the platform", () => {
     assert.deepEqual(ran, ["kept"]);
   });
 
-  test("silence is counted in time in which something could have been heard", async () => {
+  test("a silence timeout does not count the time during which the process was stalled", async () => {
     const clock = new SimulatedClock();
     let silent = 0;
     afterSilence(clock, 5_000, () => silent++);

@@ -3,6 +3,6 @@ import { clockContract } from "../../contract/clock.ts";
 
 clockContract("SystemClock", () => ({
   clock: new SystemClock(),
-  // Nothing else keeps the process here: a delay does.
+  // No keep-alive is needed: a pending delay keeps the process running.
   run: (promise) => promise,
 }));

@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { checkAfter, delay } from "../../../src/base/time/clock.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 
-suite("a clock that stands still", () => {
-  test("does not move by itself; wall and monotonic time go on together", async () => {
+suite("VirtualClock", () => {
+  test("wall time and monotonic time move together, and only when the clock is advanced", async () => {
     const clock = new VirtualClock(1_000);
     await new Promise((resolve) => {
       setTimeout(resolve, 5);
@@ -14,7 +14,7 @@ suite("a clock that stands still", () => {
     assert.deepEqual([clock.wallMs(), clock.monotonicMs()], [1_250, 250]);
   });
 
-  test("what falls due happens at its own time, in order, also what it sets going", async () => {
+  test("runs timers in order at their due times, including timers set by other timers", async () => {
     const clock = new VirtualClock(0);
     const seen: string[] = [];
     clock.after(30, () => seen.push(`c ${clock.wallMs()}`));
@@ -30,7 +30,7 @@ suite("a clock that stands still", () => {
     assert.deepEqual(seen, ["a 10", "b 20", "c 30"]);
   });
 
-  test("promises and turns that come of a timer are over before the next one", async () => {
+  test("finishes the promises and tasks that a timer starts before the next timer fires", async () => {
     const clock = new VirtualClock(0);
     const seen: number[] = [];
     const walk = async (): Promise<void> => {
@@ -48,7 +48,7 @@ suite("a clock that stands still", () => {
     assert.deepEqual(seen, [10, 20, 30, 40, 50]);
   });
 
-  test("a check runs on time after each event, and is postponed through idle time", async () => {
+  test("runs a periodic check on time after each event, and postpones it while idle", async () => {
     const clock = new VirtualClock(0);
     const seconds: number[] = [];
     const check = (): void => {
@@ -61,7 +61,7 @@ suite("a clock that stands still", () => {
     assert.deepEqual(seconds, [1, 2, 3, 50, 51, 52, 53, 100]);
   });
 
-  test("a check is not postponed beyond its latest moment", async () => {
+  test("does not postpone a check beyond its maximum delay", async () => {
     const clock = new VirtualClock(0);
     const seen: number[] = [];
     checkAfter(clock, 10_000, () =>
@@ -71,13 +71,13 @@ suite("a clock that stands still", () => {
     assert.deepEqual(seen, [40_000]);
   });
 
-  test("advances by text with units, and by fractions of a millisecond", async () => {
+  test("advances by a duration string or by a fraction of a millisecond", async () => {
     const clock = new VirtualClock(0);
     for (const duration of ["3d", "1m30s", 0.5]) await clock.advance(duration);
     assert.equal(clock.monotonicMs(), 3 * 86_400_000 + 90_000.5);
   });
 
-  test("rejects any other duration with BADVALUE, and does not move", async () => {
+  test("rejects an invalid duration with BADVALUE and does not advance", async () => {
     const clock = new VirtualClock(0);
     for (const duration of [-1, NaN, Infinity, "", "-1s", "100", undefined, null, new Date(0)])
       await assert.rejects(clock.advance(duration as number), { code: "BADVALUE" });

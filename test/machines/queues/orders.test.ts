@@ -24,7 +24,7 @@ import { type Draws, forSeeds } from "../../state/draws.ts";
 import { edges } from "./queue-world.ts";
 import { byRound } from "../../round.ts";
 
-/** In the order in which they go. */
+/** Returns the task numbers in delivery order. */
 function sorted(standing: ReadonlyMap<number, Int64>, order: QueueOrder): number[] {
   return [...standing]
     .sort(([a, p], [b, q]) => {
@@ -40,8 +40,13 @@ function allOf(order: Order): number[] {
   return numbers;
 }
 
-/** Tasks come, are handed out, come back, or vanish from the middle. */
-function life(draws: Draws, list: Order, order: QueueOrder, priorities: readonly Int64[]): void {
+/** Randomly adds, delivers and returns tasks, and removes tasks from the middle of the list. */
+function checkRandomChanges(
+  draws: Draws,
+  list: Order,
+  order: QueueOrder,
+  priorities: readonly Int64[],
+): void {
   let next = 1;
   const standing = new Map<number, Int64>();
   const away: { readonly number: number; readonly priority: Int64 }[] = [];
@@ -83,7 +88,7 @@ function life(draws: Draws, list: Order, order: QueueOrder, priorities: readonly
   assert.equal(list.first(), 0);
 }
 
-suite("orders of a queue", () => {
+suite("queue orders", () => {
   const few: readonly Int64[] = [-3, -2, -1, 0, 1, 2, 3];
   const many: readonly Int64[] = [
     ...Array.from({ length: 300 }, (_, i) => i * 3 - 450),
@@ -95,33 +100,33 @@ suite("orders of a queue", () => {
     int64Max,
   ];
 
-  test("fifo", () => {
+  test("a fifo order matches a sorted array under random changes", () => {
     forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
-      life(draws, new SingleOrder(), "lowest", [0]),
+      checkRandomChanges(draws, new SingleOrder(), "lowest", [0]),
     );
   });
 
   for (const order of ["lowest", "highest"] as const) {
-    test(`priority, ${order} first`, () => {
+    test(`a priority order matches a sorted array under random changes, ${order} first`, () => {
       forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
-        life(draws, new PriorityOrder(order), order, draws.oneIn(2) ? few : many),
+        checkRandomChanges(draws, new PriorityOrder(order), order, draws.oneIn(2) ? few : many),
       );
     });
 
-    test(`range, ${order} first`, () => {
+    test(`a range order matches a sorted array under random changes, ${order} first`, () => {
       forSeeds(1, byRound({ short: 2, long: 8 }), (draws) => {
         const wide = draws.oneIn(2);
         const [min, max] = wide ? [-450, 60_000] : [-3, 3];
         const priorities = wide ? [...many.filter((p) => Math.abs(Number(p)) < 451), 60_000] : few;
-        life(draws, new RangeOrder(order, { min, max }), order, priorities);
+        checkRandomChanges(draws, new RangeOrder(order, { min, max }), order, priorities);
       });
     });
   }
 });
 
-suite("a tree of bits", () => {
+suite("BitTree", () => {
   for (const limit of [1, 2, 31, 32, 33, 1_024, 1_025, 65_536]) {
-    test(`finds the next number either way: ${limit}`, () => {
+    test(`a BitTree of size ${limit} finds the nearest set bit in both directions`, () => {
       forSeeds(1, byRound({ short: 1, long: 5 }), (draws) => {
         const tree = new BitTree(limit);
         const numbers = new Set<number>();
@@ -143,15 +148,15 @@ suite("a tree of bits", () => {
     });
   }
 
-  test("nothing is at or above the limit", () => {
+  test("a BitTree search that starts at its size finds nothing", () => {
     const tree = new BitTree(64);
     tree.add(63);
     assert.equal(tree.atLeast(64), -1);
   });
 });
 
-suite("numbers of 64 bits", () => {
-  test("each value survives operations and rows, in its one form", () => {
+suite("64-bit integers", () => {
+  test("boundary values round-trip through operations and rows in canonical form", () => {
     const buffer = Buffer.alloc(8);
     const writer = new OperationWriter();
     const reader = new OperationReader();
@@ -169,11 +174,11 @@ suite("numbers of 64 bits", () => {
     assert.ok(Object.is(canonicalInt64(-0), 0));
   });
 
-  test("each value is made of its two words", () => {
+  test("boundary values can be rebuilt from their high and low words", () => {
     for (const value of edges) assert.equal(int64Of(highWordOf(value), lowWordOf(value)), value);
   });
 
-  test("differences are exact where a range can be", () => {
+  test("the difference of two nearby 64-bit integers is exact", () => {
     assert.equal(differenceOf(int64Max, int64Max - 5n), 5);
     assert.equal(differenceOf(2n ** 53n, Number.MAX_SAFE_INTEGER), 1);
     assert.equal(differenceOf(3, -3), 6);

@@ -7,10 +7,10 @@ import { newWorld, QueueWorld } from "./queue-world.ts";
 import { byRound } from "../../round.ts";
 
 class CountingSlab extends Slab {
-  looks = 0;
+  reads = 0;
 
   override buffer(address: number): Buffer {
-    this.looks++;
+    this.reads++;
     return super.buffer(address);
   }
 }
@@ -28,7 +28,7 @@ function popAll(world: QueueWorld, count: number): void {
   for (let popped = 0; popped < count;) popped += world.pop(queue, 1_024, owner, 60_000).length;
 }
 
-/** Handles what is due; says whether there was anything. */
+/** Applies one `due` operation if a deadline has passed. Returns 1 if it did, otherwise 0. */
 function due(world: QueueWorld): number {
   if (world.replica.stack.nextDue() > world.now) return 0;
   world.step({ verb: "due" });
@@ -45,46 +45,46 @@ function releaseAll(world: QueueWorld): void {
   while (disconnect(world) > 0);
 }
 
-/** The steps that prepare the tasks, and one slice of the work, which returns 0 at the end. */
+/** Each case has steps that prepare the tasks, and a slice of work that returns 0 when done. */
 const cases: [name: string, steps: (typeof popAll)[], slice: typeof due][] = [
-  ["purge", [], purge],
-  ["purge of what came back", [popAll, releaseAll], purge],
-  ["revive", [deliverOnce, popAll, releaseAll], revive],
-  ["what a connection held", [popAll], disconnect],
-  ["what an earlier run held", [popAll], restart],
-  ["leases that end at once", [popAll, (world) => world.pass(60_000)], due],
-  ["tasks that expire at once", [(world) => world.pass(3_600_000)], due],
-  ["the tasks of a queue that was deleted", [(world) => world.do("queue.delete", { queue })], due],
+  ["purging", [], purge],
+  ["purging returned tasks", [popAll, releaseAll], purge],
+  ["reviving", [deliverOnce, popAll, releaseAll], revive],
+  ["releasing a connection's tasks", [popAll], disconnect],
+  ["releasing tasks after a node restart", [popAll], restart],
+  ["expiring many leases", [popAll, (world) => world.pass(60_000)], due],
+  ["expiring many tasks", [(world) => world.pass(3_600_000)], due],
+  ["emptying a deleted queue", [(world) => world.do("queue.delete", { queue })], due],
 ];
 
-suite("many tasks at once (P8)", () => {
+suite("the cost of bulk work on tasks (P8)", () => {
   for (const [name, steps, slice] of cases) {
     for (const priorities of [1, 1_000]) {
-      test(`${name}, of ${priorities === 1 ? "one priority" : "many priorities"}`, () => {
-        const looks = byRound({ short: [1_024, 3_072], long: [2_048, 16_384] }).map((count) => {
+      test(`${name} takes linear time, with ${priorities === 1 ? "one priority" : "many priorities"}`, () => {
+        const reads = byRound({ short: [1_024, 3_072], long: [2_048, 16_384] }).map((count) => {
           const slab = new CountingSlab();
           const world = new QueueWorld(slab);
           world.create({ queue, implementation: priorities === 1 ? "fifo" : "priority" });
           for (let i = 0; i < count; i++)
             world.push({ queue, priority: (i * 7_919) % priorities, expiryMs: 3_600_000 });
           for (const step of steps) step(world, count);
-          slab.looks = 0;
+          slab.reads = 0;
           while (slice(world) > 0);
-          return slab.looks / count;
+          return slab.reads / count;
         });
-        const [few = 0, many = 0] = looks;
-        assert.ok(few > 1, "rows are looked at");
-        assert.ok(many < few * 1.2, `${few} looks for each of few, ${many} of many`);
+        const [few = 0, many = 0] = reads;
+        assert.ok(few > 1, "the work should read rows");
+        assert.ok(many < few * 1.2, `reads per task: ${few} for few tasks, ${many} for many`);
       });
     }
   }
 
-  test("a deleted queue of many priorities goes on being emptied after a restart", () => {
+  test("keeps removing the tasks of a deleted priority queue after a restart", () => {
     const world = newWorld({ queue, implementation: "priority" });
     for (let i = 0; i < 1_500; i++) world.push({ queue, priority: i % 7 });
     world.do("queue.delete", { queue });
     world.restart();
     world.due();
-    assert.equal(world.replica.state.table(4)?.count, 0, "tasks are left");
+    assert.equal(world.replica.state.table(4)?.count, 0, "no tasks should remain");
   });
 });

@@ -1,4 +1,4 @@
-/** Death, revival, expiry and deduplication of tasks. */
+/** Dead tasks, revival, expiry and deduplication. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -7,8 +7,8 @@ import { QueueWorld, codeOf, fail, newWorld } from "./queue-world.ts";
 
 const withDeadLetters = { implementation: "priority", deadLetter: "{jobs}.dead" } as const;
 
-suite("death after the last delivery (P4)", () => {
-  test("by nack: the task is in the dead-letter queue in the same operation, with its number and payload, as never delivered", () => {
+suite("a task that fails its last delivery (P4)", () => {
+  test("Q18: the last nack moves the task to the dead-letter queue and resets its deliveries", () => {
     const world = newWorld({ ...withDeadLetters, maxDeliveries: 2 });
     const number = world.push({ queue: "jobs", payload: "bad", priority: -7, expiryMs: 60_000 });
     fail(world);
@@ -24,7 +24,7 @@ suite("death after the last delivery (P4)", () => {
     world.ack("{jobs}.dead", world.popOne("{jobs}.dead"));
   });
 
-  test("by the end of its lease and by the loss of its owner as well", () => {
+  test("Q11: a task also dies when its last lease expires or its holder disconnects", () => {
     const world = newWorld({ maxDeliveries: 1, leaseMs: 1_000, deadLetter: "{jobs}.dead" });
     const owner = { node: 1, run: 1, connection: 1 };
     world.push({ queue: "jobs", payload: "a" });
@@ -37,7 +37,7 @@ suite("death after the last delivery (P4)", () => {
     assert.deepEqual(world.drain("{jobs}.dead"), ["a", "b"]);
   });
 
-  test("the dead-letter queue takes it whatever its own limits: size, payload; a priority that it does not take becomes one that it does", () => {
+  test("Q19: a dead-letter queue ignores its size limits and adjusts an out-of-range priority", () => {
     const world = newWorld({ ...withDeadLetters, maxDeliveries: 1 });
     world.create({
       queue: "{jobs}.dead",
@@ -55,7 +55,7 @@ suite("death after the last delivery (P4)", () => {
     assert.deepEqual(pluck(tasks, "priority"), [3, 3, 4]);
   });
 
-  test("a dead-letter queue of type fifo takes it with priority 0; one that was deleted is made again", () => {
+  test("Q19: a fifo dead-letter queue resets the priority to 0, and a deleted one is recreated", () => {
     const world = newWorld({ ...withDeadLetters, maxDeliveries: 1 });
     world.create({ queue: "{jobs}.dead" });
     world.push({ queue: "jobs", priority: 4 });
@@ -69,7 +69,7 @@ suite("death after the last delivery (P4)", () => {
     assert.equal(world.popOne("{jobs}.dead").priority, 4);
   });
 
-  test("without one it stays, as dead: counted, shown, not handed out, and it does not expire", () => {
+  test("Q20: without a dead-letter queue, a dead task stays visible, undelivered and unexpired", () => {
     const world = newWorld({ maxDeliveries: 2 });
     const number = world.push({ queue: "jobs", payload: "bad", expiryMs: 1_000 });
     fail(world);
@@ -84,14 +84,14 @@ suite("death after the last delivery (P4)", () => {
     );
   });
 
-  test("0 deliveries means that it never dies", () => {
+  test("Q11: with maxDeliveries 0, a task never dies", () => {
     const world = newWorld({ maxDeliveries: 0 });
     world.push({ queue: "jobs" });
     for (let i = 0; i < 50; i++) fail(world);
     assert.equal(world.popOne("jobs").deliveries, 51);
   });
 
-  test("many queues' tasks die in one operation, each in its own dead-letter queue, which are all made by it", () => {
+  test("one operation kills tasks of several queues and creates each dead-letter queue", () => {
     const world = new QueueWorld();
     const queues = ["a", "b", "c"];
     for (const queue of queues) {
@@ -107,7 +107,7 @@ suite("death after the last delivery (P4)", () => {
 });
 
 suite("revive", () => {
-  test("dead tasks wait again at their old places, as never delivered: all, or one", () => {
+  test("Q20: revive returns one or all dead tasks to their old places and resets deliveries", () => {
     const world = newWorld({ maxDeliveries: 1 });
     const numbers = ["a", "b", "c"].map((payload) => world.push({ queue: "jobs", payload }));
     for (let i = 0; i < 3; i++) fail(world);
@@ -122,7 +122,7 @@ suite("revive", () => {
     assert.deepEqual(pluck(tasks, "payload").map(String), ["a", "b", "c", "d"]);
   });
 
-  test("they are not held back by the greatest size", () => {
+  test("revive ignores the queue's maxSize", () => {
     const world = newWorld({ maxDeliveries: 1, maxSize: 1 });
     for (let i = 0; i < 3; i++) {
       world.push({ queue: "jobs" });
@@ -137,7 +137,7 @@ suite("revive", () => {
 });
 
 suite("expiry", () => {
-  test("what waits or is delayed is dropped when its time is over, not a millisecond early", () => {
+  test("Q17: drops a waiting or delayed task at its expiry, and not a millisecond earlier", () => {
     const world = newWorld();
     world.push({ queue: "jobs", expiryMs: 500 });
     world.push({ queue: "jobs", expiryMs: 500, delayMs: 800 });
@@ -149,7 +149,7 @@ suite("expiry", () => {
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
-  test("it is not handed out once its time is over, whether its row was dropped yet or not", () => {
+  test("Q17: does not deliver an expired task, even before its row is dropped", () => {
     const world = newWorld();
     world.push({ queue: "jobs", expiryMs: 500 });
     world.push({ queue: "jobs", payload: "stays" });
@@ -158,7 +158,7 @@ suite("expiry", () => {
     assert.equal(world.replica.state.table(4)?.count, 0);
   });
 
-  test("one that somebody holds is his to acknowledge; it is dropped when it comes back", () => {
+  test("Q17: an expired task can be acknowledged by its holder, but is dropped if it returns", () => {
     const world = newWorld();
     world.push({ queue: "jobs", expiryMs: 500 });
     world.push({ queue: "jobs", expiryMs: 500 });
@@ -172,7 +172,7 @@ suite("expiry", () => {
 });
 
 suite("dedup ids (P3)", () => {
-  test("a second push with the id changes nothing and names the first task, even if that is gone", () => {
+  test("Q15: a duplicate push changes nothing and returns the first task, even if that is done", () => {
     const world = newWorld({ maxSize: 1 });
     const number = world.push({ queue: "jobs", payload: "first", dedup: "order 1" });
     const push = { queue: "jobs", payload: Buffer.from("second"), dedup: "order 1" };
@@ -186,7 +186,7 @@ suite("dedup ids (P3)", () => {
     assert.deepEqual(world.drain("jobs"), []);
   });
 
-  test("it is remembered for the window of the queue from the push on, whether its row was dropped or not", () => {
+  test("Q15: a dedup id lasts exactly the queue's window, whenever its row is dropped", () => {
     for (const handles of [true, false]) {
       const world = newWorld({ dedupMs: 1_000 });
       world.push({ queue: "jobs", dedup: "x", payload: "1" });
@@ -204,7 +204,7 @@ suite("dedup ids (P3)", () => {
     }
   });
 
-  test("ids are those of one queue; one that is deleted and made again knows none", () => {
+  test("dedup ids belong to one queue and are lost when the queue is deleted", () => {
     const world = newWorld();
     world.create({ queue: "mail" });
     world.push({ queue: "jobs", dedup: "x", payload: "1" });
@@ -215,7 +215,7 @@ suite("dedup ids (P3)", () => {
     assert.deepEqual(world.drain("jobs"), ["2"]);
   });
 
-  test("a push that is refused remembers no id; a window of 0 remembers none at all", () => {
+  test("Q16: stores no dedup id for a rejected push, or when the window is 0", () => {
     const world = newWorld({ maxPayloadBytes: 1 });
     const request = { queue: "jobs", payload: Buffer.from("long"), dedup: "x" };
     assert.equal(codeOf(world.do("queue.push", request)), "PAYLOADTOOLARGE");

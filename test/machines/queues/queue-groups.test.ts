@@ -1,4 +1,4 @@
-/** Atomic groups: applied whole, or not at all: rows, indexes, counts, deadlines, digest. */
+/** An atomic group applies fully or not at all: to rows, indexes, counts, deadlines and digest. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -16,7 +16,7 @@ import {
 import { byRound } from "../../round.ts";
 
 const empty = Buffer.alloc(0);
-/** Aborts whatever group it ends. */
+/** A push that always fails, and so aborts its group. */
 const refused: AnyQueueRequest = ask("queue.push", { queue: "none", payload: empty });
 
 function withTasks(): QueueWorld {
@@ -34,7 +34,7 @@ function withTasks(): QueueWorld {
 }
 
 suite("atomic groups", () => {
-  test("what a group did is seen inside it, and afterwards", () => {
+  test("applies a lease check, a push and an ack as one atomic group", () => {
     const world = newWorld();
     world.create({ queue: "next" });
     world.push({ queue: "jobs", payload: "step 1" });
@@ -49,7 +49,7 @@ suite("atomic groups", () => {
     assert.deepEqual(world.counts("jobs"), [0, 0, 0, 0]);
   });
 
-  test("a lease that does not hold aborts it, one of several too; the index and LEASELOST say so", () => {
+  test("Q12: one lost lease aborts the group, which reports LEASELOST and the failed index", () => {
     const world = newWorld();
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
@@ -63,7 +63,7 @@ suite("atomic groups", () => {
     assert.equal(textOf(pictureOf(world.replica)), before);
   });
 
-  test("`default` and a dead-letter queue that a failed group made are not there", () => {
+  test("an aborted group does not create the default queue or a dead-letter queue", () => {
     const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
@@ -80,7 +80,7 @@ suite("atomic groups", () => {
     assert.deepEqual(world.counts("{jobs}.dead"), [1, 0, 0, 0]);
   });
 
-  test("a task that a failed group had purged, and that comes back with another priority, is handed out by that", () => {
+  test("after an aborted purge, a task that returns with a new priority is ordered by it", () => {
     const world = new QueueWorld();
     const order = { implementation: "priority", order: "highest", maxDeliveries: 1 } as const;
     world.create({ queue: "jobs", ...order, deadLetter: "{jobs}.dead" });
@@ -90,14 +90,14 @@ suite("atomic groups", () => {
     world.group(ask("queue.purge", { queue: "jobs" }), refused);
     world.push({ queue: "jobs", payload: "middle", priority: 3 });
     world.ack("jobs", ...world.pop("jobs", count - 3));
-    // It dies twice: the fifo between takes its priority away.
+    // The task dies twice. Passing through the fifo queue resets its priority to 0.
     world.nack("jobs", world.popOne("jobs"));
     world.nack("{jobs}.dead", world.popOne("{jobs}.dead"));
     const rest = [count - 1, count, "middle", count - 2].map(String);
     assert.deepEqual(world.drain("jobs"), rest);
   });
 
-  test("a failed group leaves no trace, whatever it did: state, indexes, digest, deadlines, and the order of delivery", () => {
+  test("an aborted group leaves state, indexes, digest, deadlines and delivery order unchanged", () => {
     forSeeds(1, byRound({ short: 20, long: 150 }), (draws) => {
       const world = withTasks();
       const leases = [...world.pop("jobs", 4, { node: 1, run: 1, connection: 1 })];
@@ -107,7 +107,7 @@ suite("atomic groups", () => {
       const before = textOf(pictureOf(world.replica));
       const outcome = world.group(...requests, refused);
       assert.ok(outcome.kind === "aborted", codeOf(outcome));
-      assert.equal(textOf(pictureOf(world.replica)), before, "what is read");
+      assert.equal(textOf(pictureOf(world.replica)), before, "the readable state");
       world.advance(1_000);
       twin.advance(1_000);
       for (const each of [world, twin])

@@ -1,4 +1,4 @@
-/** What the model of queues holds: plain objects in lists. */
+/** The state of the queue model: plain objects in lists. */
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
@@ -24,7 +24,7 @@ export interface ModelTask {
   due: number;
   lease: number;
   owner: Owner | undefined;
-  /** Of a dead letter: itself as it died. */
+  /** For a dead letter, a copy of the task at the time it died. */
   origin?: ModelTask | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface Content {
   lastQueue: number;
 }
 
-/** Nobody holds it, and it is not dead. */
+/** Whether the task is neither leased nor dead. */
 export function isFree(task: ModelTask): boolean {
   return task.state === "waiting" || task.state === "delayed";
 }
@@ -53,7 +53,7 @@ export function takes(settings: QueueSettings, priority: bigint): boolean {
   return priority >= priorityMin && priority <= priorityMax;
 }
 
-/** A number where that is exact. */
+/** Converts to a number if that is exact. */
 export function short(value: bigint): Int64 {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value;
 }

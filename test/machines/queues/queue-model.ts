@@ -1,6 +1,6 @@
 /**
- * A plain model of a partition's queues, made of lists. It shares nothing with the machine but the
- * words of requests. Priorities are bigints throughout.
+ * A simple model of a partition's queues, built from lists. It shares only the request types with
+ * the real machine. All priorities are bigints.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
@@ -30,7 +30,7 @@ export class QueueModel {
     return steps.map((step) => this.#step(step));
   }
 
-  /** In the order in which they would be handed out, or by number. */
+  /** Returns waiting tasks in delivery order, and tasks in other states by number. */
   tasksOf(name: string, state: TaskState): ModelTask[] {
     const queue = this.#named(name);
     const tasks = this.content.tasks.filter(

@@ -1,6 +1,6 @@
 /**
- * In which order tasks are handed out: by priority, and in a priority strictly as they were pushed,
- * whatever happened to them meanwhile.
+ * Tasks are delivered by priority, and within a priority strictly in push order, whatever happened
+ * to them in between.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -23,15 +23,15 @@ function withFive(settings: QueueSettings): QueueWorld {
   return world;
 }
 
-suite("strict FIFO inside one priority", () => {
+suite("strict FIFO order within one priority", () => {
   for (const settings of kinds) {
     const name = JSON.stringify(settings);
 
-    test(`tasks come as they were pushed: ${name}`, () => {
+    test(`Q4: delivers tasks of one priority in push order: ${name}`, () => {
       assert.deepEqual(withFive(settings).drain("q"), ["a", "b", "c", "d", "e"]);
     });
 
-    test(`a task that is given back is at its old place: ${name}`, () => {
+    test(`Q5: a nacked task returns to its old place: ${name}`, () => {
       const world = withFive(settings);
       const tasks = world.pop("q", 4);
       world.nack("q", must(tasks[2]));
@@ -39,7 +39,7 @@ suite("strict FIFO inside one priority", () => {
       assert.deepEqual(world.drain("q"), ["a", "c", "e"]);
     });
 
-    test(`so is one whose lease has ended: ${name}`, () => {
+    test(`Q5: a task whose lease expired returns to its old place: ${name}`, () => {
       const world = withFive(settings);
       const tasks = world.pop("q", 3);
       world.pass(500);
@@ -48,7 +48,7 @@ suite("strict FIFO inside one priority", () => {
       assert.deepEqual(world.drain("q"), ["a", "c", "d", "e"]);
     });
 
-    test(`and one whose delay is over, pushed or given back with it: ${name}`, () => {
+    test(`Q5: a delayed task takes its place in push order once it is due: ${name}`, () => {
       const world = newWorld({ queue: "q", ...settings });
       world.push({ queue: "q", payload: "a", delayMs: 300 });
       world.push({ queue: "q", payload: "b" });
@@ -59,7 +59,7 @@ suite("strict FIFO inside one priority", () => {
       assert.deepEqual(world.drain("q"), ["a", "b", "c", "d"]);
     });
 
-    test(`a restart from a checkpoint changes nothing of this (P5): ${name}`, () => {
+    test(`Q7, P5: a restart from a checkpoint preserves the order: ${name}`, () => {
       const world = withFive(settings);
       const tasks = world.pop("q", 3);
       world.nack("q", must(tasks[1]));
@@ -76,11 +76,11 @@ suite("strict FIFO inside one priority", () => {
 });
 
 suite("priorities", () => {
-  /** In no order. */
+  /** The boundary priorities, shuffled. */
   const shuffled = edges.map((_, i) => must(edges[(i * 7) % edges.length]));
 
   for (const order of ["lowest", "highest"] as const) {
-    test(`signed 64 bits are exact at the edges, numbers where they are, bigints beyond: ${order} first`, () => {
+    test(`Q6: orders and returns 64-bit boundary priorities exactly, ${order} first`, () => {
       const world = newWorld({ queue: "q", implementation: "priority", order });
       for (const priority of shuffled) world.push({ queue: "q", priority });
       world.restart();
@@ -91,7 +91,7 @@ suite("priorities", () => {
     });
   }
 
-  test("5 and 5n are one priority, and so is -0", () => {
+  test("treats 5 and 5n as the same priority, and likewise -0 and 0n", () => {
     const world = newWorld({ queue: "q", implementation: "priority" });
     world.push({ queue: "q", priority: 5, payload: "a" });
     world.push({ queue: "q", priority: 5n, payload: "b" });
@@ -101,7 +101,7 @@ suite("priorities", () => {
     assert.deepEqual(world.drain("q"), ["zero", "zero too", "a", "b", "c"]);
   });
 
-  test("a range may lie at either edge, and across where numbers end", () => {
+  test("a priority range may touch the 64-bit limits or cross the safe integer limit", () => {
     for (const [min, max] of [
       [-(2n ** 63n), -(2n ** 63n) + 2n],
       [2n ** 63n - 3n, 2n ** 63n - 1n],
@@ -122,7 +122,7 @@ suite("priorities", () => {
     }
   });
 
-  test("a higher priority overtakes what waits, at once", () => {
+  test("Q4: a higher priority immediately overtakes waiting tasks", () => {
     const world = newWorld({ queue: "q", implementation: "priority", order: "highest" });
     world.push({ queue: "q", priority: 1, payload: "low" });
     const low = world.popOne("q");
@@ -131,7 +131,7 @@ suite("priorities", () => {
     assert.deepEqual(world.drain("q"), ["high", "low"]);
   });
 
-  test("priorities that come and go leave nothing behind", () => {
+  test("a queue is empty after tasks of many priorities are acknowledged or expire", () => {
     const world = newWorld({ queue: "q", implementation: "priority" });
     for (let i = 0; i < 800; i++) {
       world.push({ queue: "q", priority: (i * 37) % 500, payload: `${i}` });

@@ -1,4 +1,4 @@
-/** The refusals of queues. Each names the field, its value and the limit, and changes nothing. */
+/** Rejected queue requests. Each error names the field, value and limit, and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ErrorCode } from "../../../src/base/errors.ts";
@@ -12,7 +12,7 @@ import { changed, codeOf, newWorld, QueueWorld } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");
 
-/** The operation is refused where it is applied, and leaves the state as it was. */
+/** Asserts that the operation is rejected when it is applied, and leaves the state unchanged. */
 function refusedBy<V extends QueueVerb>(
   world: QueueWorld,
   verb: V,
@@ -22,13 +22,13 @@ function refusedBy<V extends QueueVerb>(
 ): void {
   const { digest } = world.replica.state;
   const outcome: Outcome = world.do(verb, request);
-  assert.ok(outcome.kind === "error", `${verb} was done`);
+  assert.ok(outcome.kind === "error", `${verb} should have been rejected`);
   assert.equal(outcome.code, code);
   assert.match(outcome.text, text);
   assert.equal(world.replica.state.digest, digest, "the state");
 }
 
-/** Fields that spoil a valid request, the message, and the code unless it is BADVALUE. */
+/** Fields that make a valid request invalid, the message, and the code (default: BADVALUE). */
 type Refusal = readonly [fields: object, message: RegExp, code?: ErrorCode];
 
 const lease = { task: 1, lease: 1 };
@@ -51,23 +51,23 @@ const policies: readonly Refusal[] = [
   [{ rate: 0 }, /rate is 0; .* 1 to 1000000$/],
   [{ keepMs: 90 * 86_400_000 }, /keepMs is 7776000000; .* 1s to 30d, not 90d/],
   [{ deadLetter: "a b" }, /deadLetter/, "BADQUEUENAME"],
-  [{ deadLetter: "default" }, /the queue "default" itself/],
-  // A dead-letter queue must share the slot. The message proposes a name if one fits.
-  [{ queue: "jobs", deadLetter: "graveyard" }, /\{jobs\}\.dead would be/],
-  [{ queue: "{a}jobs", deadLetter: "graveyard" }, /\{a\}jobs\.dead would be/],
-  [{ queue: "}", deadLetter: "x" }, /^(?!.*would be)/],
+  [{ deadLetter: "default" }, /queue "default" cannot be its own deadLetter/],
+  // A dead-letter queue must be in the same slot. The message suggests a name if one fits.
+  [{ queue: "jobs", deadLetter: "graveyard" }, /for example, use \{jobs\}\.dead/],
+  [{ queue: "{a}jobs", deadLetter: "graveyard" }, /for example, use \{a\}jobs\.dead/],
+  [{ queue: "}", deadLetter: "x" }, /^(?!.*for example)/],
 ];
 const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
   "queue.create": [
     ...policies,
     [{ implementation: "heap" }, /"heap"; .* one of fifo, priority, range/, "BADIMPLEMENTATION"],
     [{ order: "random" }, /order is "random"/],
-    [{ implementation: "range" }, /needs its lowest and highest/, "NOPRIORITYRANGE"],
+    [{ implementation: "range" }, /requires a lowest and a highest/, "NOPRIORITYRANGE"],
     [range(1, undefined, "range"), /highest priority is missing/, "BADPRIORITYRANGE"],
     [range(undefined, 1), /lowest priority is missing/, "BADPRIORITYRANGE"],
     [range(2, 1n), /2, is above the highest, 1/, "BADPRIORITYRANGE"],
-    [range(0, 0, "fifo"), /fifo takes no/, "BADPRIORITYRANGE"],
-    [range(0, 65_536, "range"), /65537 priorities.*65536 at most/, "BADPRIORITYRANGE"],
+    [range(0, 0, "fifo"), /fifo cannot have a priority range/, "BADPRIORITYRANGE"],
+    [range(0, 65_536, "range"), /65537 priorities.*at most 65536/, "BADPRIORITYRANGE"],
     [range(0.5, 1), /priorityMin is 0.5/],
     [range(0, 2n ** 63n), /priorityMax is 9223372036854775808/],
   ],
@@ -78,7 +78,7 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
       (queue) => [{ queue }, /1 to 255 printable ASCII/, "BADQUEUENAME"] as const,
     ),
     [{ payload: Buffer.alloc(1_048_577) }, /1048577 bytes; queue .*1048576/, "PAYLOADTOOLARGE"],
-    [{ payload: "text" }, /payload is no bytes/],
+    [{ payload: "text" }, /payload must be a Buffer or Uint8Array/],
     [{ priority: 2 ** 53 }, /priority is 9007199254740992/],
     [{ priority: -(2n ** 63n) - 1n }, /priority is -9223372036854775809/],
     [{ priority: NaN }, /priority is NaN/],
@@ -95,13 +95,13 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
     [{ waitMs: 60_001 }, /waitMs is 60001; .*0 to 60000/],
   ],
   "queue.ack": [
-    [{ leases: [] }, /leases are 0; there must be 1 to 1024/],
+    [{ leases: [] }, /leases must be a list of 1 to 1024 items; got 0/],
     [{ leases: [{ task: 0, lease: 1 }] }, /task is 0/],
     [{ leases: [{ task: 1, lease: 0.5 }] }, /lease is 0.5/],
-    [{ leases: [lease, lease], result: payload }, /leases are 2; a result belongs to one task/],
+    [{ leases: [lease, lease], result: payload }, /a result requires exactly one lease; got 2/],
   ],
   "queue.nack": [
-    [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases are 1025/],
+    [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases .*; got 1025/],
     [{ delayMs: NaN }, /delayMs/],
   ],
   "queue.extend": [[{ leaseMs: 5 }, /leaseMs/]],
@@ -110,9 +110,9 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
   "queue.count": [[{}, /queue\.count/, "NOTSUPPORTED"]],
 };
 
-suite("malformed requests are refused before the log", () => {
+suite("validation of queue requests before they reach the log", () => {
   for (const [verb, refusals] of Object.entries(malformed))
-    test(verb, () => {
+    test(`rejects malformed ${verb} requests`, () => {
       for (const [fields, message, code = "BADVALUE"] of refusals) {
         const request = { queue: "default", payload, leases: [lease], ...fields };
         assert.throws(() => queueOperation(verb as QueueVerb, request, detached), {
@@ -122,12 +122,12 @@ suite("malformed requests are refused before the log", () => {
       }
     });
 
-  test("names at the limits and a proposed dead-letter queue are accepted", () => {
+  test("accepts queue names at the limits and a suggested dead-letter queue name", () => {
     for (const queue of ["!", "~", "x".repeat(255)]) new QueueWorld().create({ queue });
     new QueueWorld().create({ queue: "{a}jobs", deadLetter: "{a}jobs.dead" });
   });
 
-  test("reads are checked as well", () => {
+  test("rejects invalid queue reads", () => {
     const { queues } = new QueueWorld();
     for (const [verb, fields, message, code = "BADVALUE"] of [
       ["queue.count", { queue: "none" }, /"none"/, "NOQUEUE"],
@@ -143,8 +143,8 @@ suite("malformed requests are refused before the log", () => {
   });
 });
 
-suite("what a queue refuses", () => {
-  test("an unknown queue is NOQUEUE on every verb but delete and create", () => {
+suite("queue operations that are rejected when applied", () => {
+  test("Q21: writes to an unknown queue fail with NOQUEUE, except create and delete", () => {
     const world = new QueueWorld();
     const queue = "none";
     const leases = [{ task: 1, lease: 1 }];
@@ -158,7 +158,7 @@ suite("what a queue refuses", () => {
     assert.deepEqual(world.do("queue.delete", { queue }), changed(false));
   });
 
-  test("a queue that is there already is QUEUEEXISTS; with ifAbsent only if it is of another type, order or range", () => {
+  test("creating an existing queue fails, unless ifAbsent is set and type, order and range match", () => {
     const same = {
       queue: "q",
       implementation: "priority",
@@ -171,7 +171,7 @@ suite("what a queue refuses", () => {
       world.do("queue.create", { ...same, ifAbsent: true, maxSize: 7 }),
       changed(false),
     );
-    assert.equal(world.stats("q").maxSize, 3, "it stays as it is");
+    assert.equal(world.stats("q").maxSize, 3, "the existing settings are kept");
     const other = /another type, order or priority range already: priority, lowest first, 0 to 9/;
     const ifAbsent = true;
     refusedBy(world, "queue.create", { queue: "q", ifAbsent }, "QUEUEEXISTS", other);
@@ -179,7 +179,7 @@ suite("what a queue refuses", () => {
     refusedBy(world, "queue.create", { ...same, priorityMax: 8, ifAbsent }, "QUEUEEXISTS", other);
   });
 
-  test("greatest size counts what waits, is delayed and is leased, not the dead (QUEUEFULL)", () => {
+  test("Q16: maxSize counts waiting, delayed and leased tasks, but not dead ones (QUEUEFULL)", () => {
     const world = newWorld({ queue: "q", maxSize: 3, maxDeliveries: 1 });
     world.push({ queue: "q" });
     world.push({ queue: "q", delayMs: 50 });
@@ -197,7 +197,7 @@ suite("what a queue refuses", () => {
     world.push({ queue: "q" });
   });
 
-  test("greatest payload (PAYLOADTOOLARGE)", () => {
+  test("rejects a payload above maxPayloadBytes with PAYLOADTOOLARGE", () => {
     const world = newWorld({ queue: "q", maxPayloadBytes: 6 });
     refusedBy(
       world,
@@ -212,7 +212,7 @@ suite("what a queue refuses", () => {
     refusedBy(world, "queue.push", { queue: "q", payload }, "PAYLOADTOOLARGE", /allows 0/);
   });
 
-  test("priorities outside the range, or other than 0 in a fifo (PRIORITYOUTOFRANGE)", () => {
+  test("Q6: rejects a priority outside the queue's range, or a nonzero priority in a fifo queue", () => {
     const world = newWorld({ queue: "f" });
     world.create({ queue: "r", implementation: "range", priorityMin: -2, priorityMax: 2 });
     world.create({
@@ -236,7 +236,7 @@ suite("what a queue refuses", () => {
     world.push({ queue: "p", priority: 2n ** 63n - 1n });
   });
 
-  test("an alteration changes what it names and nothing else, and what is structural not at all", () => {
+  test("alter changes only the settings that it names", () => {
     const world = newWorld({
       queue: "q",
       maxSize: 5,
@@ -252,7 +252,7 @@ suite("what a queue refuses", () => {
     assert.deepEqual(world.stats("q"), after);
   });
 
-  test("there are not more queues than there may be (TOOMANY)", () => {
+  test("rejects a queue beyond the partition's limit with TOOMANY", () => {
     const world = new QueueWorld(new Slab());
     const steps = Array.from({ length: limits.queuesMaxCount - 1 }, (_, i) => ({
       verb: "queue.create" as const,
@@ -262,7 +262,7 @@ suite("what a queue refuses", () => {
     world.push({ queue: "default" });
     const text = /queue "more" is not made: the partition has 65536 queues, the limit/;
     refusedBy(world, "queue.create", { queue: "more" }, "TOOMANY", text);
-    // A dead task is kept where it is if its dead-letter queue cannot be made.
+    // A dead task stays in its queue if the dead-letter queue cannot be created.
     world.push({ queue: "q0" });
     world.nack("q0", world.popOne("q0"));
     assert.deepEqual(world.counts("q0"), [0, 0, 0, 1]);

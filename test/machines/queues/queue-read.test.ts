@@ -7,8 +7,8 @@ import { suite, test } from "node:test";
 import { queueResponse } from "../../../src/machines/queues/queue-response.ts";
 import { QueueWorld, changed, codeOf, counted, newWorld, start } from "./queue-world.ts";
 
-suite("what is read", () => {
-  test("peek shows the other states by task, from a task on", () => {
+suite("queue reads", () => {
+  test("peek lists delayed, leased and dead tasks by number, starting after a given task", () => {
     const world = newWorld({ maxDeliveries: 1 });
     const numbers = Array.from({ length: 3 }, () => world.push({ queue: "jobs", delayMs: 10 }));
     const peek = (state: "delayed" | "leased" | "dead", after = 0): number[] =>
@@ -27,7 +27,7 @@ suite("what is read", () => {
     assert.equal(world.queues.read("queue.peek", request).tasks.length, 1);
   });
 
-  test("peek pages through waiting tasks in the order of delivery", () => {
+  test("peek pages through waiting tasks in delivery order", () => {
     const world = newWorld({ implementation: "priority" });
     const [a, b, c, d] = [5, 1, 5, 1].map((priority) => world.push({ queue: "jobs", priority }));
     const peek = (after = 0) => world.peek("jobs", { after, count: 2 }).map(({ task }) => task);
@@ -36,14 +36,14 @@ suite("what is read", () => {
     assert.deepEqual(peek(b), [d, c]);
   });
 
-  test("a peek answers 4 MiB at most, but one task whatever its size (P8)", () => {
+  test("P8: peek returns at most 4 MiB of payloads, but always at least one task", () => {
     const world = newWorld();
     for (let i = 0; i < 6; i++) world.push({ queue: "jobs", payload: "x".repeat(1_048_576) });
     assert.equal(world.peek("jobs").length, 4);
     assert.equal(world.peek("jobs", { count: 1 }).length, 1);
   });
 
-  test("stats tell settings, counts, bytes, and how old the next task is", () => {
+  test("stats reports settings, counts, payload bytes and the push time of the next task", () => {
     const settings = {
       implementation: "range",
       order: "highest",
@@ -77,7 +77,7 @@ suite("what is read", () => {
     });
   });
 
-  test("list goes through all queues by name, page by page", () => {
+  test("list pages through all queues in name order", () => {
     const world = new QueueWorld();
     for (const queue of ["b", "a", "c", "B"]) world.create({ queue });
     const list = (after: string | undefined, count: number): string[] =>
@@ -93,7 +93,7 @@ suite("what is read", () => {
 });
 
 suite("the queue `default`", () => {
-  test("it makes itself when it is first written to; until then it reads as empty", () => {
+  test("Q21: the default queue reads as empty until its first write creates it", () => {
     const world = new QueueWorld();
     assert.deepEqual(world.counts("default"), [0, 0, 0, 0]);
     assert.deepEqual(world.peek("default"), []);
@@ -105,7 +105,7 @@ suite("the queue `default`", () => {
     assert.deepEqual(world.drain("default"), ["x"]);
   });
 
-  test("what changes only what is there does not make it", () => {
+  test("ack, purge, revive, resume and delete do not create the default queue, but pause does", () => {
     const world = new QueueWorld();
     const lease = { task: 1, lease: 1 };
     assert.equal(codeOf(world.do("queue.ack", { queue: "default", leases: [lease] })), "LEASELOST");
@@ -118,7 +118,7 @@ suite("the queue `default`", () => {
     assert.equal(world.queues.totals.queues, 1);
   });
 
-  test("it can be deleted, and comes back when it is used", () => {
+  test("the default queue can be deleted and is recreated on its next use", () => {
     const world = new QueueWorld();
     world.push({ queue: "default" });
     assert.deepEqual(world.do("queue.delete", { queue: "default" }), changed(true));
@@ -126,6 +126,6 @@ suite("the queue `default`", () => {
   });
 });
 
-test("a response to an outcome of another kind is a bug", () => {
-  assert.throws(() => queueResponse("queue.push", { kind: "done" }), /no outcome of kind done/);
+test("building a queue response from the wrong kind of outcome fails an assertion", () => {
+  assert.throws(() => queueResponse("queue.push", { kind: "done" }), /unexpected outcome done/);
 });

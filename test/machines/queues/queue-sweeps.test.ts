@@ -9,7 +9,7 @@ import { type QueueWorld, codeOf, counted, fail, newWorld } from "./queue-world.
 import { write } from "../base-replica.ts";
 
 suite("purge", () => {
-  test("what waits and what is delayed goes; what is leased or dead stays", () => {
+  test("Q23: purge drops waiting and delayed tasks, and keeps leased and dead ones", () => {
     const world = newWorld({ maxDeliveries: 1 });
     world.push({ queue: "jobs" });
     fail(world);
@@ -24,7 +24,7 @@ suite("purge", () => {
     assert.equal(world.replica.state.table(5)?.count, 0);
   });
 
-  test("one operation drops so many at most; those pushed after the first of them stay, whoever pushes meanwhile (P8)", () => {
+  test("P8: purge works in bounded slices and keeps tasks pushed after it began", () => {
     const world = newWorld({ implementation: "priority" });
     const count = limits.sweepMaxRows * 2 + 5;
     for (let i = 0; i < count; i++)
@@ -39,7 +39,7 @@ suite("purge", () => {
     assert.deepEqual(world.drain("jobs"), ["new", "new", "new"]);
   });
 
-  test("so with a revival", () => {
+  test("P8: revive works in bounded slices and skips tasks pushed after it began", () => {
     const world = newWorld({ maxDeliveries: 1 });
     const count = limits.sweepMaxRows + 7;
     for (let i = 0; i < count; i++) {
@@ -54,7 +54,7 @@ suite("purge", () => {
   });
 });
 
-/** Applies an operation that no request makes. */
+/** Applies an internal operation and returns its count. */
 function applyCount(world: QueueWorld, operation: ReturnType<typeof purgeOperation>): number {
   write(world.replica.writer, operation);
   const outcome = must(world.replica.commit()[0]);
@@ -62,8 +62,8 @@ function applyCount(world: QueueWorld, operation: ReturnType<typeof purgeOperati
   return outcome.count;
 }
 
-suite("deletion", () => {
-  test("the name is free at once; the tasks go in slices, whatever their state, also across a restart (P8)", () => {
+suite("deleting a queue", () => {
+  test("Q24, P8: delete frees the name immediately and drops tasks in slices, across a restart", () => {
     const world = newWorld({ implementation: "priority", maxDeliveries: 1 });
     const count = limits.dueMaxRows + 100;
     for (let i = 0; i < count; i++)
@@ -83,7 +83,7 @@ suite("deletion", () => {
     world.push({ queue: "jobs", payload: "new" });
     const tasks = (): number => must(world.replica.state.table(4)).count;
     assert.equal(tasks(), count + 1);
-    assert.equal(world.replica.stack.nextDue(), world.now, "there is work at once");
+    assert.equal(world.replica.stack.nextDue(), world.now, "cleanup is due immediately");
     world.step({ verb: "due" });
     assert.equal(tasks(), 101);
     world.restart();
@@ -94,7 +94,7 @@ suite("deletion", () => {
     assert.equal(world.replica.state.table(5)?.count, 0);
   });
 
-  test("of a queue that is gone the lowest number goes first, after a restart as before it (P5)", () => {
+  test("P5: drops a deleted queue's tasks in number order, with or without a restart", () => {
     const worlds = [newWorld(), newWorld()];
     for (const world of worlds) {
       for (let i = 0; i < limits.dueMaxRows + 3; i++)
@@ -118,7 +118,7 @@ suite("deletion", () => {
     );
   });
 
-  test("a lease of a task of a queue that is gone just ends", () => {
+  test("Q24: releasing a leased task of a deleted queue drops it without a dead letter", () => {
     const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     const owner = { node: 1, run: 1, connection: 1 };
     world.push({ queue: "jobs" });
@@ -126,12 +126,12 @@ suite("deletion", () => {
     world.do("queue.delete", { queue: "jobs" });
     assert.deepEqual(world.step({ verb: "disconnected", owner }), counted(1));
     assert.equal(world.replica.state.table(4)?.count, 0);
-    assert.deepEqual(world.queues.read("queue.list", {}).queues, [], "nobody was buried");
+    assert.deepEqual(world.queues.read("queue.list", {}).queues, [], "no dead-letter queue");
     assert.equal(world.replica.stack.nextDue(), Infinity);
   });
 });
 
-suite("owners (P4)", () => {
+suite("task owners (P4)", () => {
   const a: Owner = { node: 1, run: 5, connection: 1 };
   const b: Owner = { node: 1, run: 5, connection: 2 };
   const old: Owner = { node: 1, run: 4, connection: 1 };
@@ -148,7 +148,7 @@ suite("owners (P4)", () => {
     return world;
   }
 
-  test("what a connection held comes back at once when it ends; what others hold, and what is detached, does not", () => {
+  test("a disconnect immediately releases the tasks of that connection and no others", () => {
     const world = held();
     world.restart();
     assert.deepEqual(world.step({ verb: "disconnected", owner: a }), counted(1));
@@ -156,7 +156,7 @@ suite("owners (P4)", () => {
     assert.deepEqual(world.step({ verb: "disconnected", owner: a }), counted(0));
   });
 
-  test("a node that starts again gives back what its earlier runs held", () => {
+  test("Q28: a node restart releases the tasks held by that node's earlier runs", () => {
     const world = held();
     assert.deepEqual(world.step({ verb: "restarted", node: 1, run: 6 }), counted(3));
     assert.deepEqual(world.drain("jobs"), ["1/5/1", "1/5/2", "1/4/1"]);
@@ -164,7 +164,7 @@ suite("owners (P4)", () => {
     assert.deepEqual(world.counts("jobs"), [0, 0, 2, 0]);
   });
 
-  test("more than one operation gives back take several (P8)", () => {
+  test("P8: releasing more tasks than fit in one slice takes several operations", () => {
     const world = newWorld();
     for (let i = 0; i < limits.sweepMaxRows + 9; i++) world.push({ queue: "jobs" });
     for (let i = 0; i < 2; i++) world.pop("jobs", limits.takeMaxCount, a);

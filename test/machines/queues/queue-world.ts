@@ -1,4 +1,4 @@
-/** The queue machine with requests as a client makes them, a clock and restarts. */
+/** A test harness for the queue machine, with client requests, a clock and restarts. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { type Operation } from "../../../src/machines/operation.ts";
@@ -15,7 +15,7 @@ import { BaseReplica, type Group, disconnected, due, restarted, write } from "..
 
 export const start = 1_700_000_000_000;
 
-/** Priorities at the boundaries of 32, 53 and 64 bits, in rising order. */
+/** Priorities at the boundaries of 32, 53 and 64 bits, in ascending order. */
 export const edges: readonly Int64[] = [
   -(2n ** 63n),
   -(2n ** 63n) + 1n,
@@ -37,7 +37,7 @@ export const edges: readonly Int64[] = [
   2n ** 63n - 1n,
 ];
 
-/** One thing that happens to a partition. */
+/** A request or an internal operation to apply to a partition. */
 export type Step =
   | AnyQueueRequest
   | { readonly verb: "group"; readonly requests: readonly AnyQueueRequest[] }
@@ -78,7 +78,7 @@ export class QueueReplica extends BaseReplica {
     return run;
   }
 
-  /** Takes in the runs of checkpoints, from the oldest to the newest. */
+  /** Loads the runs of checkpoints, oldest first. */
   load(runs: readonly (readonly RunRow[])[]): void {
     for (const { table, key, body } of runs.flat()) {
       const source = Buffer.concat([key, body ?? Buffer.alloc(0)]);
@@ -100,7 +100,7 @@ function encoded({ verb, request, owner = detached }: AnyQueueRequest): Operatio
   return queueOperation(verb, request, owner);
 }
 
-/** A replica with a clock of its own, for tests that tell a story. */
+/** A replica with its own clock, for step-by-step scenarios. */
 export class QueueWorld {
   replica: QueueReplica;
   now = start;
@@ -114,7 +114,7 @@ export class QueueWorld {
     return this.replica.queues;
   }
 
-  /** Time passes; nothing is handled by itself. */
+  /** Advances time without handling deadlines. */
   pass(ms: number): void {
     this.now += ms;
   }
@@ -131,15 +131,15 @@ export class QueueWorld {
     return this.step({ verb: "group", requests });
   }
 
-  /** Applies `due` until no deadline has passed, as a leader does. */
+  /** Applies `due` until all passed deadlines are handled, as a leader does. */
   due(): void {
     for (let turns = 0; this.replica.stack.nextDue() <= this.now; turns++) {
-      assert.ok(turns < 10_000, "what is due never ends");
+      assert.ok(turns < 10_000, "the deadlines are never all handled");
       this.step({ verb: "due" });
     }
   }
 
-  /** Time passes, and its deadlines are handled. */
+  /** Advances time and handles the deadlines that pass. */
   advance(ms: number): void {
     this.pass(ms);
     this.due();
@@ -157,7 +157,7 @@ export class QueueWorld {
     assert.deepEqual(this.do("queue.create", request), { kind: "queue", changed: true });
   }
 
-  /** The number of the task. */
+  /** Pushes a task and returns its number. */
   push(request: Omit<RequestOf<"queue.push">, "payload"> & { readonly payload?: string }): number {
     const payload = Buffer.from(request.payload ?? "");
     const outcome = this.do("queue.push", { ...request, payload });
@@ -174,10 +174,10 @@ export class QueueWorld {
 
   /** Pops a task; fails if the queue has none. */
   popOne(queue: string, owner: Owner = detached): DeliveredTask {
-    return must(this.pop(queue, 1, owner)[0], `nothing waits in ${queue}`);
+    return must(this.pop(queue, 1, owner)[0], `no task is waiting in ${queue}`);
   }
 
-  /** Payloads in the order in which they are handed out, each acknowledged at once. */
+  /** Pops and acknowledges tasks one at a time. Returns their payloads in delivery order. */
   drain(queue: string): string[] {
     const texts: string[] = [];
     for (;;) {
@@ -203,13 +203,13 @@ export class QueueWorld {
     return [waiting, delayed, leased, dead];
   }
 
-  /** The process ends and starts again from a checkpoint. */
+  /** Simulates a restart from a checkpoint. */
   restart(): void {
     this.replica = new QueueReplica(1_000 + ++this.#restarts).restore(this.replica);
   }
 }
 
-/** A world with one queue, by default `jobs`. */
+/** Creates a world with one queue, named `jobs` by default. */
 export function newWorld(settings: Partial<RequestOf<"queue.create">> = {}): QueueWorld {
   const world = new QueueWorld();
   world.create({ queue: "jobs", ...settings });
@@ -223,18 +223,18 @@ export function settled(count: number, lost: readonly number[] = [], leaseEndsAt
   return { kind: "settled", settled: count, lost, leaseEndsAtMs };
 }
 
-/** Hands a task out and lets it fail. */
+/** Pops a task and nacks it. */
 export function fail(world: QueueWorld, queue = "jobs"): void {
   world.nack(queue, world.popOne(queue));
 }
 
-/** The code of an error, or else the kind of the outcome. */
+/** Returns the error code, or the outcome's kind if it is not an error. */
 export function codeOf(outcome: Outcome): string {
   if (outcome.kind === "aborted") return `aborted ${outcome.index} ${outcome.code}`;
   return outcome.kind === "error" ? outcome.code : outcome.kind;
 }
 
-/** Everything that can be read of the queues, and of the state, to be compared. */
+/** Returns a snapshot of the digest and of everything readable about the queues. */
 export function pictureOf(replica: QueueReplica): unknown {
   const { queues } = replica;
   const { queues: listed } = queues.read("queue.list", { count: 1_000 });
@@ -252,7 +252,7 @@ export function pictureOf(replica: QueueReplica): unknown {
   };
 }
 
-/** Equal text for equal pictures and outcomes; bigints and bytes among them. */
+/** Serializes snapshots and outcomes for comparison, including bigints and bytes. */
 export function textOf(value: unknown): string {
   return JSON.stringify(value, (_key, each: unknown) => {
     if (typeof each === "bigint") return `${each}n`;

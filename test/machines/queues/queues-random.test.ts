@@ -1,6 +1,6 @@
 /**
- * Random requests go to a steady replica, a restarting replica and the model. All agree on
- * outcomes, reads, the digest and the first deadline.
+ * Applies random requests to a replica that never restarts, a replica that does, and the model. All
+ * three must agree on outcomes, reads and the next deadline, and the replicas on the digest.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -31,7 +31,7 @@ import {
 import { byRound } from "../../round.ts";
 
 const names = ["default", "jobs", "{jobs}.dead", "mail", "{mail}.dead"] as const;
-/** Where most traffic goes. */
+/** Queue names, weighted so that a few queues get most of the traffic. */
 const busyNames = ["default", "jobs", "jobs", "jobs", "mail", "mail", ...names] as const;
 const edges: readonly Int64[] = [
   -(2n ** 63n),
@@ -52,10 +52,10 @@ const edges: readonly Int64[] = [
 ];
 const states: readonly TaskState[] = ["waiting", "delayed", "leased", "dead"];
 
-/** Draws the requests of clients, leaders and operators. */
+/** Generates random requests from clients, leaders and operators. */
 class Callers {
   readonly draws: Draws;
-  /** All leases so far, ended ones included. */
+  /** All leases so far, including those that have ended. */
   readonly #leases: (Lease & { readonly queue: string })[] = [];
   #pushed = 0;
 
@@ -75,7 +75,7 @@ class Callers {
     return this.#request(draws.oneIn(2));
   }
 
-  /** Takes note of deliveries. */
+  /** Records the leases that a pop returned. */
   learn(step: Step, outcome: Outcome): void {
     if (step.verb === "group" && outcome.kind === "group")
       step.requests.forEach((request, at) => this.learn(request, must(outcome.outcomes[at])));
@@ -216,7 +216,7 @@ class Callers {
   }
 }
 
-function textsApart(outcomes: readonly Outcome[]): string {
+function withoutErrorTexts(outcomes: readonly Outcome[]): string {
   return textOf(outcomes).replaceAll(/"text":"(?:[^"\\]|\\.)*"/g, '"text":""');
 }
 
@@ -262,7 +262,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
   assert.deepEqual(queues.totals, totals);
 }
 
-async function life(draws: Draws): Promise<void> {
+async function checkRandomHistory(draws: Draws): Promise<void> {
   const callers = new Callers(draws);
   const steady = new QueueReplica(draws.seed);
   let other = new QueueReplica(draws.seed + 1);
@@ -286,7 +286,11 @@ async function life(draws: Draws): Promise<void> {
         : Array.from({ length: 1 + draws.below(4) }, () => callers.next());
     const outcomes = steady.apply(timestamp, steps);
     const text = textOf(outcomes);
-    assert.equal(textsApart(outcomes), textsApart(model.apply(timestamp, steps)), textOf(steps));
+    assert.equal(
+      withoutErrorTexts(outcomes),
+      withoutErrorTexts(model.apply(timestamp, steps)),
+      textOf(steps),
+    );
     assert.equal(textOf(other.apply(timestamp, steps)), text, "outcomes of the other replica");
     behind.push({ timestamp, steps, text });
     steps.forEach((each, at) => callers.learn(each, must(outcomes[at])));
@@ -313,16 +317,16 @@ async function life(draws: Draws): Promise<void> {
     assert.equal(other.state.digest, steady.state.digest, "digest");
     if (!draws.oneIn(8)) continue;
     compareReads(steady, model);
-    assert.equal(textOf(pictureOf(other)), textOf(pictureOf(steady)), "what is read");
+    assert.equal(textOf(pictureOf(other)), textOf(pictureOf(steady)), "the readable state");
   }
   restart();
   compareReads(other, model);
   // Indexes rebuilt from the rows equal the live ones, also after aborted groups.
-  assert.equal(textOf(pictureOf(other)), textOf(pictureOf(steady)), "what is read");
+  assert.equal(textOf(pictureOf(other)), textOf(pictureOf(steady)), "the readable state");
 }
 
-suite("queues at random (P3, P4, P5)", () => {
-  test("a replica that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, byRound({ short: 5, long: 80 }), life);
+suite("random queue operations (P3, P4, P5)", () => {
+  test("Q7: a randomly restarting replica, a steady replica and the queue model always agree", async () => {
+    await forSeedsAsync(1, byRound({ short: 5, long: 80 }), checkRandomHistory);
   });
 });

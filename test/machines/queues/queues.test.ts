@@ -8,7 +8,7 @@ import { changed, codeOf, counted, newWorld, settled, start } from "./queue-worl
 const owner = { node: 1, run: 7, connection: 3 };
 
 suite("push, pop, ack", () => {
-  test("a task is handed out with its payload, its place in time and a lease, and is gone once it is acknowledged", () => {
+  test("pop delivers a task with its payload, push time and lease, and ack removes it", () => {
     const world = newWorld();
     const number = world.push({ queue: "jobs", payload: "hello" });
     world.pass(10);
@@ -30,7 +30,7 @@ suite("push, pop, ack", () => {
     assert.equal(world.replica.state.table(5)?.count, 0);
   });
 
-  test("a pop takes as many as were asked for, and no more than there are", () => {
+  test("pop returns the requested number of tasks, or all that are waiting if fewer", () => {
     const world = newWorld();
     for (let i = 0; i < 5; i++) world.push({ queue: "jobs", payload: `${i}` });
     assert.equal(world.pop("jobs", 3).length, 3);
@@ -38,7 +38,7 @@ suite("push, pop, ack", () => {
     assert.equal(world.pop("jobs", 3).length, 0);
   });
 
-  test("a pop hands out 4 MiB of payloads and no more, but its first task whatever its size (P8)", () => {
+  test("P8: pop returns at most 4 MiB of payloads", () => {
     const world = newWorld();
     const payload = "x".repeat(limits.valueMaxBytes);
     for (let i = 0; i < 6; i++) world.push({ queue: "jobs", payload });
@@ -46,7 +46,7 @@ suite("push, pop, ack", () => {
     assert.equal(world.pop("jobs", 6).length, 2);
   });
 
-  test("a payload is a copy: what becomes of the task later does not change it", () => {
+  test("a delivered payload is a copy that later operations do not overwrite", () => {
     const world = newWorld();
     world.push({ queue: "jobs", payload: "before" });
     const task = world.popOne("jobs");
@@ -55,7 +55,7 @@ suite("push, pop, ack", () => {
     assert.equal(Buffer.from(task.payload).toString(), "before");
   });
 
-  test("one lease that does not hold is LEASELOST; of several, the others are settled and the lost ones named", () => {
+  test("Q3: one lost lease fails with LEASELOST; a bulk ack settles the rest and lists lost ones", () => {
     const world = newWorld();
     for (let i = 0; i < 3; i++) world.push({ queue: "jobs" });
     const tasks = world.pop("jobs", 3);
@@ -69,7 +69,7 @@ suite("push, pop, ack", () => {
     assert.deepEqual(world.counts("jobs"), [0, 0, 1, 0]);
   });
 
-  test("a lease holds for the queue that gave it only", () => {
+  test("a lease is valid only in the queue that granted it", () => {
     const world = newWorld();
     world.create({ queue: "mail" });
     world.push({ queue: "jobs" });
@@ -79,7 +79,7 @@ suite("push, pop, ack", () => {
     world.ack("jobs", task);
   });
 
-  test("a lease is lost once it has ended, was given back, acknowledged, or its queue is gone (P4)", () => {
+  test("Q8, P4: a lease is invalid after its expiry, a nack, an ack or the queue's deletion", () => {
     const world = newWorld();
     const lost = (lease: { task: number; lease: number }): string =>
       codeOf(world.do("queue.ack", { queue: "jobs", leases: [lease] }));
@@ -104,7 +104,7 @@ suite("push, pop, ack", () => {
 });
 
 suite("leases (P4)", () => {
-  test("a task whose lease ends is handed out again, not a millisecond early, and counts the delivery", () => {
+  test("Q9, P4: redelivers a task when its lease expires, never earlier, and counts the delivery", () => {
     const world = newWorld({ leaseMs: 5_000 });
     const number = world.push({ queue: "jobs" });
     const first = world.popOne("jobs");
@@ -117,7 +117,7 @@ suite("leases (P4)", () => {
     assert.notEqual(again.lease, first.lease);
   });
 
-  test("a pop may ask for a lease of its own", () => {
+  test("pop can override the queue's lease duration", () => {
     const world = newWorld();
     world.push({ queue: "jobs" });
     const [task] = world.pop("jobs", 1, owner, 100);
@@ -126,7 +126,7 @@ suite("leases (P4)", () => {
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
-  test("extend begins a lease anew, and keeps who holds it", () => {
+  test("extend restarts the lease timeout and keeps the holder", () => {
     const world = newWorld({ leaseMs: 1_000 });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs", owner);
@@ -140,7 +140,7 @@ suite("leases (P4)", () => {
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
-  test("check changes nothing", () => {
+  test("checking a lease does not change the state", () => {
     const world = newWorld();
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
@@ -152,7 +152,7 @@ suite("leases (P4)", () => {
     assert.equal(world.replica.state.digest, digest);
   });
 
-  test("the first deadline is the end of the first lease, delay, expiry or dedup id", () => {
+  test("the next deadline is the earliest end of a lease, delay, expiry or dedup window", () => {
     const world = newWorld();
     const { stack } = world.replica;
     assert.equal(stack.nextDue(), Infinity);
@@ -168,7 +168,7 @@ suite("leases (P4)", () => {
 });
 
 suite("nack", () => {
-  test("with a delay it is handed out when that is over, not before", () => {
+  test("a task nacked with a delay is redelivered when the delay ends, not before", () => {
     const world = newWorld();
     world.push({ queue: "jobs" });
     world.nack("jobs", world.popOne("jobs"), { delayMs: 700 });
@@ -180,7 +180,7 @@ suite("nack", () => {
     assert.equal(world.popOne("jobs").deliveries, 2);
   });
 
-  test("uncounted, the delivery does not count, so it kills nobody", () => {
+  test("Q10: an uncounted nack does not count towards maxDeliveries", () => {
     const world = newWorld({ maxDeliveries: 1 });
     world.push({ queue: "jobs" });
     for (let i = 0; i < 3; i++) {
@@ -189,12 +189,12 @@ suite("nack", () => {
       world.nack("jobs", task, { uncounted: true });
     }
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
-    assert.equal(world.replica.state.table(5)?.count, 0, "as if it had never been handed out");
+    assert.equal(world.replica.state.table(5)?.count, 0, "no delivery row remains");
   });
 });
 
 suite("pause", () => {
-  test("a paused queue hands out nothing and does everything else", () => {
+  test("Q22: a paused queue delivers no tasks but still accepts pushes and acks", () => {
     const world = newWorld({ leaseMs: 1_000 });
     world.push({ queue: "jobs", payload: "a" });
     world.push({ queue: "jobs", payload: "b" });
@@ -214,7 +214,7 @@ suite("pause", () => {
 });
 
 suite("onReady", () => {
-  test("whoever waits is told of each way in which a task becomes ready", () => {
+  test("calls onReady for every way in which a task becomes ready", () => {
     const world = newWorld({ leaseMs: 1_000, maxDeliveries: 3 });
     const told: string[] = [];
     world.queues.onReady = (queue) => told.push(queue);
@@ -239,7 +239,7 @@ suite("onReady", () => {
     }
   });
 
-  test("a task that comes to a dead-letter queue is ready there", () => {
+  test("calls onReady for the dead-letter queue when a task moves there", () => {
     const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");

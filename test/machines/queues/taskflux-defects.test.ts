@@ -1,4 +1,7 @@
-/** What TaskFlux, one of the sources of Truba, got wrong in its queues, and Truba must not. */
+/**
+ * Regression tests for queue defects of TaskFlux, one of the projects that Truba is based on. The
+ * numbers in the titles identify the defects.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -9,14 +12,14 @@ import { CheckedSlab } from "../../state/checked-slab.ts";
 import { codeOf, newWorld, QueueReplica, QueueWorld, start, textOf } from "./queue-world.ts";
 import { cpuMsOf } from "../../durations.ts";
 
-/** Makes a range, or says why not. */
+/** Validates the creation of a range queue. Throws if the range is invalid. */
 function create(priorityMin: number | bigint, priorityMax: number | bigint): void {
   const request = { queue: "q", implementation: "range", priorityMin, priorityMax } as const;
   queueOperation("queue.create", request, detached);
 }
 
-suite("defects of TaskFlux", () => {
-  test("1: that a queue was made or deleted is durable: pushes that are applied again find it, or do not", () => {
+suite("TaskFlux defects that Truba must not have", () => {
+  test("defect 1: the creation and deletion of a queue survive a restart", () => {
     const world = newWorld({
       queue: "orders",
       implementation: "range",
@@ -33,7 +36,7 @@ suite("defects of TaskFlux", () => {
     assert.deepEqual(world.drain("orders"), ["x"]);
   });
 
-  test("1: the same log from its beginning gives the same queues", () => {
+  test("defect 1: replaying the same log produces the same queues", () => {
     const steps = [
       { verb: "queue.create", request: { queue: "orders" } },
       { verb: "queue.push", request: { queue: "orders", payload: Buffer.from("x") } },
@@ -46,7 +49,7 @@ suite("defects of TaskFlux", () => {
     assert.equal(must(replicas[0]).state.digest, must(replicas[1]).state.digest);
   });
 
-  test("2: a task is removed once: a second acknowledgement is LEASELOST, in life and when the log is applied again", () => {
+  test("Q8, defect 2: a second ack fails with LEASELOST and removes no other task", () => {
     const world = newWorld({ queue: "orders" });
     world.push({ queue: "orders" });
     const task = world.popOne("orders");
@@ -57,7 +60,7 @@ suite("defects of TaskFlux", () => {
     assert.deepEqual(world.drain("orders"), ["next"]);
   });
 
-  test("3: a leased task survives a checkpoint: it is given back, or comes back by itself, after a restart from it", () => {
+  test("defect 3: a leased task survives a restart, and returns on nack or lease expiry", () => {
     const world = newWorld({ queue: "orders", leaseMs: 1_000 });
     world.push({ queue: "orders", payload: "a" });
     world.push({ queue: "orders", payload: "b" });
@@ -71,7 +74,7 @@ suite("defects of TaskFlux", () => {
     assert.deepEqual(world.drain("orders"), ["b"]);
   });
 
-  test("3: leased tasks count in the greatest size, before and after a restart", () => {
+  test("defect 3: leased tasks count towards maxSize, before and after a restart", () => {
     const world = newWorld({ queue: "orders", maxSize: 1 });
     world.push({ queue: "orders" });
     const task = world.popOne("orders");
@@ -83,7 +86,7 @@ suite("defects of TaskFlux", () => {
     assert.equal(codeOf(world.do("queue.push", push)), "pushed");
   });
 
-  test("15: a range is bounded, its ends may be anywhere, and none is made that overflows", () => {
+  test("defect 15: a priority range has a bounded width and may end at the 64-bit limit", () => {
     const code = "BADPRIORITYRANGE";
     assert.throws(() => create(-(2n ** 63n), 2n ** 63n - 1n), {
       code,
@@ -93,7 +96,7 @@ suite("defects of TaskFlux", () => {
     create(2n ** 63n - BigInt(limits.priorityRangeMaxCount), 2n ** 63n - 1n);
   });
 
-  test("15: an empty queue of the widest range costs little, and a pop or count does not go through it", () => {
+  test("defect 15: pop and count do not scan all priorities of a wide range", () => {
     const world = new QueueWorld();
     const priorityMax = limits.priorityRangeMaxCount - 1;
     world.create({ queue: "wide", implementation: "range", priorityMin: 0, priorityMax });
@@ -104,11 +107,11 @@ suite("defects of TaskFlux", () => {
         world.counts("wide");
       }
     });
-    // Going through 65,536 lists 1,000 times would take longer.
+    // Scanning 65,536 lists 1,000 times would take longer.
     assert.ok(spentMs < 2_000, `${spentMs} ms`);
   });
 
-  test("15: what a queue took in memory is given back when its tasks are gone", () => {
+  test("defect 15: a queue frees its memory once its tasks are done", () => {
     const world = newWorld({ queue: "q", implementation: "priority" });
     for (let round = 0; round < 2; round++) {
       for (let i = 0; i < 1_000; i++) world.push({ queue: "q", priority: i });
@@ -123,7 +126,7 @@ suite("defects of TaskFlux", () => {
     assert.equal(slab.blocks.size, 2);
   });
 
-  test("16: a task pushed with nothing in it, and one of the greatest length, come back as they were after a restart", () => {
+  test("defect 16: an empty payload and a payload of maximum size survive a restart", () => {
     const world = newWorld({ queue: "q" });
     const longest = "é".repeat(limits.valueMaxBytes / 2);
     world.push({ queue: "q", payload: "" });

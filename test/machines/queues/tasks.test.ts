@@ -1,4 +1,4 @@
-/** Groups, limits and events in the machine (docs/guides/tasks.md). */
+/** Task groups, rate limits and events in the queue machine (docs/guides/tasks.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -31,8 +31,8 @@ function pushAll(world: QueueWorld, payloads: string, priority = 0): void {
     });
 }
 
-suite("groups of tasks", () => {
-  test("groups take turns with each other and with single tasks, also over a restart", () => {
+suite("task groups", () => {
+  test("task groups take turns with each other and with ungrouped tasks, across a restart", () => {
     const world = newWorld();
     pushAll(world, "a1 a2 a3 a4 b1 b2 x c1");
     world.ack(queue, world.popOne(queue));
@@ -41,14 +41,14 @@ suite("groups of tasks", () => {
     assert.equal(world.drain(queue).join(" "), "b1 x c1 a2 y b2 a3 a4");
   });
 
-  test("priority counts between groups, never inside one", () => {
+  test("priority orders tasks between groups, but never within a group", () => {
     const world = newWorld({ implementation: "priority", order: "highest" });
     pushAll(world, "a1 x");
     pushAll(world, "a2 b1 y", 9);
     assert.equal(world.drain(queue).join(" "), "b1 y a1 a2 x");
   });
 
-  test("a retry holds its group back, a dead task does not, and a revived one waits for the leased", () => {
+  test("a retry blocks its group, a dead task does not, and a revived task waits for a lease", () => {
     const world = newWorld({ maxDeliveries: 2, deadLetter: "{jobs}.dead" });
     pushAll(world, "a1 a2 a3");
     world.nack(queue, world.popOne(queue), { delayMs: 10 });
@@ -63,8 +63,8 @@ suite("groups of tasks", () => {
   });
 });
 
-suite("limits and events of a queue", () => {
-  test("the window of a rate slides, also over a restart", () => {
+suite("rate limits and events of a queue", () => {
+  test("the rate limit uses a sliding window that survives a restart", () => {
     const world = newWorld({ rate: 3, ratePeriodMs: 100 });
     pushAll(world, "a b c d e f g h");
     world.popOne(queue);
@@ -76,7 +76,7 @@ suite("limits and events of a queue", () => {
     assert.deepEqual(counts, [2, 0, 1, 0, 2]);
   });
 
-  test("the last ten failures stay with a task, ended leases among them", () => {
+  test("keeps a task's last ten failures, including expired leases", () => {
     const world = newWorld({ keepMs: 1_000, leaseMs: 100 });
     const task = world.push({ queue });
     for (let i = 0; i < 12; i++) {
@@ -94,7 +94,7 @@ suite("limits and events of a queue", () => {
     });
   });
 
-  test("a result is kept for an hour by a queue without keep", () => {
+  test("keeps a task's result for an hour if the queue does not set keepMs", () => {
     const world = newWorld();
     const task = world.push({ queue });
     world.do("queue.ack", { queue, leases: [world.popOne(queue)], result: Buffer.from("7") });
@@ -105,7 +105,7 @@ suite("limits and events of a queue", () => {
 });
 
 suite("bulk push, move and dead letters", () => {
-  test("a bulk push is all or nothing, and its tasks have numbers of their own", () => {
+  test("a bulk push is atomic and gives each task its own number", () => {
     const world = newWorld({ maxSize: 4, maxPayloadBytes: 1 });
     const push = (...texts: string[]) =>
       codeOf(
@@ -118,7 +118,7 @@ suite("bulk push, move and dead letters", () => {
     assert.deepEqual(world.drain(queue), ["a", "b", "c"]);
   });
 
-  test("a move changes only the fields it names; another queue applies its own limits", () => {
+  test("move changes only the fields that it names, and the target queue applies its limits", () => {
     const world = newWorld({ implementation: "priority" });
     const to = "{jobs}.next";
     world.create({ queue: to, maxSize: 0 });
@@ -196,7 +196,10 @@ function drawRequest(
   ]);
 }
 
-/** By the rules alone: waiting, and neither behind a task of its group nor beside a leased one. */
+/**
+ * Computes the deliverable tasks independently of the machine. A waiting task is blocked by an
+ * earlier or leased task of its group.
+ */
 function deliverable(world: QueueWorld, name: string): number[] {
   const live = tasksOf(world, name, ["waiting", "delayed", "leased"]);
   const isBlocked = ({ task, group }: PeekedTask): boolean =>
@@ -205,7 +208,7 @@ function deliverable(world: QueueWorld, name: string): number[] {
   return live.filter((one) => one.state === "waiting" && !isBlocked(one)).map(({ task }) => task);
 }
 
-test("P5: random requests, undone groups and restarts keep the rules, and leave no row behind", () => {
+test("P5: random requests, aborted groups and restarts keep group order and leak no rows", () => {
   for (let seed = 1; seed <= byRound({ short: 1, long: 8 }); seed++) {
     const random = new SeededRandom(seed);
     const [steady, restarted] = [new QueueWorld(), new QueueWorld()];
@@ -248,8 +251,8 @@ test("P5: random requests, undone groups and restarts keep the rules, and leave 
   }
 });
 
-test("P10: operations of version 0.4 that make a dead letter give the rows that they gave then", () => {
-  // Bytes of that version: create with a dead-letter queue, alter, push, pop, nack, revive.
+test("P10: dead-letter operations logged by version 0.4 still produce the same rows", () => {
+  // Encoded by version 0.4: create with a dead-letter queue, alter, push, pop, nack, revive.
   const bytes = Buffer.from(
     "OAAAACAAAXEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQBQAAAAAAAAAgE8SQQR7cX1kNAAAACEA" +
       "AXEIAQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQAEAAAAAAAAAgE8SQQAGAAAAKAABcQB4JgAAACkA" +

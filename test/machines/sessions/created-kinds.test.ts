@@ -1,4 +1,4 @@
-/** Kinds that clients create, beside the kinds of a configuration. The texts feed the digest. */
+/** Kinds created by clients, alongside configured kinds. The error texts feed the digest. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
@@ -20,8 +20,8 @@ function replicaOf() {
   return { replica, kinds, create };
 }
 
-suite("a kind that a client has created", () => {
-  test("has the configuration's settings while that names it, and stays open afterwards", () => {
+suite("a session kind created by a client", () => {
+  test("a created kind uses the configured settings while configured, and stays open afterwards", () => {
     for (const number of [5, 1]) {
       const { replica, kinds, create } = replicaOf();
       assert.equal(create(3), true);
@@ -38,14 +38,14 @@ suite("a kind that a client has created", () => {
     }
   });
 
-  test("is closed by the command, and opened by the next create", () => {
+  test("closekind closes a created kind, and createkind reopens it", () => {
     const { replica, kinds, create } = replicaOf();
     create(3);
     replica.call("session.closekind", { kind: "mail" });
     assert.deepEqual([kinds(), create(4), kinds()], [["mail 5 3 closed"], true, ["mail 5 4"]]);
   });
 
-  test("is refused if its number is taken, or if there are too many", () => {
+  test("rejects createkind if the number is taken or there are too many kinds", () => {
     const { replica, create } = replicaOf();
     for (let number = 0; number < limits.kindsMaxCount; number++) create(1, `k${number}`, number);
     assert.equal(
@@ -58,7 +58,7 @@ suite("a kind that a client has created", () => {
     );
   });
 
-  test("refuses a signal of another kind, and a turn that has missed a signal", () => {
+  test("rejects a signal that names the wrong kind, and a turn that has missed a signal", () => {
     const { replica, create } = replicaOf();
     create(3);
     const { session, epoch } = replica.open();

@@ -18,13 +18,11 @@ import {
 const silenceMs = 30_000;
 const delayMs = 5_000;
 
-/**
- * A replica with a session that was taken once, so that an earlier and the present owner are known.
- */
+/** A replica with a session that has been taken once, so it has a former and a current owner. */
 interface Scene {
   readonly replica: SessionReplica;
   readonly session: string;
-  /** All its epochs so far. The last belongs to alice, the current owner. */
+  /** All of the session's epochs so far. The last belongs to alice, the current owner. */
   readonly epochs: number[];
 }
 
@@ -37,22 +35,22 @@ function newScene(maxRepeats: number): Scene {
   return { replica, session, epochs: [epoch, stored, taken.epoch] };
 }
 
-/** How a session leaves the hands of its owner. */
+/** The ways in which an owner can lose a session. */
 const ways: Readonly<Record<string, (scene: Scene, held: SessionHandle) => void>> = {
-  "its owner stored it": ({ replica }, held) => {
+  "a delayed store": ({ replica }, held) => {
     replica.call("session.store", { ...held, afterMs: 1_000 });
   },
-  "its owner stored it at once": ({ replica }, held) => {
+  "an immediate store": ({ replica }, held) => {
     replica.call("session.store", { ...held, afterMs: 0 });
   },
-  "its owner was silent": ({ replica }) => {
+  "a silence timeout": ({ replica }) => {
     replica.pass(silenceMs);
     replica.apply(due);
   },
-  "the connection of its owner ended": ({ replica }) => {
+  "a disconnect": ({ replica }) => {
     assert.deepEqual(replica.apply(disconnected(alice)), { kind: "count", count: 1 });
   },
-  "the node of its owner started again": ({ replica }) => {
+  "a node restart": ({ replica }) => {
     assert.deepEqual(replica.apply(restarted(alice.node, 200)), { kind: "count", count: 1 });
   },
 };
@@ -80,28 +78,28 @@ function refusedAll(
     }
 }
 
-suite("epochs of sessions", () => {
+suite("session epochs", () => {
   for (const [way, leave] of Object.entries(ways)) {
-    test(`${way}: every epoch so far is fenced, and so after it was taken again`, () => {
+    test(`S3: after ${way}, all earlier epochs are fenced, also once the session is retaken`, () => {
       const scene = newScene(0);
       const { replica, session, epochs } = scene;
       leave(scene, { session, epoch: must(epochs.at(-1)) });
       const away = replica.get(session);
       assert.equal(away.state, "stored");
-      assert.ok(!epochs.includes(away.epoch), "putting off gives it a new epoch");
+      assert.ok(!epochs.includes(away.epoch), "storing assigns a new epoch");
       refusedAll(scene, [...epochs, away.epoch], "FENCED");
 
       replica.pass(60_000);
       const again = must(replica.take(["mail"], 1, bob)[0]);
       assert.equal(again.session, session);
       refusedAll(scene, [...epochs, away.epoch], "FENCED");
-      assert.ok(!epochs.includes(again.epoch), "taking gives it a new epoch");
+      assert.ok(!epochs.includes(again.epoch), "taking assigns a new epoch");
       assert.notEqual(again.epoch, away.epoch);
-      assert.deepEqual(replica.get(session).texts, ["a"], "nobody wrote");
+      assert.deepEqual(replica.get(session).texts, ["a"], "no fenced write was applied");
       replica.call("session.append", { session, epoch: again.epoch, data: bytes("b") });
     });
 
-    test(`${way} after its last repeat: it is dead for every epoch, and revived fences them all`, () => {
+    test(`${way} on the last repeat leaves a dead session, and revive fences all epochs`, () => {
       const scene = newScene(1);
       const { replica, session, epochs } = scene;
       leave(scene, { session, epoch: must(epochs.at(-1)) });
@@ -121,7 +119,7 @@ suite("epochs of sessions", () => {
     });
   }
 
-  test("its epoch does not change while it stays in the same hands", () => {
+  test("a session keeps its epoch while it keeps its owner", () => {
     const { replica, session, epochs } = newScene(0);
     const epoch = must(epochs.at(-1));
     for (let i = 0; i < 3; i++) {
@@ -134,7 +132,7 @@ suite("epochs of sessions", () => {
     }
   });
 
-  test("sessions of one take share a number and not their fates", () => {
+  test("sessions from one take share an epoch but are otherwise independent", () => {
     const { replica } = newScene(0);
     const sessions = [replica.stored(0), replica.stored(0)];
     const taken = replica.take(["mail"]);
@@ -146,7 +144,7 @@ suite("epochs of sessions", () => {
     replica.call("session.touch", second);
   });
 
-  test("a session deleted and one opened later never have one id", () => {
+  test("S23: a new session never reuses the id of a deleted one", () => {
     const { replica, session, epochs } = newScene(0);
     replica.call("session.delete", { session, epoch: must(epochs.at(-1)) });
     const next = replica.open();

@@ -1,6 +1,5 @@
 /**
- * Sessions in atomic groups: all or nothing, with records beside them
- * (docs/reference/queues-and-sessions.md#sessions).
+ * Atomic groups that combine sessions and records (docs/reference/queues-and-sessions.md#sessions).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -38,7 +37,7 @@ function view(replica: SessionReplica): unknown {
   };
 }
 
-/** A replica with one session of each state, and alice's handles of two active ones. */
+/** Creates dead, stored and active sessions. Alice owns the active ones, `first` and `second`. */
 function newScene() {
   const replica = new SessionReplica({
     kinds: [
@@ -56,7 +55,7 @@ function newScene() {
 }
 
 suite("sessions in atomic groups", () => {
-  test("a step of one session, the end of another and a record are one entry", () => {
+  test("S4: one atomic group appends to a session, deletes another and sets a record", () => {
     const { replica, first, second } = newScene();
     const outcome = replica.apply({
       group: [
@@ -72,7 +71,7 @@ suite("sessions in atomic groups", () => {
     assert.throws(() => replica.get(second.session), { code: "NOSESSION" });
   });
 
-  test("a session opened in a group can be used in it, for its id is known in advance to nobody else", () => {
+  test("a session opened in a group can be used later in the same group", () => {
     const { replica } = newScene();
     const number = replica.moment.number + 2;
     const session = `{t}${number.toString(16).padStart(16, "0")}`;
@@ -98,7 +97,7 @@ suite("sessions in atomic groups", () => {
   };
 
   for (const [code, failing] of Object.entries(failures)) {
-    test(`a group that ends in ${code} leaves the digest and everything beside the tables as before`, () => {
+    test(`a group aborted by ${code} leaves the digest and the session indexes unchanged`, () => {
       const scene = newScene();
       const { replica, dead, first, second } = scene;
       const before = view(replica);
@@ -128,7 +127,7 @@ suite("sessions in atomic groups", () => {
     });
   }
 
-  test("a store that was undone keeps no place in the order for the session", () => {
+  test("a store in an aborted group does not reserve a place in the delivery order", () => {
     const { replica, first, second } = newScene();
     const fails = replica.operation("session.new", { kind: "none" });
     const store = replica.operation("session.store", { ...first, afterMs: 1_000 });
@@ -145,7 +144,7 @@ suite("sessions in atomic groups", () => {
     ]);
   });
 
-  test("an owner learns in a group that it was fenced, and nothing of the group is done", () => {
+  test("S4: a write by a fenced owner aborts its whole group with FENCED", () => {
     const { replica, first } = newScene();
     replica.apply(disconnected(alice));
     const taken = must(replica.take(["mail"], 1, bob)[0]);

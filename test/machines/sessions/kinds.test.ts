@@ -23,8 +23,8 @@ function shown(replica: SessionReplica): string[] {
     .kinds.map(({ kind: name, number, closed }) => `${number} ${name}${closed ? " closed" : ""}`);
 }
 
-suite("kinds of sessions in the state", () => {
-  test("the state holds what the operation says, and shows it", () => {
+suite("session kinds in the replicated state", () => {
+  test("session.kinds lists the configured kinds with their settings", () => {
     const replica = new SessionReplica({ kinds: [bill, mail] });
     const { name: _mail, ...mailSettings } = mail;
     const { name: _bill, ...billSettings } = bill;
@@ -34,7 +34,7 @@ suite("kinds of sessions in the state", () => {
     ]);
   });
 
-  test("they differ from a configuration that has more, fewer or other ones, in any setting", () => {
+  test("kindsDiffer detects an added kind, a missing kind and any changed setting", () => {
     const { sessions } = new SessionReplica({ kinds: [mail, bill] }).stack;
     assert.equal(sessions.kindsDiffer([bill, mail], 1), false);
     assert.equal(sessions.kindsDiffer([mail], 1), true);
@@ -57,7 +57,7 @@ suite("kinds of sessions in the state", () => {
     assert.equal(new SessionReplica().stack.sessions.kindsDiffer([], 1), false);
   });
 
-  test("after the operation they differ no more, and the operation again changes nothing", () => {
+  test("applying a kind configuration removes all differences and is idempotent", () => {
     const replica = new SessionReplica({ kinds: [mail, bill] });
     const lives: readonly KindSettings[][] = [
       [{ ...mail, silenceMs: 9_000 }],
@@ -77,7 +77,7 @@ suite("kinds of sessions in the state", () => {
     }
   });
 
-  test("a node closes what it alone has named, and nothing that another one has", () => {
+  test("a node that drops a kind closes it only if no other node has configured it", () => {
     for (const order of [
       [1, 2],
       [2, 1],
@@ -94,7 +94,7 @@ suite("kinds of sessions in the state", () => {
     }
   });
 
-  test("a kind is closed by a command, and opened when a node names it again", () => {
+  test("closekind closes a kind, and a node that configures it again reopens it", () => {
     const replica = new SessionReplica({ kinds: [mail, bill] });
     assert.deepEqual(replica.call("session.closekind", { kind: "mail" }), { closed: true });
     assert.deepEqual(replica.call("session.closekind", { kind: "mail" }), { closed: false });
@@ -107,7 +107,7 @@ suite("kinds of sessions in the state", () => {
     replica.open();
   });
 
-  test("P10: kinds of a released log are all of a node's, which the next node to name some takes over", () => {
+  test("P10: the first node to configure kinds takes over those from a released version's log", () => {
     const replica = new SessionReplica();
     const set = (kinds: readonly KindSettings[]) =>
       replica.apply({
@@ -124,7 +124,7 @@ suite("kinds of sessions in the state", () => {
     assert.deepEqual(shown(replica), ["1 mail", "2 bill closed", "3 both"]);
   });
 
-  test("a closed kind keeps its sessions, which are delivered, and comes back as it was", () => {
+  test("S19: a closed kind still delivers its sessions, and can be reopened", () => {
     const replica = new SessionReplica({ kinds: [mail, bill] });
     const session = replica.stored(0);
     replica.apply(kindsOperation([bill], 1));
@@ -139,7 +139,7 @@ suite("kinds of sessions in the state", () => {
     assert.deepEqual(shown(replica), ["1 mail", "2 bill"]);
   });
 
-  test("a kind that gets another name keeps its sessions: the number tells which it is", () => {
+  test("S20: a renamed kind keeps its sessions, because its number identifies it", () => {
     const replica = new SessionReplica({ kinds: [mail] });
     const session = replica.stored(0);
     replica.apply(kindsOperation([{ ...mail, name: "letters" }], 1));
@@ -148,7 +148,7 @@ suite("kinds of sessions in the state", () => {
     assert.equal(replica.take(["letters"])[0]?.session, session);
   });
 
-  test("a kind that gets another number: its name brings the sessions of both, in one order", () => {
+  test("S20: a renumbered kind delivers the sessions of both numbers in a single order", () => {
     const replica = new SessionReplica({ kinds: [mail] });
     const first = replica.stored(0);
     const third = replica.stored(1_000);
@@ -161,7 +161,7 @@ suite("kinds of sessions in the state", () => {
     assert.deepEqual(replica.takeIds(["mail"]), [first, second, third, fourth]);
   });
 
-  test("closed kinds without sessions are forgotten when there are too many, those with sessions never", () => {
+  test("drops excess closed kinds, but never one that still has sessions", () => {
     const replica = new SessionReplica({ kinds: [mail] });
     const session = replica.stored(60_000);
     for (let i = 0; i < 3; i++) {
@@ -178,7 +178,7 @@ suite("kinds of sessions in the state", () => {
     assert.equal(replica.get(session).kind, "mail");
   });
 
-  test("a changed setting counts for sessions that are there, from the next operation on", () => {
+  test("S18: a changed setting applies to existing sessions from the next operation on", () => {
     const replica = new SessionReplica({ kinds: [mail] });
     const handle = replica.open();
     const before = replica.get(handle.session).dueAtMs;
@@ -191,12 +191,12 @@ suite("kinds of sessions in the state", () => {
 });
 
 suite("checkKinds", () => {
-  test("the defaults can be used", () => {
+  test("checkKinds accepts the default settings and an empty list", () => {
     assert.deepEqual(checkKinds([{ ...kindDefaults, name: "mail", number: 1 }]), []);
     assert.deepEqual(checkKinds([]), []);
   });
 
-  test("every setting has its range, and the ends belong to it", () => {
+  test("checkKinds checks each setting against an inclusive range", () => {
     const ranges = [
       ["number", 0, 4_294_967_295],
       ["delayMs", 0, limits.delayMaxMs],
@@ -219,7 +219,7 @@ suite("checkKinds", () => {
     }
   });
 
-  test("all problems are told together: names, numbers and names given twice, too many", () => {
+  test("checkKinds reports all problems together: bad names, duplicates and too many kinds", () => {
     const problems = checkKinds([
       mail,
       { ...bill, number: 1 },
@@ -234,11 +234,11 @@ suite("checkKinds", () => {
       kind(`k${i}`, { number: i }),
     );
     assert.deepEqual(pluck(checkKinds(many), "text"), [
-      "there are 257 kinds of sessions; the limit is 256",
+      "there are 257 session kinds; the limit is 256",
     ]);
   });
 
-  test("names are printable ASCII without blanks and commas, 1 to 64 characters", () => {
+  test("a kind name is 1 to 64 printable ASCII characters, without spaces or commas", () => {
     for (const name of ["a", "!", "~", "mail.retry-2", "x".repeat(64)])
       assert.ok(isKindName(name), name);
     for (const name of ["", "a,b", "a b", "x".repeat(65), "Ё", "a\n", "\x7f", 7, undefined])

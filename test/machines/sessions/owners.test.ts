@@ -1,4 +1,4 @@
-/** Active sessions whose owner loses its connection or node (P4), and request ids of sessions. */
+/** Active sessions whose owner loses its connection or node (P4), and session request ids. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
@@ -26,8 +26,8 @@ function open(replica: SessionReplica, owner: Owner, detached = false): string {
   return replica.call("session.new", { kind: "mail", detached }, owner).session;
 }
 
-suite("owners of sessions", () => {
-  test("a connection that ended gives back what it opened and what it took: stored, due at once, with all records", () => {
+suite("session owners", () => {
+  test("S7, S14: a disconnect makes the owner's sessions due immediately, with all their records", () => {
     const replica = newReplica();
     const handle = replica.open("a", "b");
     const taken = replica.stored(0);
@@ -46,7 +46,7 @@ suite("owners of sessions", () => {
     assert.deepEqual(pluck(again, "repeats"), [1, 2]);
   });
 
-  test("what is detached, asked for so or opened by nobody, stays until it is silent", () => {
+  test("S16: a detached session stays active after a disconnect or a node restart", () => {
     const replica = newReplica();
     const sessions = [open(replica, alice, true), open(replica, nobody)];
     replica.apply(disconnected(alice));
@@ -56,7 +56,7 @@ suite("owners of sessions", () => {
     for (const session of sessions) assert.equal(replica.get(session).state, "active");
   });
 
-  test("what it no longer has does not go back: stored, taken by others, deleted", () => {
+  test("a disconnect does not affect sessions that were stored, deleted or taken by others", () => {
     const replica = newReplica();
     const later = replica.stored(60_000);
     const first = replica.stored(0);
@@ -70,7 +70,7 @@ suite("owners of sessions", () => {
     assert.equal(replica.get(first).state, "active");
   });
 
-  test("a node that started again gives back what all its earlier runs held, and nothing of this run or of other nodes", () => {
+  test("S15: a node restart releases the sessions of that node's earlier runs and no others", () => {
     const replica = newReplica();
     const earlier = [
       open(replica, alice),
@@ -86,7 +86,7 @@ suite("owners of sessions", () => {
     for (const session of others) assert.equal(replica.get(session).state, "active");
   });
 
-  test("one operation gives back a bounded number, the oldest first; asked again it goes on until fewer come back", () => {
+  test("a disconnect releases sessions in bounded slices, oldest first", () => {
     const replica = newReplica();
     const sessions: string[] = [];
     for (let i = 0; i < limits.sweepMaxRows + 5; i++) sessions.push(open(replica, alice));
@@ -99,14 +99,14 @@ suite("owners of sessions", () => {
     assert.deepEqual(replica.apply(disconnected(alice)), { kind: "count", count: 0 });
   });
 
-  test("sessions that one operation gives back come back in the order in which they were opened", () => {
+  test("sessions released by one operation are redelivered in the order they were opened", () => {
     const replica = newReplica();
     const sessions = Array.from({ length: 20 }, () => open(replica, alice));
     replica.apply(disconnected(alice));
     assert.deepEqual(replica.takeIds(["mail"], 20, bob), sessions);
   });
 
-  test("the same connection may hold sessions again", () => {
+  test("an owner can take and release sessions again after a disconnect", () => {
     const replica = newReplica();
     const session = open(replica, alice);
     replica.apply(disconnected(alice));
@@ -116,7 +116,7 @@ suite("owners of sessions", () => {
   });
 });
 
-suite("request ids of sessions (P3)", () => {
+suite("session request ids (P3)", () => {
   const requestId = "order-1";
 
   function openWithId(replica: SessionReplica, owner: Owner, request = {}): Outcome {
@@ -126,7 +126,7 @@ suite("request ids of sessions (P3)", () => {
     );
   }
 
-  test("who repeats the request by another connection gets the first session and opens no second", () => {
+  test("S22: session.new repeated on another connection returns the first session", () => {
     const replica = newReplica();
     const first = openWithId(replica, alice);
     assert.deepEqual(openWithId(replica, bob), first);
@@ -134,7 +134,7 @@ suite("request ids of sessions (P3)", () => {
     assert.equal(replica.list().length, 1);
   });
 
-  test("the same in a group", () => {
+  test("a group of session.new repeated on another connection opens no further sessions", () => {
     const replica = newReplica();
     const group = (owner: Owner) => ({
       group: [
@@ -148,7 +148,7 @@ suite("request ids of sessions (P3)", () => {
     assert.equal(replica.list().length, 2);
   });
 
-  test("another request with the same id is REQUESTREUSED: of another kind, tag, record or life", () => {
+  test("reusing an id with another kind, tag, record or detached flag fails with REQUESTREUSED", () => {
     const replica = new SessionReplica({ kinds: [kind("mail"), kind("bill", { number: 2 })] });
     openWithId(replica, alice, { data: bytes("a") });
     const others = [
@@ -171,7 +171,7 @@ suite("request ids of sessions (P3)", () => {
     assert.equal(codeOf(outcome), "REQUESTREUSED");
   });
 
-  test("an append repeated with its id adds one record, also after the session is stored", () => {
+  test("S22: an append repeated with its id adds one record, even after the session is stored", () => {
     const replica = newReplica();
     const handle = replica.open();
     const append = (): Outcome =>
@@ -186,7 +186,7 @@ suite("request ids of sessions (P3)", () => {
     assert.deepEqual(replica.get(handle.session).texts, ["a"]);
   });
 
-  test("what is remembered of a session with a tag beyond ASCII is its id to the letter", () => {
+  test("a repeated session.new returns the exact session id for a non-ASCII tag", () => {
     const replica = newReplica();
     const first = openWithId(replica, alice, { tag: "Ёж 🦔" });
     assert.deepEqual(openWithId(replica, alice, { tag: "Ёж 🦔" }), first);

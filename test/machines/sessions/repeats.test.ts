@@ -1,6 +1,6 @@
 /**
- * Repeat limits and the dead (docs/reference/queues-and-sessions.md#repeats-and-the-dead; P4: a
- * session ends in `delete`, or among the dead).
+ * Repeat limits and dead sessions (docs/reference/queues-and-sessions.md#repeats-and-the-dead). P4:
+ * every session ends up deleted or dead.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -14,14 +14,14 @@ function newReplica(maxRepeats: number): SessionReplica {
   return new SessionReplica({ kinds: [kind("mail", { maxRepeats })] });
 }
 
-/** Takes the session and puts it off again. */
+/** Takes the session and stores it again. Returns the resulting status. */
 function repeat(replica: SessionReplica, session: string): string {
   const { epoch } = must(replica.take(["mail"]).find((each) => each.session === session));
   return replica.call("session.store", { session, epoch, afterMs: 0 }).status;
 }
 
-suite("repeats of sessions (P4)", () => {
-  test("a session is delivered as often as its kind says, then it is dead", () => {
+suite("session repeats (P4)", () => {
+  test("S11: a session is delivered maxRepeats times and then dies", () => {
     const replica = newReplica(3);
     const session = replica.stored(0);
     assert.deepEqual(
@@ -35,30 +35,30 @@ suite("repeats of sessions (P4)", () => {
     assert.equal(replica.stack.sessions.nextStored(["mail"]), Infinity);
   });
 
-  test("what its first owner puts off is no repeat: with a limit of one it is delivered once", () => {
+  test("S11: the first owner's store is not a repeat, so maxRepeats 1 allows one delivery", () => {
     const replica = newReplica(1);
     const session = replica.stored(0);
     assert.equal(repeat(replica, session), "dead");
   });
 
-  test("a limit of 0 is none", () => {
+  test("maxRepeats 0 allows unlimited repeats", () => {
     const replica = newReplica(0);
     const session = replica.stored(0);
     for (let i = 0; i < 50; i++) assert.equal(repeat(replica, session), "stored");
     assert.equal(replica.get(session).repeats, 50);
   });
 
-  test("the limit is that of the kind as it is when the session is put off", () => {
+  test("S11: applies the repeat limit that the kind has when the session is stored", () => {
     const replica = newReplica(0);
     const session = replica.stored(0);
     for (let i = 0; i < 5; i++) repeat(replica, session);
     replica.apply(kindsOperation([kind("mail", { maxRepeats: 2 })], 1));
     const taken = replica.take(["mail"]);
-    assert.equal(taken.length, 1, "what is stored is delivered all the same");
+    assert.equal(taken.length, 1, "a session that is already stored is delivered");
     assert.equal(replica.call("session.store", { ...must(taken[0]), afterMs: 0 }).status, "dead");
   });
 
-  test("the dead are listed, counted and shown with all they have", () => {
+  test("S12: dead sessions are listed and counted, and keep their records", () => {
     const replica = newReplica(1);
     const handle = replica.open("a", "b");
     replica.call("session.store", { ...handle, afterMs: 0 });
@@ -70,7 +70,7 @@ suite("repeats of sessions (P4)", () => {
     assert.deepEqual(replica.get(handle.session).texts, ["a", "b"]);
   });
 
-  test("a revived one is due at once, with no repeats, behind what was due before", () => {
+  test("S12: a revived session has its repeats reset and follows the sessions already due", () => {
     const replica = newReplica(2);
     const session = replica.stored(0);
     repeat(replica, session);
@@ -85,7 +85,7 @@ suite("repeats of sessions (P4)", () => {
     replica.refused("NOTDEAD", "session.revive", { session });
   });
 
-  test("the dead stay when their kind is closed, and can be revived and taken", () => {
+  test("a dead session of a closed kind can still be revived and taken", () => {
     const replica = newReplica(1);
     const session = replica.dead();
     replica.apply(kindsOperation([], 1));
@@ -95,7 +95,7 @@ suite("repeats of sessions (P4)", () => {
 });
 
 suite("session.list", () => {
-  test("by number behind another, of a state, of a kind, so many", () => {
+  test("session.list pages by session number and filters by state and kind", () => {
     const replica = new SessionReplica({
       kinds: [kind("mail", { maxRepeats: 1 }), kind("bill", { number: 2 })],
     });
@@ -117,7 +117,7 @@ suite("session.list", () => {
     assert.deepEqual(replica.list({ kind: "bill", state: "stored" }), [stored]);
   });
 
-  test("by tag, failure and age", () => {
+  test("session.list filters by tag, failure and creation time", () => {
     const replica = newReplica(0);
     const bad = replica.call("session.new", { kind: "mail", tag: "a" });
     replica.call("session.store", { ...bad, reason: "failed" });
@@ -129,7 +129,7 @@ suite("session.list", () => {
     assert.deepEqual(replica.list({ createdBeforeMs: replica.moment.timestamp }), [bad.session]);
   });
 
-  test("a hundred unless more are asked for, pages without a gap while sessions come and go", () => {
+  test("session.list returns 100 sessions by default, and pages without gaps after deletions", () => {
     const replica = newReplica(0);
     const handles = Array.from({ length: 3_000 }, () => replica.open());
     assert.equal(replica.list().length, 100);
@@ -146,7 +146,7 @@ suite("session.list", () => {
     assert.deepEqual(found, pluck(left, "session"));
   });
 
-  test("what cannot be asked for is BADVALUE, a malformed id BADSESSION", () => {
+  test("session.list rejects invalid options with BADVALUE and malformed ids with BADSESSION", () => {
     const replica = newReplica(0);
     for (const count of [0, -1, 1.5, limits.listMaxCount + 1, Number.NaN])
       assert.throws(() => replica.list({ count }), { code: "BADVALUE" }, `${count}`);

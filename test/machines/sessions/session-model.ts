@@ -1,6 +1,6 @@
 /**
- * A plain model of a partition's sessions. Of the real machine it knows only how the spread
- * of a delay is drawn, which other tests check.
+ * A simple model of a partition's sessions. It uses the real machine only to draw the random part
+ * of a delay, which other tests check.
  */
 import { must } from "../../../src/base/assert.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
@@ -14,7 +14,7 @@ import type { RequestOf, SessionState } from "../../../src/protocol/requests.ts"
 
 type WriteVerb = Exclude<SessionVerb, `session.${"get" | "list" | "kinds" | "createkind"}`>;
 
-/** A verb as somebody asks for it. */
+/** A request together with the owner that sends it. */
 export type Asked = {
   readonly [V in WriteVerb]: {
     readonly verb: V;
@@ -43,15 +43,15 @@ export interface ModelSession {
   repeats: number;
   owner: Owner;
   records: string[];
-  /** Records of the signals that came while it was active; `undefined`: none came. */
+  /** The records of signals received while active, or `undefined` if there was no signal. */
   signals?: string[] | undefined;
-  /** Times of the last of those, as far as they came at feature level 2. */
+  /** The arrival times of the most recent signals: those received at feature level 2. */
   signalTimes?: number[] | undefined;
   lastError?: string | undefined;
   failures?: number | undefined;
 }
 
-/** A kind, with the nodes that have named it since it was opened. */
+/** A kind, with the nodes that have configured it since it was opened. */
 export type ModelKind = KindSettings & { closed: boolean; nodes: readonly number[] };
 
 const second = 1_000;
@@ -63,7 +63,7 @@ export class SessionModel {
   level = 1;
   readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
 
-  /** The outcome, without the texts of errors. */
+  /** Returns the outcome, with empty error texts. */
   apply(timestamp: number, seed: number, action: Action): Outcome {
     Object.assign(this.moment, { timestamp, seed });
     if (action.does !== "level") this.moment.number++;

@@ -20,7 +20,7 @@ import { write } from "../base-replica.ts";
 const context = { owner: { node: 1, run: 2, connection: 3 }, tag: "t" };
 const session = "{t}00000000000000ff";
 
-/** The bytes of a body, in hexadecimal. */
+/** Returns the operation's body in hexadecimal. */
 function hexOf(verb: SessionVerb, request: object): string {
   const operation = sessionOperation(verb, request as never, context);
   const writer = new OperationWriter();
@@ -28,7 +28,7 @@ function hexOf(verb: SessionVerb, request: object): string {
   return writer.take().subarray(6).toString("hex");
 }
 
-/** Hexadecimal, in pieces as they are drawn. */
+/** Joins hexadecimal strings, one for each field of the layout. */
 function hex(...pieces: string[]): string {
   return pieces.join("");
 }
@@ -37,7 +37,7 @@ const owner = hex("000000000000f03f", "0000000000000040", "0000000000000840");
 const id = hex("0174", "0000000000e06f40");
 const epoch = "0000000000001c40";
 
-suite("session-operation: bytes (they stand in logs for ever)", () => {
+suite("the encoding of session operations, which logs contain", () => {
   const table: readonly (readonly [SessionVerb, object, string])[] = [
     ["session.new", { kind: "k" }, hex(`${owner}00`, "0174", "016b")],
     ["session.new", { kind: "k", data: bytes("") }, hex(`${owner}01`, "0174", "016b")],
@@ -63,9 +63,10 @@ suite("session-operation: bytes (they stand in logs for ever)", () => {
     ["session.closekind", { kind: "mail" }, "046d61696c"],
   ];
   for (const [verb, request, expected] of table)
-    test(`${verb} ${JSON.stringify(request)}`, () => assert.equal(hexOf(verb, request), expected));
+    test(`encodes ${verb} ${JSON.stringify(request)}`, () =>
+      assert.equal(hexOf(verb, request), expected));
 
-  test("kinds", () => {
+  test("encodes the operation that configures session kinds", () => {
     const writer = new OperationWriter();
     const operation = kindsOperation([kind("ab", { number: 7, spreadMs: 1 })], 2);
     assert.deepEqual([operation.code, operation.slot], [operationCodes.sessionNameKinds, 0]);
@@ -77,13 +78,13 @@ suite("session-operation: bytes (they stand in logs for ever)", () => {
     assert.equal(writer.take().subarray(6).toString("hex"), `${node}010007000000${settings}026162`);
   });
 
-  test("kinds that were not checked are a bug of ours", () => {
+  test("encoding an invalid kind fails an assertion", () => {
     assert.throws(() => kindsOperation([kind("a b")], 1), { name: "AssertionError" });
   });
 });
 
-suite("session-operation: slots", () => {
-  test("a session is on the partition of its tag, as a record of that tag", () => {
+suite("slots of session operations", () => {
+  test("a session maps to the same slot as a record with the same tag", () => {
     for (const tag of ["t", "user 7", "Ёж", "{", "0123456789abcdef".repeat(4)]) {
       const text = sessionIdText(255, tag);
       const slot = slotOf(Buffer.from(`{${tag}}0d5d3807-5fbf-4228-a657-5a091c4e497f`));
@@ -99,7 +100,7 @@ suite("session-operation: slots", () => {
   });
 });
 
-suite("session-operation: what is checked before the log", () => {
+suite("validation of session requests before they reach the log", () => {
   const long = Buffer.alloc(limits.valueMaxBytes + 1);
   const bad: readonly (readonly [SessionVerb, object, string])[] = [
     ["session.new", {}, "BADVALUE"],
@@ -140,11 +141,11 @@ suite("session-operation: what is checked before the log", () => {
     ["session.kinds", {}, "NOTSUPPORTED"],
   ];
   for (const [verb, request, code] of bad)
-    test(`${verb} ${JSON.stringify(request, (_, value: unknown) => (value === long ? "1 MiB and a byte" : value)).slice(0, 80)} is ${code}`, () => {
+    test(`${verb} ${JSON.stringify(request, (_, value: unknown) => (value === long ? "1 MiB and a byte" : value)).slice(0, 80)} fails with ${code}`, () => {
       assert.throws(() => hexOf(verb, request), { name: "TrubaError", code });
     });
 
-  test("the ends of all ranges can be asked for", () => {
+  test("accepts session requests whose fields are at their limits", () => {
     const most = Number.MAX_SAFE_INTEGER;
     hexOf("session.new", {
       kind: "k".repeat(64),
@@ -157,8 +158,8 @@ suite("session-operation: what is checked before the log", () => {
   });
 });
 
-suite("session-id", () => {
-  test("the text is {tag} and 16 hexadecimal digits, and reads back", () => {
+suite("session ids", () => {
+  test("a session id is {tag} followed by 16 hexadecimal digits, and round-trips", () => {
     for (const [number, tag, text] of [
       [1, "t", "{t}0000000000000001"],
       [Number.MAX_SAFE_INTEGER, "a{b", "{a{b}001fffffffffffff"],
@@ -169,7 +170,7 @@ suite("session-id", () => {
     }
   });
 
-  test("anything else is BADSESSION, said with the text, but not all of a long one", () => {
+  test("rejects a malformed session id with BADSESSION and a message of bounded length", () => {
     const bad = [
       "",
       "7",
@@ -200,7 +201,7 @@ suite("session-id", () => {
   });
 });
 
-test("a response to an outcome of another kind is a bug", () => {
+test("building a session response from the wrong kind of outcome fails an assertion", () => {
   for (const verb of ["session.touch", "session.take"] as const)
     assert.throws(() => sessionResponse(verb, { kind: "done" }), { name: "AssertionError" });
 });

@@ -1,4 +1,4 @@
-/** A partition's machines as a replica runs them, for sessions: verbs in, outcomes out. */
+/** A test harness for sessions: applies verbs to a partition's machines and returns outcomes. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
@@ -18,14 +18,14 @@ import { BaseReplica, type Group, write } from "../base-replica.ts";
 
 export { type Group, disconnected, due, restarted } from "../base-replica.ts";
 
-/** Log time at which these tests begin: a whole second. */
+/** The initial log time of these tests. It is a whole second. */
 export const start = 1_700_000_000_000;
 
 export const alice: Owner = { node: 1, run: 100, connection: 1 };
 export const bob: Owner = { node: 1, run: 100, connection: 2 };
 export const nobody = detached;
 
-/** Without a spread, so that due times can be told; `number` 1 unless it is named. */
+/** Builds a kind without a spread, so due times are predictable. `number` defaults to 1. */
 export function kind(name: string, settings: Partial<KindSettings> = {}): KindSettings {
   return { ...kindDefaults, name, number: 1, spreadMs: 0, ...settings };
 }
@@ -44,12 +44,12 @@ export class SessionReplica extends BaseReplica {
     if (options.kinds !== undefined) this.apply(kindsOperation(options.kinds, 1));
   }
 
-  /** Log time goes on. */
+  /** Advances log time. */
   pass(ms: number): void {
     this.moment.timestamp += ms;
   }
 
-  /** Applies one operation, or a group, as a batch of its own. */
+  /** Applies one operation or group in its own batch. */
   apply(operation: Operation | Group, requestId?: string): Outcome {
     write(this.writer, operation, requestId);
     return must(this.commit()[0]);
@@ -59,19 +59,19 @@ export class SessionReplica extends BaseReplica {
     return sessionOperation(verb, request, { owner, tag: "t" });
   }
 
-  /** The outcome of a verb. */
+  /** Applies a verb and returns its outcome. */
   outcome<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner = alice): Outcome {
     return this.apply(this.operation(verb, request, owner));
   }
 
-  /** The response to a verb, which must be none of an error. */
+  /** Applies a verb and returns its response. Fails the test on an error. */
   call<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner = alice): ResponseOf<V> {
     const outcome = this.outcome(verb, request, owner);
     if (outcome.kind === "error") assert.fail(`${verb}: ${outcome.code} ${outcome.text}`);
     return sessionResponse(verb, outcome);
   }
 
-  /** A verb must be refused with this code and change nothing. Returns the text. */
+  /** Asserts that the verb fails with this code and changes nothing. Returns the error text. */
   refused<V extends SessionVerb>(code: ErrorCode, verb: V, request: RequestOf<V>): string {
     const { digest, rows } = this.state;
     const outcome = this.outcome(verb, request);
@@ -108,14 +108,14 @@ export class SessionReplica extends BaseReplica {
     return handle;
   }
 
-  /** A session that is stored, due `afterMs` from now. */
+  /** Creates a stored session that is due in `afterMs`. */
   stored(afterMs: number, kindName = "mail"): string {
     const handle = this.call("session.new", { kind: kindName });
     assert.equal(this.call("session.store", { ...handle, afterMs }).status, "stored");
     return handle.session;
   }
 
-  /** A session that is dead; its kind must have one repeat. */
+  /** Creates a dead session. The kind must have `maxRepeats` 1. */
   dead(kindName = "mail"): string {
     const session = this.stored(0, kindName);
     const taken = must(this.take([kindName], 1_000).find((each) => each.session === session));

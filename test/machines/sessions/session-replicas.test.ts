@@ -1,6 +1,6 @@
 /**
- * Random requests for sessions go to a steady replica, a restarting replica and the model. All
- * agree on outcomes, digests, deadlines and orders (P5).
+ * Applies random session requests to a replica that never restarts, a replica that does, and the
+ * model. All three must agree on outcomes, deadlines and order, and the replicas on digests (P5).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -37,7 +37,7 @@ interface Step {
 
 const names = ["mail", "bill", "post", "none"];
 
-/** Draws requests: mostly valid, some with stale ids and epochs. */
+/** Generates requests: mostly valid, some with stale ids and epochs. */
 class Clients {
   readonly #draws: Draws;
   readonly #model: SessionModel;
@@ -62,7 +62,7 @@ class Clients {
     return { does: "group", asked: Array.from({ length: draws.below(5) }, () => this.#verb()) };
   }
 
-  /** Remembers the ids and epochs of an answer. */
+  /** Remembers the ids and epochs in an outcome. */
   learn(outcome: Outcome): void {
     if (outcome.kind === "session") {
       if (outcome.status === "created") this.#ids.push(outcome.session);
@@ -134,7 +134,7 @@ class Clients {
     ]);
   }
 
-  /** The verbs and fields of feature level 2. */
+  /** Generates a request that uses the verbs and fields of feature level 2. */
   #newVerb(held: { session: string; epoch: number }, owner: Owner): Asked {
     const draws = this.#draws;
     const named = { session: held.session, kind: draws.pick(names) };
@@ -208,7 +208,7 @@ function applyStep(replica: SessionReplica, { timestamp, seed, action }: Step): 
   return replica.apply(written(action));
 }
 
-/** The model has no texts of errors, and its signals are compared with the state. */
+/** Strips error texts, which the model lacks, and signals, which `compareStates` checks. */
 function plain(outcome: Outcome): Outcome {
   if (outcome.kind === "error" || outcome.kind === "aborted") return { ...outcome, text: "" };
   if (outcome.kind === "group") return { ...outcome, outcomes: outcome.outcomes.map(plain) };
@@ -290,7 +290,7 @@ function note(outcome: Outcome): void {
   met.set(text, (met.get(text) ?? 0) + 1);
 }
 
-async function life(draws: Draws): Promise<void> {
+async function checkRandomHistory(draws: Draws): Promise<void> {
   const steady = new SessionReplica({ indexSeed: draws.seed });
   const disk = new DiskReplica(draws, (indexSeed) => new SessionReplica({ indexSeed }));
   const model = new SessionModel();
@@ -347,12 +347,12 @@ async function life(draws: Draws): Promise<void> {
   await disk.close();
 }
 
-suite("replicas of one log of sessions (P4, P5)", () => {
-  test("one that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, byRound({ short: 6, long: 40 }), life);
+suite("random session operations on replicas of one log (P4, P5)", () => {
+  test("S21: a randomly restarting replica, a steady replica and the session model always agree", async () => {
+    await forSeedsAsync(1, byRound({ short: 6, long: 40 }), checkRandomHistory);
   });
 
-  test("and these runs met every status and every error", () => {
+  test("the random session histories reached every status and every error", () => {
     const statuses = "created appended replaced touched deleted stored dead";
     const errors = "NOSESSION FENCED REPEATLIMIT NOTDEAD NOKIND KINDCLOSED SESSIONTOOLONG";
     const others = ["sessions", "nothing due", "group", "count", "done"];

@@ -10,8 +10,8 @@ function newReplica(settings: Parameters<typeof kind>[1] = {}): SessionReplica {
   return new SessionReplica({ kinds: [kind("mail", settings), kind("bill", { number: 2 })] });
 }
 
-suite("sessions: verbs", () => {
-  test("new opens a session in the hands of who asked; id and epoch come from the number of the operation", () => {
+suite("session verbs", () => {
+  test("new opens an active session whose id and epoch derive from the operation's number", () => {
     const replica = newReplica();
     const opened = replica.open("one");
     assert.deepEqual(opened, { session: "{t}0000000000000002", epoch: 2 });
@@ -30,7 +30,7 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.stack.sessions.totals, { active: 1, stored: 0, dead: 0 });
   });
 
-  test("new without data has no record, with empty data an empty one", () => {
+  test("new creates no record without data, and one empty record with empty data", () => {
     const replica = newReplica();
     const { session: bare } = replica.open();
     const { session: empty } = replica.open("");
@@ -38,12 +38,12 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.get(empty).texts, [""]);
   });
 
-  test("a tag of the request goes before that of its context", () => {
+  test("a tag in the request overrides the tag of its context", () => {
     const { session } = newReplica().call("session.new", { kind: "mail", tag: "user 7, Ёж" });
     assert.equal(session, "{user 7, Ёж}0000000000000002");
   });
 
-  test("append adds a record behind the others and begins the silence anew", () => {
+  test("S2: append adds a record at the end and restarts the silence timeout", () => {
     const replica = newReplica();
     const handle = replica.open("a");
     replica.pass(700);
@@ -58,7 +58,7 @@ suite("sessions: verbs", () => {
     assert.equal(found.epoch, handle.epoch);
   });
 
-  test("replace drops what has gathered and keeps this one", () => {
+  test("S2: replace drops all records and keeps only the new one", () => {
     const replica = newReplica();
     const handle = replica.open("a", "b", "c", "d");
     replica.pass(700);
@@ -72,14 +72,14 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.get(handle.session).texts, ["new", "more"]);
   });
 
-  test("replace of a session without records gives it one", () => {
+  test("replace adds the record to a session that has none", () => {
     const replica = newReplica();
     const handle = replica.open();
     replica.call("session.replace", { ...handle, data: bytes("new") });
     assert.deepEqual(replica.get(handle.session).texts, ["new"]);
   });
 
-  test("touch begins the silence anew and changes nothing else", () => {
+  test("S2: touch restarts the silence timeout and changes nothing else", () => {
     const replica = newReplica();
     const handle = replica.open("a");
     const before = replica.get(handle.session);
@@ -89,7 +89,7 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.get(handle.session), { ...before, dueAtMs });
   });
 
-  test("a signal to an active session outlives its owner's replace and store", () => {
+  test("a signal to an active session survives the owner's replace and store", () => {
     const replica = newReplica({ maxRepeats: 1 });
     const handle = replica.open("a");
     replica.call("session.signal", { session: handle.session, data: bytes("news") });
@@ -99,7 +99,7 @@ suite("sessions: verbs", () => {
     replica.refused("REPEATLIMIT", "session.signal", { session: replica.dead() });
   });
 
-  test("delete leaves nothing of the session", () => {
+  test("delete removes all rows and index entries of the session", () => {
     const replica = newReplica();
     const { digest, rows } = replica.state;
     const handle = replica.open("a", "b");
@@ -111,7 +111,7 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.list(), []);
   });
 
-  test("store puts it off by what is named, rounded up to a second; 0 is at once", () => {
+  test("store rounds the due time up to a whole second, and a delay of 0 is due immediately", () => {
     const cases = [
       [0, 250, start + 250],
       [1, 250, start + 1_000],
@@ -128,17 +128,17 @@ suite("sessions: verbs", () => {
       const { state, dueAtMs: shown } = replica.get(handle.session);
       assert.deepEqual([state, shown], ["stored", dueAtMs]);
       assert.equal(replica.stack.sessions.nextStored(["mail"]), dueAtMs);
-      assert.equal(replica.stack.sessions.nextDue(), Infinity, "no silence is counted");
+      assert.equal(replica.stack.sessions.nextDue(), Infinity, "no silence timeout");
     }
   });
 
-  test("store without a time takes the delay of the kind", () => {
+  test("store uses the kind's delay by default", () => {
     const replica = newReplica({ delayMs: 4_100 });
     const handle = replica.open();
     assert.equal(replica.call("session.store", handle).dueAtMs, start + 5_000);
   });
 
-  test("take hands out what is due, with its records, to a new owner under a new epoch", () => {
+  test("take delivers a due session and its records to a new owner with a new epoch", () => {
     const replica = newReplica();
     const handle = replica.open("a", "b");
     replica.call("session.store", { ...handle, afterMs: 2_000 });
@@ -159,10 +159,10 @@ suite("sessions: verbs", () => {
     ]);
     const { state, dueAtMs, repeats } = replica.get(handle.session);
     assert.deepEqual([state, dueAtMs, repeats], ["active", start + 2_000 + silenceMs, 1]);
-    assert.deepEqual(replica.take(["mail"]), [], "it is in one pair of hands");
+    assert.deepEqual(replica.take(["mail"]), [], "a session has only one owner");
   });
 
-  test("take looks at the kinds that it names only", () => {
+  test("take delivers only sessions of the requested kinds", () => {
     const replica = newReplica();
     const mail = replica.stored(0, "mail");
     const bill = replica.stored(0, "bill");
@@ -171,7 +171,7 @@ suite("sessions: verbs", () => {
     assert.equal(replica.stack.sessions.nextStored(["mail", "bill"]), Infinity);
   });
 
-  test("take hands out at most what it counts, and no more bytes than the limit but for the first", () => {
+  test("take respects the count and the byte limit, but always delivers the first session", () => {
     const replica = newReplica({ maxBytes: limits.sessionMaxBytes });
     const mebibyte = Buffer.alloc(limits.valueMaxBytes);
     for (const size of [5, 3, 1, 1]) {
@@ -187,7 +187,7 @@ suite("sessions: verbs", () => {
     assert.deepEqual(sizes(4), []);
   });
 
-  test("sessions of any size taken together stay below the limit of bytes", () => {
+  test("take stops when the combined size of the sessions reaches the byte limit", () => {
     const replica = newReplica({ maxBytes: limits.sessionMaxBytes });
     const data = Buffer.alloc(limits.valueMaxBytes);
     for (let i = 0; i < 6; i++) {
@@ -198,7 +198,7 @@ suite("sessions: verbs", () => {
     assert.equal(replica.take(["mail"]).length, 2);
   });
 
-  test("a due session is announced when it is stored, and when it is revived", () => {
+  test("calls onReady when a session is stored and when it is revived", () => {
     const replica = newReplica({ maxRepeats: 1 });
     let announced = 0;
     replica.stack.sessions.onReady = () => announced++;
@@ -208,7 +208,7 @@ suite("sessions: verbs", () => {
     assert.equal(announced, 2);
   });
 
-  test("who is silent for as long as the kind says loses the session: it is stored with the kind's delay", () => {
+  test("S7: after the silence timeout, a session is stored with the kind's delay", () => {
     const replica = newReplica({ silenceMs: 1_500, delayMs: 5_000 });
     const { session, epoch } = replica.open("a");
     assert.equal(replica.stack.sessions.nextDue(), start + 1_500);
@@ -224,7 +224,7 @@ suite("sessions: verbs", () => {
     assert.equal(replica.stack.sessions.nextDue(), Infinity);
   });
 
-  test("one due operation handles a bounded number of silent sessions, the longest silent first", () => {
+  test("one `due` handles a bounded number of silent sessions, longest silent first", () => {
     const replica = newReplica();
     for (let i = 0; i < limits.dueMaxRows + 3; i++) replica.open();
     replica.pass(silenceMs);
@@ -239,7 +239,7 @@ suite("sessions: verbs", () => {
     assert.equal(replica.stack.sessions.totals.active, 0);
   });
 
-  test("an owner who is late and not yet handled keeps the session: it is alive", () => {
+  test("S13: a late owner keeps the session if its timeout has not been handled yet", () => {
     const replica = newReplica();
     const handle = replica.open();
     replica.pass(silenceMs + 1);
@@ -249,7 +249,7 @@ suite("sessions: verbs", () => {
   });
 });
 
-suite("sessions: what is refused, and changes nothing", () => {
+suite("rejected session requests, which change nothing", () => {
   const held = [
     "session.append",
     "session.replace",
@@ -258,7 +258,7 @@ suite("sessions: what is refused, and changes nothing", () => {
     "session.store",
   ] as const;
 
-  test("NOSESSION: a session that never was, that is deleted, or whose tag is another's", () => {
+  test("an unknown or deleted session, or a wrong tag, fails with NOSESSION", () => {
     const replica = newReplica();
     const handle = replica.open();
     const gone = replica.open();
@@ -279,7 +279,7 @@ suite("sessions: what is refused, and changes nothing", () => {
     }
   });
 
-  test("FENCED: another epoch", () => {
+  test("S3: a write with the wrong epoch fails with FENCED", () => {
     const replica = newReplica();
     const { session, epoch } = replica.open();
     for (const verb of held)
@@ -289,7 +289,7 @@ suite("sessions: what is refused, and changes nothing", () => {
       }
   });
 
-  test("NOTDEAD: only the dead are revived", () => {
+  test("reviving a session that is not dead fails with NOTDEAD", () => {
     const replica = newReplica();
     const stored = replica.stored(60_000);
     const { session: active } = replica.open();
@@ -300,7 +300,7 @@ suite("sessions: what is refused, and changes nothing", () => {
     replica.refused("NOTDEAD", "session.revive", { session: active });
   });
 
-  test("SESSIONTOOLONG: more bytes than the kind allows; the session stays with its owner", () => {
+  test("S17: exceeding maxBytes fails with SESSIONTOOLONG, and the owner keeps the session", () => {
     const replica = newReplica({ maxBytes: 10 });
     replica.refused("SESSIONTOOLONG", "session.new", { kind: "mail", data: bytes("12345678901") });
     const handle = replica.open("123456");
@@ -315,7 +315,7 @@ suite("sessions: what is refused, and changes nothing", () => {
     assert.deepEqual(replica.get(handle.session).texts, ["1234567890"]);
   });
 
-  test("SESSIONTOOLONG: more records than there may be; replace makes room", () => {
+  test("S17: exceeding the record limit fails with SESSIONTOOLONG, and replace frees space", () => {
     const replica = newReplica();
     const handle = replica.open();
     const data = bytes("");
@@ -330,7 +330,7 @@ suite("sessions: what is refused, and changes nothing", () => {
     assert.equal(replica.state.rows, 2, "the two kinds");
   });
 
-  test("NOKIND: a kind that nobody has configured", () => {
+  test("a kind that is not configured fails with NOKIND", () => {
     const replica = newReplica();
     const text = replica.refused("NOKIND", "session.new", { kind: "post" });
     assert.equal(text, "there is no kind of sessions named post");

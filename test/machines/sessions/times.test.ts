@@ -1,6 +1,6 @@
 /**
- * When stored sessions come back: late perhaps, never early (P4), and in the order in which they
- * were stored (docs/reference/queues-and-sessions.md#when-it-comes-back).
+ * Stored sessions may be delivered late but never early (P4), and keep the order in which they were
+ * stored (docs/reference/queues-and-sessions.md#when-it-comes-back).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -23,8 +23,8 @@ const moments = fc.record({
   seed: fc.integer({ min: 0, max: 0xffff_ffff }),
 });
 
-suite("repeat times (P4: never early)", () => {
-  test("a named delay: not before it is over, less than a second behind, on a whole second; 0 is at once", () => {
+suite("due times of sessions (P4: never early)", () => {
+  test("S5: an explicit delay is rounded up to a whole second, and 0 is due immediately", () => {
     fc.assert(
       fc.property(moments, fc.integer({ min: 0, max: longest }), (moment: Moment, afterMs) => {
         const at = dueAfter(moment, afterMs);
@@ -36,7 +36,7 @@ suite("repeat times (P4: never early)", () => {
     );
   });
 
-  test("a kind's delay: not less than it says, not more than its spread on top", () => {
+  test("S5: a kind's delay lies between delayMs and delayMs plus spreadMs", () => {
     const settings = fc.record({
       delayMs: fc.integer({ min: 0, max: longest }),
       spreadMs: fc.oneof(fc.integer({ min: 0, max: 10 }), fc.integer({ min: 0, max: longest })),
@@ -56,7 +56,7 @@ suite("repeat times (P4: never early)", () => {
     );
   });
 
-  test("the spread uses its whole range evenly: over operations, over batches, and over the sessions of one operation", () => {
+  test("the spread is uniform across operations, batches and the sessions of one operation", () => {
     const mail = { ...kind("mail", { delayMs: 100, spreadMs: 9 }), ...closed };
     const varied: readonly (readonly [string, (i: number) => number])[] = [
       ["number", (i) => kindDelayMs(mail, { timestamp: 0, position: 0, number: i, seed: 7 }, 1)],
@@ -75,7 +75,7 @@ suite("repeat times (P4: never early)", () => {
     }
   });
 
-  test("random lives: nothing is handed out before its time, and all of it once its time has come", () => {
+  test("S9: in random histories, every session is delivered when it is due and never earlier", () => {
     forSeeds(1, byRound({ short: 6, long: 60 }), (draws: Draws) => {
       const delayMs = draws.pick([0, 1, 999, 1_000, 5_000]);
       const spreadMs = draws.pick([0, 1, 1_000, 20_000]);
@@ -83,7 +83,7 @@ suite("repeat times (P4: never early)", () => {
       const replica = new SessionReplica({
         kinds: [kind("mail", { delayMs, spreadMs, silenceMs, maxRepeats: 0 })],
       });
-      /** Session → log time before which it must not come, and from which on it must. */
+      /** For each stored session, the log times from which it may and must be delivered. */
       const expected = new Map<string, { earliest: number; latest: number }>();
       const held: { session: string; epoch: number; until: number }[] = [];
       const { moment } = replica;
@@ -140,7 +140,7 @@ suite("repeat times (P4: never early)", () => {
 });
 
 suite("the order of stored sessions", () => {
-  test("those due in one second come in the order in which they were stored, over all kinds, whenever they were opened", () => {
+  test("S8: sessions due in the same second are delivered in store order, across all kinds", () => {
     forSeeds(1, byRound({ short: 5, long: 30 }), (draws: Draws) => {
       const replica = new SessionReplica({
         kinds: [kind("mail"), kind("bill", { number: 2 }), kind("post", { number: 3 })],
@@ -152,7 +152,7 @@ suite("the order of stored sessions", () => {
       const stored: { session: string; due: number }[] = [];
       while (handles.length > 0) {
         const [handle] = handles.splice(draws.below(handles.length), 1);
-        // Between 1 and 3 s behind the start, by different ways to the same second.
+        // Different store times and delays round to the same few seconds, 1 to 3 s after the start.
         replica.moment.timestamp = start + draws.below(900);
         const afterMs = 100 + draws.below(2_000);
         const { dueAtMs } = replica.call("session.store", { ...must(handle), afterMs });
@@ -169,7 +169,7 @@ suite("the order of stored sessions", () => {
     });
   });
 
-  test("one that is due later never goes before one that is due earlier, also if it was stored before", () => {
+  test("S8: an earlier due time goes first, even if that session was stored later", () => {
     const replica = new SessionReplica({ kinds: [kind("mail")] });
     const late = replica.stored(5_000);
     const early = replica.stored(1_000);

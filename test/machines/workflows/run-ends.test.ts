@@ -1,4 +1,4 @@
-/** What follows the end of a run: its parent's inbox, its history, its expiry and its receipts. */
+/** What happens when a run ends: to its parent's inbox, its history, expiry and receipts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
@@ -7,7 +7,7 @@ import { pluck } from "../../checks.ts";
 import { start } from "../sessions/session-replica.ts";
 import { RunReplica, declined, named, record } from "./run-replica.ts";
 
-/** The run `a`, which is held, and functions for its children. */
+/** Starts and takes the run `a`, and returns functions for working with its children. */
 function family(settings?: { maxBytes: number }) {
   const replica = RunReplica.with(settings);
   const parent = replica.begin("a");
@@ -24,8 +24,8 @@ function family(settings?: { maxBytes: number }) {
   };
 }
 
-suite("a child", () => {
-  test("tells its parent of each kind of end", () => {
+suite("a child run", () => {
+  test("a child run notifies its parent when it is done, fails, is cancelled or is removed", () => {
     const { replica, begin, inbox } = family();
     replica.turn(begin("1"), "done", { data: "7" });
     replica.turn(begin("2"), "failed");
@@ -37,7 +37,7 @@ suite("a child", () => {
     assert.deepEqual(replica.get("{a}2").parent, named("a"));
   });
 
-  test("that is started again reports its end again, or runs again if it can", () => {
+  test("starting a child again repeats its final result, or reruns it if possible", () => {
     const { replica, begin, startAgain, inbox } = family();
     replica.turn(begin("done"), "done");
     replica.turn(begin("final"), "failed", { final: true });
@@ -51,7 +51,7 @@ suite("a child", () => {
     assert.deepEqual(due, ["{a}failed", "{a}cancelled", undefined]);
   });
 
-  test("sends no more results than its parent's history can hold", () => {
+  test("a child's result that would overflow the parent's history is reported as oversized", () => {
     const { replica, begin, inbox } = family({ maxBytes: 1_024 });
     const data = "1".repeat(200);
     for (const name of "123456") replica.turn(begin(name), "done", { data });
@@ -59,7 +59,7 @@ suite("a child", () => {
   });
 
   for (const end of ["done", "restart", "removed"] as const)
-    test(`ends unnoticed after its parent's end: ${end}`, () => {
+    test(`a child's end is not reported after its parent's end (${end})`, () => {
       const { replica, parent, begin } = family();
       const child = begin("1");
       if (end === "removed") replica.call("workflow.remove", named("a"));
@@ -71,7 +71,7 @@ suite("a child", () => {
 });
 
 suite("a finished run", () => {
-  test("loses its history beyond the budget, oldest end first, and keeps id and result", () => {
+  test("finished runs over keepBytes lose their history, oldest first, but keep id and result", () => {
     const historyBytes = '{"format":1}'.length + record.length;
     const replica = RunReplica.with({ keepBytes: 2 * historyBytes });
     const kept = () => pluck(replica.list(), "id").filter((id) => replica.get(id).steps);
@@ -88,7 +88,7 @@ suite("a finished run", () => {
     assert.deepEqual(kept(), []);
   });
 
-  test("expires at the first whole second after keep, in slices, and leaves no row", () =>
+  test("finished runs expire in slices at the first whole second after keepMs, leaving no rows", () =>
     withLimits({ dueMaxRows: 4 }, async () => {
       const replica = RunReplica.with({ keepMs: 5_000 });
       const empty = replica.view();
@@ -104,7 +104,7 @@ suite("a finished run", () => {
 suite("a receipt", () => {
   const receipt = { receipt: "r", slot: 0, untilMs: start + 1_000 };
 
-  test("stays until it is told to expire, and by then its group is past its deadline", () => {
+  test("a receipt stays until it is set to expire, after which its group is past its deadline", () => {
     let replica = RunReplica.with();
     const empty = replica.view();
     replica.call("workflow.receipt", receipt);
@@ -121,7 +121,7 @@ suite("a receipt", () => {
     assert.deepEqual(replica.view(), empty);
   });
 
-  test("is fenced by a new worker: only groups with its deadline or a later one pass", () => {
+  test("after a new worker fences a receipt, only groups with that deadline or later pass", () => {
     const replica = RunReplica.with();
     const empty = replica.view();
     const later = { ...receipt, untilMs: start + 2_000 };
@@ -137,7 +137,7 @@ suite("a receipt", () => {
     assert.deepEqual(replica.view(), empty);
   });
 
-  test("is not created by its expiry", () => {
+  test("expiring a missing receipt does not create it", () => {
     const replica = RunReplica.with();
     replica.call("workflow.receipt", { ...receipt, expire: true });
     assert.deepEqual(replica.call("workflow.receipt", receipt), { created: true });

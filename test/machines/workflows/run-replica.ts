@@ -1,4 +1,4 @@
-/** A partition's machines with the workflow `w`: verbs in, responses out. */
+/** A test harness for the workflow `w`: applies verbs to a partition and returns responses. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
@@ -31,7 +31,7 @@ export class RunReplica extends BaseReplica {
     return replica;
   }
 
-  /** As after a restart from a checkpoint. */
+  /** Returns a copy of this replica, as if restarted from a checkpoint. */
   reloaded(): RunReplica {
     return new RunReplica(2).restore(this);
   }
@@ -41,18 +41,18 @@ export class RunReplica extends BaseReplica {
     return must(this.commit()[0]);
   }
 
-  /** Lets log time go on, and handles one slice of what is due. */
+  /** Advances log time and handles one slice of the passed deadlines. */
   pass(ms: number): void {
     this.moment.timestamp += ms;
     this.apply(due);
   }
 
-  /** Throws the TrubaError of a refusal. */
+  /** Applies a verb and returns its response. Throws a TrubaError if it is rejected. */
   call<V extends Verb>(verb: V, request: RequestOf<V>, requestId?: string): ResponseOf<V> {
     return responseOf(verb, this.apply(operation(verb, request), requestId)) as ResponseOf<V>;
   }
 
-  /** The code and text of a refusal, which must change nothing. */
+  /** Asserts that the verb fails and changes nothing. Returns the error's code and text. */
   refusal<V extends Verb>(verb: V, request: RequestOf<V>): string {
     const { digest } = this.state;
     const outcome = this.apply(operation(verb, request));
@@ -71,7 +71,7 @@ export class RunReplica extends BaseReplica {
     return { ...taken, run, held, inbox };
   }
 
-  /** Starts a run and takes it. No other may be due. */
+  /** Starts a run and takes it. No other run may be due. */
   begin(id: string, more: Partial<RequestOf<"workflow.start">> = {}): Held {
     this.call("workflow.start", { ...named(id), ...more });
     const { run, held } = must(this.take());
@@ -98,7 +98,7 @@ export class RunReplica extends BaseReplica {
     return (this.stack.workflows.reads.read(asked) as ResponseOf<"workflow.list">).runs;
   }
 
-  /** The rows, and all that the indexes tell. */
+  /** Returns the digest and everything that can be read from the indexes. */
   view(): unknown {
     const { workflows, sessions } = this.stack;
     return {
@@ -111,7 +111,7 @@ export class RunReplica extends BaseReplica {
     };
   }
 
-  /** Checks that sessions, runs, names and indexes agree, and that each row has its run. */
+  /** Checks that sessions, runs, names and indexes agree, and that each row belongs to a run. */
   checkInvariants(): void {
     const { workflows, sessions } = this.stack;
     const runs = this.list();

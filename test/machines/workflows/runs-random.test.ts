@@ -1,4 +1,4 @@
-/** Arbitrary operations on a few runs: any client may send any turn, and none may break a node. */
+/** Random operations on a few runs. Any client may send any turn, and none may break a node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -15,7 +15,7 @@ const settings = { keepMs: 5_000, keepBytes: 100, maxBytes: 1_024, silenceMs: 20
 const refused = operation("workflow.retry", named("missing"));
 const creating = operation("workflow.start", { workflow: "other", create: true });
 
-/** One that may be part of a group. `held` are recent deliveries, stale ones among them. */
+/** Returns an operation that may appear in a group. `held` lists recent deliveries, some stale. */
 function randomOperation(random: Random, held: readonly Held[], nowMs: number): Operation {
   const pick = <T>(...items: T[]): T => must(items[randomBelow(random, items.length)]);
   const run = named(pick("{a}1", "{a}2", "{a}3", "{a}4"));
@@ -89,4 +89,5 @@ function play(seed: number): void {
 }
 
 for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
-  test(`random operations keep runs, sessions and indexes in step, seed ${seed}`, () => play(seed));
+  test(`random operations keep runs, sessions and indexes consistent, seed ${seed}`, () =>
+    play(seed));

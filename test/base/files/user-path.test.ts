@@ -1,4 +1,4 @@
-/** Paths as people type them are cleaned, or refused with a reason. */
+/** User-supplied paths are normalized, or rejected with a reason. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -15,14 +15,14 @@ function unknownUser(): never {
   throw new Error("ENOENT: no such file or directory, uv_os_homedir");
 }
 
-/** The path, or `!` and the reason. */
+/** Returns the path, or `!` followed by the reason for rejecting it. */
 function read(given: unknown, changes?: Partial<PathSurroundings>): string {
   const reading = readPath(given, machine(changes));
   return "path" in reading ? reading.path : `!${reading.problem}`;
 }
 
-suite("paths as they are given", () => {
-  test("a plain path stays as it is", () => {
+suite("user-supplied paths", () => {
+  test("leaves an ordinary path unchanged", () => {
     for (const path of [
       "data",
       "./data",
@@ -42,7 +42,7 @@ suite("paths as they are given", () => {
       assert.equal(read(path), path);
   });
 
-  test("what clings to a path is taken off: quotes, line ends, blanks, marks that cannot be seen", () => {
+  test("strips surrounding quotes, line endings, whitespace and invisible characters", () => {
     const clinging = ['"/data"', "'/data'", "`/data`", "“/data”", "„/data“", "‘/data’", "«/data»"];
     clinging.push(
       "/data\r",
@@ -56,16 +56,16 @@ suite("paths as they are given", () => {
     for (const path of clinging) assert.equal(read(path), "/data", JSON.stringify(path));
   });
 
-  test("~ is the home directory, of this user only", () => {
+  test("expands ~ to the current user's home directory, and rejects ~name", () => {
     assert.equal(read("~"), "/home/ada");
     assert.equal(read("~/truba"), "/home/ada/truba");
     assert.equal(read('"~/truba"\r'), "/home/ada/truba");
     assert.equal(read("~/truba", { home: () => "/" }), "/truba");
-    assert.match(read("~root/truba"), /^!begins with ~ and a name/);
+    assert.match(read("~root/truba"), /^!begins with ~NAME/);
     for (const home of [() => "", unknownUser]) assert.match(read("~/x", { home }), /no home/);
   });
 
-  test("a file: URL is a path, as text and as an object of any realm", () => {
+  test("accepts a file: URL as a string or as an object from any realm", () => {
     const url = pathToFileURL("/srv/my data");
     assert.equal(read(url), "/srv/my data");
     assert.equal(read(url.href), "/srv/my data");
@@ -84,33 +84,33 @@ suite("paths as they are given", () => {
       assert.match(read(wrong), /^!/, String(wrong));
   });
 
-  test("what cannot be meant is refused with its reason", () => {
+  test("rejects a path that is clearly a mistake, and gives the reason", () => {
     const reasons: Readonly<Record<string, RegExp>> = {
       "": /must be a path of 1 to 4,096 bytes/,
       " \r": /must be a path of 1 to 4,096 bytes/,
       [`/${"x".repeat(4_096)}`]: /must be a path of 1 to 4,096 bytes/,
-      "C:\truba\new": /invisible character .*"\\t"/,
+      "C:\truba\new": /invisible character; .*"\\t"/,
       "a\0b": /invisible/,
       "da\u200bta": /invisible/,
-      "da\ufffdta": /no UTF-8/,
-      '"/data': /quote at one of its ends/,
-      "/data”": /quote at one of its ends/,
-      "undefined/data": /value that is not set/,
-      "/srv/null": /value that is not set/,
+      "da\ufffdta": /not valid UTF-8/,
+      '"/data': /begins or ends with a quote/,
+      "/data”": /begins or ends with a quote/,
+      "undefined/data": /value that is unset/,
+      "/srv/null": /value that is unset/,
       "--insecure": /begins with "-"/,
       "./data # on the large disk": /comment/,
       "./data,": /comma/,
       "<DIR>": /placeholder/,
       "{{ .Values.data }}": /placeholder/,
       "$(pwd)/data": /variable/,
-      "[object Object]": /value that is not set/,
-      "$HOME/truba": /has a variable/,
-      "${DATA:-/data}/x": /has a variable/,
-      "%APPDATA%/truba": /has a variable/,
-      "%h/data": /has a variable/,
-      ":memory:": /names no folder/,
-      "C:\\truba\\new": /drive of Windows/,
-      "C:/truba": /drive of Windows/,
+      "[object Object]": /value that is unset/,
+      "$HOME/truba": /unexpanded variable/,
+      "${DATA:-/data}/x": /unexpanded variable/,
+      "%APPDATA%/truba": /unexpanded variable/,
+      "%h/data": /unexpanded variable/,
+      ":memory:": /not a directory name/,
+      "C:\\truba\\new": /Windows drive letter/,
+      "C:/truba": /Windows drive letter/,
       ".\\data": /backslash/,
     };
     for (const [path, reason] of Object.entries(reasons)) assert.match(read(path), reason, path);
@@ -127,7 +127,7 @@ suite("paths as they are given", () => {
       assert.match(read(wrong), /^!must be a path .* or a file: URL$/);
   });
 
-  test("on Windows backslashes and drives are as they should be", () => {
+  test("accepts backslashes and drive letters on Windows", () => {
     for (const path of ["C:\\truba\\new", ".\\data", "\\\\server\\c$\\data"])
       assert.equal(read(path, { platform: "win32" }), path);
     assert.equal(
@@ -136,12 +136,12 @@ suite("paths as they are given", () => {
     );
   });
 
-  test("P10: a folder that is there under the very name goes on being used", () => {
+  test("P10: keeps using a directory that exists under the literal, unnormalized name", () => {
     const there = new Set(['"/data"', "~/truba", "./data\r", "C:\\truba", "$HOME"]);
     for (const path of there) assert.equal(read(path, { exists: (one) => there.has(one) }), path);
   });
 
-  test("any text gives a path that is read the same again, or a reason", () => {
+  test("any text yields either a reason or a path that normalizes to itself", () => {
     const piece = fc.constantFrom(
       "~",
       "/",

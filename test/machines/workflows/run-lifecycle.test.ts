@@ -11,8 +11,8 @@ import { RunReplica, declined, named, record } from "./run-replica.ts";
 
 const a = named("a");
 
-suite("the start of a run", () => {
-  test("is repeated only by the same input, in any order of its members", () => {
+suite("starting a run", () => {
+  test("starting an existing run succeeds only with the same input, in any member order", () => {
     const replica = RunReplica.with();
     const started = (input: string) => replica.call("workflow.start", { ...a, input }).created;
     assert.deepEqual([started('{"x":1,"y":2}'), started('{ "y":2, "x":1 }')], [true, false]);
@@ -20,7 +20,7 @@ suite("the start of a run", () => {
     assert.equal(replica.call("workflow.start", { workflow: "w" }).id, "{t}0000000000000005");
   });
 
-  test("gives it the workflow's version, which only ALTER changes", () => {
+  test("a new run gets the workflow's version, which only ALTER changes", () => {
     const replica = RunReplica.with({ version: 2 });
     const versionOf = (id: string, more = {}): number =>
       replica.get(replica.call("workflow.start", { ...named(id), ...more }).id).version;
@@ -30,7 +30,7 @@ suite("the start of a run", () => {
     assert.deepEqual([versionOf("c"), replica.get("b").version], [3, 2]);
   });
 
-  test("P3: answers as before under its request id, also from another trace", () => {
+  test("P3: a repeated start returns the first response, even with a different trace context", () => {
     const replica = RunReplica.with();
     const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
     const first = replica.call("workflow.start", { workflow: "w", traceparent }, "start");
@@ -40,7 +40,7 @@ suite("the start of a run", () => {
 });
 
 suite("a turn", () => {
-  test("stores the run until its millisecond, or until a signal comes", () => {
+  test("a waiting run is stored until its exact due time, or until a signal arrives", () => {
     const replica = RunReplica.with();
     replica.turn(replica.begin("a"), "waiting", { untilMs: start + 1_500 });
     replica.pass(1_499);
@@ -54,7 +54,7 @@ suite("a turn", () => {
     assert.deepEqual(replica.take()?.inbox, ["signal go 1"]);
   });
 
-  test("hands over new signals, which stay until a turn uses them", () => {
+  test("a turn returns new signals, which stay in the inbox until a turn uses them", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a");
     replica.stack.notices.isWanted = true;
@@ -67,7 +67,7 @@ suite("a turn", () => {
     assert.deepEqual(replica.take()?.inbox, ["signal second"]);
   });
 
-  test("can neither end the run nor let it sleep past an unseen signal", () => {
+  test("a turn cannot end a run or put it to sleep while a signal is unseen", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a");
     replica.signal("a");
@@ -79,7 +79,7 @@ suite("a turn", () => {
     assert.deepEqual([replica.get("a").state, replica.take()?.run.id], ["running", "a"]);
   });
 
-  test("is refused for a former holder, a removed run and an ordinary session", () => {
+  test("rejects a turn from a former holder, for a removed run, or for an ordinary session", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a");
     replica.turn(held, "release");
@@ -91,7 +91,7 @@ suite("a turn", () => {
     assert.match(replica.refusal("workflow.turn", { session, epoch, seen: 0 }), /^NOSESSION/);
   });
 
-  test("that overflows the history changes nothing, and the run can still fail", () => {
+  test("a turn that overflows the history changes nothing, and the run can still fail", () => {
     const replica = RunReplica.with({ maxBytes: 1_024 });
     const held = replica.begin("a");
     replica.signal("a");
@@ -102,7 +102,7 @@ suite("a turn", () => {
     assert.equal(replica.get("a").error?.message, "declined");
   });
 
-  test("P3: adds its records once under a request id, as a signal is sent once", () => {
+  test("P3: a turn or signal repeated with its request id is applied once", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a");
     for (let time = 0; time < 2; time++) {
@@ -114,7 +114,7 @@ suite("a turn", () => {
     assert.deepEqual([records.length, inbox], [2, ["signal go"]]);
   });
 
-  test("that restarts the run keeps only its id, its signals and a cancel", () => {
+  test("a restart keeps only the run's id, its unused signals and a pending cancel", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a", { input: "1" });
     replica.turn(replica.begin("{a}child", { parent: held.session }), "done");
@@ -131,7 +131,7 @@ suite("a turn", () => {
 });
 
 suite("a run", () => {
-  test("that is blocked never dies, counts its failures, and is due at once after retry", () => {
+  test("a blocked run never dies, counts its failures, and is due immediately after a retry", () => {
     const replica = RunReplica.with();
     let held = replica.begin("a");
     for (let time = 1; time <= 2 * limits.repeatsDefaultCount; time++) {
@@ -147,7 +147,7 @@ suite("a run", () => {
     assert.deepEqual([replica.get("a").state, replica.get("a").error], ["running", undefined]);
   });
 
-  test("that has failed stays, accepts signals, and goes on after retry or cancel", () => {
+  test("a failed run is kept, accepts signals, and continues after a retry or cancel", () => {
     const replica = RunReplica.with({ keepMs: 1_000 });
     replica.turn(replica.begin("a"), "failed", { records: [record] });
     replica.pass(86_400_000);
@@ -162,7 +162,7 @@ suite("a run", () => {
     assert.deepEqual(replica.take()?.inbox, ["signal go", "cancel"]);
   });
 
-  test("with a full inbox refuses signals until it uses one, and accepts a cancel", () =>
+  test("a run with a full inbox rejects signals until it uses one, but accepts a cancel", () =>
     withLimits({ runSignalsMaxCount: 2, runSignalsMaxBytes: 4 }, async () => {
       const replica = RunReplica.with();
       const held = replica.begin("a");
@@ -177,7 +177,7 @@ suite("a run", () => {
       replica.signal("a", "go", "1234");
     }));
 
-  test("fails when its worker is lost 20 times without progress, and tells its parent", () => {
+  test("a run fails and notifies its parent after losing its worker 20 times without progress", () => {
     const replica = RunReplica.with();
     const parent = replica.begin("a");
     replica.turn(parent, "waiting");
@@ -201,7 +201,7 @@ suite("a run", () => {
     assert.deepEqual(pluck(must(replica.take()).run.signals, "type"), ["failed"]);
   });
 
-  test("is hidden from the verbs of sessions, which can only give it back", () => {
+  test("session verbs cannot see or change a run, and can only release it", () => {
     const replica = RunReplica.with();
     const { session, epoch } = replica.begin("a");
     assert.match(replica.refusal("session.append", { session, epoch, data: record }), /^NOSESSION/);
@@ -213,7 +213,7 @@ suite("a run", () => {
     assert.equal(replica.take()?.repeats, 1);
   });
 
-  test("P10: the texts of refusals stay the same, since request ids and the inbox store them", () =>
+  test("P10: workflow error texts do not change, since request ids and the inbox store them", () =>
     withLimits({ runSignalsMaxCount: 0 }, async () => {
       const replica = RunReplica.with();
       replica.turn(replica.begin("a"), "done");

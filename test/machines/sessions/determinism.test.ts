@@ -1,6 +1,7 @@
 /**
- * The checks and defects of mpy6a, the source of sessions, that only the machine can show. The
- * others are in test/client/sessions/lifecycle.test.ts.
+ * Sessions are deterministic and punctual. These tests cover the requirements and defects of mpy6a,
+ * the project that sessions are based on, which only the machine can show. The others are in
+ * test/client/sessions/lifecycle.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -14,17 +15,17 @@ function newReplica(settings: Parameters<typeof kind>[1] = {}): SessionReplica {
   return new SessionReplica({ kinds: [kind("theme", settings)] });
 }
 
-suite("mpy6a: acceptance", () => {
-  test("the log applied on a copy gives the same state to the byte", () => {
+suite("mpy6a requirements", () => {
+  test("two replicas that apply the same session operations have byte-identical state", () => {
     const copies = [newReplica({ spreadMs: 3_000 }), newReplica({ spreadMs: 3_000 })];
-    for (const replica of copies) liveALittle(replica);
+    for (const replica of copies) applyMixedWorkload(replica);
     assert.deepEqual(rowsOf(must(copies[0])), rowsOf(must(copies[1])));
     assert.equal(must(copies[0]).state.digest, must(copies[1]).state.digest);
   });
 });
 
-/** Sessions in every state. */
-function liveALittle(replica: SessionReplica): void {
+/** Creates a mix of active, stored and repeated sessions. */
+function applyMixedWorkload(replica: SessionReplica): void {
   const { moment } = replica;
   for (let i = 0; i < 40; i++) {
     replica.pass(137);
@@ -38,7 +39,7 @@ function liveALittle(replica: SessionReplica): void {
   }
 }
 
-/** Every row of every table, in the order of the keys. */
+/** Returns every row of every table, sorted. */
 function rowsOf({ state }: SessionReplica): string[] {
   const rows: string[] = [];
   for (let id = 1; id <= 255; id++) {
@@ -53,7 +54,7 @@ function rowsOf({ state }: SessionReplica): string[] {
   return rows.sort();
 }
 
-/** When a session comes back that is stored in a batch of this seed. */
+/** Returns the due time of a session that is stored in a batch with this seed. */
 function dueOf(seed: number): number {
   const replica = newReplica({ spreadMs: 1_000_000_000 });
   const handle = replica.call("session.new", { kind: "theme" });
@@ -61,8 +62,8 @@ function dueOf(seed: number): number {
   return replica.call("session.store", handle).dueAtMs;
 }
 
-suite("mpy6a: defects that are not ours", () => {
-  test("its log carries the delay and draws the jitter at each replay; ours has one absolute time for ever", () => {
+suite("mpy6a defects that Truba must not have", () => {
+  test("S6: the randomized due time of a stored session is the same in every replay", () => {
     const times = [1, 2].map((indexSeed) => {
       const replica = new SessionReplica({
         indexSeed,
@@ -73,23 +74,25 @@ suite("mpy6a: defects that are not ours", () => {
       return handles.map((handle) => replica.call("session.store", handle).dueAtMs);
     });
     assert.deepEqual(times[0], times[1]);
-    assert.ok(new Set(times[0]).size > 1, "they are spread");
+    assert.ok(new Set(times[0]).size > 1, "the due times should differ");
   });
 
-  test("its jitter is that of the process; ours is that of the batch", () => {
+  test("the random part of a session's delay depends on the batch's seed, not on the process", () => {
     assert.equal(dueOf(1), dueOf(1));
     assert.notEqual(dueOf(1), dueOf(2));
   });
 
-  test("its snapshot writes sessions in the order of a map, which differs on each node; our digest and orders do not depend on it", async () => {
+  test("the digest and session order are independent of hash table order, also after a restart", async () => {
     const disk = new DiskReplica(new Draws(1), (indexSeed) => new SessionReplica({ indexSeed }));
     const steady = new SessionReplica({ indexSeed: 99 });
     for (const replica of [steady, disk.replica]) {
       replica.apply(kindsOperation([kind("theme", { spreadMs: 3_000 })], 1));
-      liveALittle(replica);
+      applyMixedWorkload(replica);
     }
     await disk.checkpoint(() => {}, true);
-    await disk.restart((_, position) => assert.ok(position > 0, "it begins from the checkpoint"));
+    await disk.restart((_, position) =>
+      assert.ok(position > 0, "the replay starts at the checkpoint"),
+    );
     const { replica } = disk;
     assert.equal(replica.state.digest, steady.state.digest);
     for (const each of [steady, replica]) each.pass(100_000);
@@ -101,7 +104,7 @@ suite("mpy6a: defects that are not ours", () => {
     await disk.close();
   });
 
-  test("it takes a repeat time of 0 for a session that is done with; ours may be stored for 0, time and again", () => {
+  test("a session can be stored repeatedly with a due time of 0 without being dropped", () => {
     const replica = newReplica({ maxRepeats: 0, delayMs: 0 });
     replica.moment.timestamp = 0;
     const { session, epoch } = replica.call("session.new", { kind: "theme", data: bytes("a") });
@@ -112,7 +115,7 @@ suite("mpy6a: defects that are not ours", () => {
     assert.deepEqual(must(replica.take(["theme"])[0]).records, [bytes("a")]);
   });
 
-  test("its search for the next repeat never gets beyond the first; ours brings every second its sessions", () => {
+  test("delivers the due sessions of every successive second, not only of the first", () => {
     const replica = newReplica();
     const sessions = [1, 2, 3, 4, 5].map((seconds) => replica.stored(seconds * 1_000, "theme"));
     const taken: string[] = [];
@@ -124,7 +127,7 @@ suite("mpy6a: defects that are not ours", () => {
     assert.deepEqual(taken, sessions);
   });
 
-  test("it has no answer for an operator that hangs; ours counts the silence of whoever has the session", () => {
+  test("redelivers a session whose owner hangs for longer than the silence timeout", () => {
     const replica = newReplica({ silenceMs: 30_000, delayMs: 5_000 });
     const { session } = replica.call("session.new", { kind: "theme", detached: true });
     replica.pass(30_000);
