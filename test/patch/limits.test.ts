@@ -113,7 +113,7 @@ suite("hostile patches: limits (P8)", () => {
       op: "test",
       path: "/a",
       reason: "test-failed",
-      text: '"/a" is not what the test wants',
+      text: '"/a" does not equal the value of the "test" operation',
       expected: 7,
       actual: { b: [1] },
     });
