@@ -127,7 +127,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     await (await open(own)).close();
     const refusals: [string, OpenOptions, RegExp][] = [
       [cache, {}, /is the cache of a log in PostgreSQL/],
-      [cache, options(), /belongs to a different log/],
+      [cache, options(), /belongs to an existing log, but .* contains no log/],
       [own, first, /has its own log/],
       [
         place(),
