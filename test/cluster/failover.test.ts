@@ -1,11 +1,11 @@
-/** The table "Failover" of docs/operations/cluster.md, by a virtual clock. */
+/** Checks the "Failover" table of docs/operations/cluster.md on a virtual clock. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { type Machine, type Machines, threeNodes } from "./machines.ts";
 
-/** A client of the machine holds a task for an hour. */
+/** Makes a client of the machine lease a task for an hour. */
 async function lease(
   world: Machines,
   { node: { requests } }: Machine,
@@ -40,7 +40,7 @@ suite("cluster: waiters at several nodes", () => {
     return { world, takers, subscriptions, push };
   }
 
-  test("single tasks go to all nodes in turn, not only to the leader", async () => {
+  test("distributes single tasks to the workers of all nodes in turn, not only the leader's", async () => {
     const { world, takers, push } = await threeWorkers();
     for (let task = 0; task < 30; task++) {
       await push();
@@ -50,7 +50,7 @@ suite("cluster: waiters at several nodes", () => {
     assert.deepEqual(shares, [10, 10, 10]);
   });
 
-  test("a task that was left to others who have gone is taken after a short wait", async () => {
+  test("a node takes a task after a short wait if the workers it yielded to have disconnected", async () => {
     const { world, takers, subscriptions, push } = await threeWorkers();
     await push();
     await world.pass(100);
@@ -65,7 +65,7 @@ suite("cluster: failover", () => {
     ["kill", 150],
     ["powerOff", 800],
   ] as const) {
-    test(`${how} of the leader: the next in join order leads within ${maxMs} ms`, async () => {
+    test(`after a ${how} of the leader, the next node in join order leads within ${maxMs} ms`, async () => {
       const { world, a, b, c } = await threeNodes();
       a.kill(how);
       await world.within(maxMs, () => b.leads);
@@ -73,7 +73,7 @@ suite("cluster: failover", () => {
     });
   }
 
-  test("P2: a leader that was paused answers no read with old data", async () => {
+  test("P2: a leader that was paused serves no stale read", async () => {
     const { a, c } = await threeNodes();
     a.clock.pause();
     await c.set("key", "second");
@@ -82,7 +82,7 @@ suite("cluster: failover", () => {
     assert.equal(await read, "second");
   });
 
-  test("a leader whose sync takes over 500 ms hands the lead over; at 300 ms it stays", async () => {
+  test("a leader transfers leadership if a sync takes over 500 ms, but not at 300 ms", async () => {
     const { world, a, b } = await threeNodes();
     for (a.syncMs of [150, 300, 300]) await b.set("key", "slow");
     await world.pass(2_000);
@@ -92,14 +92,14 @@ suite("cluster: failover", () => {
     await world.within(700, () => b.leads);
   });
 
-  test("a leader with a full disk hands the lead over", async () => {
+  test("a leader with a full disk transfers leadership", async () => {
     const { world, a, b } = await threeNodes({ diskReserveBytes: 2 ** 20 });
     a.files.capacityBytes += 2 ** 19 - a.files.freeBytesSync("/srv");
     for (let i = 0; i < 10; i++) await b.set("key", "x".repeat(10_000));
     await world.within(3_000, () => b.leads);
   });
 
-  test("without a majority a node refuses within 5 s, lives for minutes, and goes on after", async () => {
+  test("a node without a majority rejects requests within 5 s, keeps redialing, and recovers", async () => {
     const { world, a, b, c } = await threeNodes();
     b.kill();
     c.kill();
@@ -116,7 +116,7 @@ suite("cluster: failover", () => {
     assert.equal(await a.get("key"), "first");
   });
 
-  test("a write that enters the log as the majority goes is answered within 5 s, as undecided", async () => {
+  test("a write in flight when the majority is lost fails with UNKNOWNOUTCOME within 5 s", async () => {
     const { world, a, b, c } = await threeNodes();
     b.kill("powerOff");
     c.kill("powerOff");
@@ -128,7 +128,7 @@ suite("cluster: failover", () => {
     assert.equal(await c.get("key"), "second");
   });
 
-  test("P4: the lease of a dead node's client returns after dead-after, not before", async () => {
+  test("P4: a lease held on a dead node is released after dead-after, not before", async () => {
     const { world, a, c } = await threeNodes();
     await lease(world, c);
     c.kill();
@@ -137,7 +137,7 @@ suite("cluster: failover", () => {
     await world.within(2_000, () => leased(a) === 0);
   });
 
-  test("a node that is cut off tells the holder of a lease before the others hand it out", async () => {
+  test("an isolated node notifies a lease holder before the other nodes redeliver the task", async () => {
     const { world, a, c } = await threeNodes();
     let told = 0;
     await lease(world, c, () => told++);
@@ -149,7 +149,7 @@ suite("cluster: failover", () => {
     assert.equal(leased(a), 1);
   });
 
-  test("a node that was paused beyond dead-after tells the holder when it goes on", async () => {
+  test("a node that was paused beyond dead-after notifies lease holders when it resumes", async () => {
     const { world, a, c } = await threeNodes();
     let told = 0;
     await lease(world, c, () => told++);
@@ -160,7 +160,7 @@ suite("cluster: failover", () => {
     await c.set("key", "second");
   });
 
-  test("a node without a vote that is cut off refuses writes, too", async () => {
+  test("an isolated non-voting node rejects writes with NOQUORUM", async () => {
     const { world } = await threeNodes();
     const d = await world.join("d");
     for (const host of ["a", "b", "c"]) world.network.partition(host, "d");
@@ -168,14 +168,14 @@ suite("cluster: failover", () => {
     await assert.rejects(d.set("key", "refused"), { code: "NOQUORUM" });
   });
 
-  test("P4: after an orderly stop it returns within a second", async () => {
+  test("P4: a lease is released within a second after its holder's node stops gracefully", async () => {
     const { world, a, c } = await threeNodes();
     await lease(world, c);
     await world.time.drive(c.node.stop());
     await world.within(1_100, () => leased(a) === 0);
   });
 
-  test("a leader's clock that is a day ahead ends no lease; two such clocks do", async () => {
+  test("a lease survives one clock that is a day ahead, but expires when two clocks are", async () => {
     const { world, a, b, c } = await threeNodes();
     await lease(world, c);
     a.clock.jumpWall(86_400_000);
@@ -185,8 +185,8 @@ suite("cluster: failover", () => {
     await world.within(3_000, () => leased(a) === 0);
   });
 
-  // Else a lease seems over when it arrives, and its task is returned without end.
-  test("all nodes tell one log time, whatever the clocks of leaders and followers show", async () => {
+  // Otherwise a lease would seem expired on arrival, and its task would be returned endlessly.
+  test("all nodes report the same log time, even if their wall clocks differ", async () => {
     const { world, a, b, c } = await threeNodes();
     const spreadMs = (): number => {
       const times = [a, b, c].flatMap(({ node }) => node.partitions.map(({ time }) => time.now()));
@@ -203,7 +203,7 @@ suite("cluster: failover", () => {
     assert.ok(spreadMs() < 100, `${spreadMs()} ms apart`);
   });
 
-  test("P8: the log is kept for a dead node up to a bound; then that node gets a checkpoint", async () => {
+  test("P8: the log kept for a dead node is bounded, and the node catches up by checkpoint", async () => {
     const { a, c } = await threeNodes();
     c.kill();
     let segments = 0;
@@ -212,13 +212,16 @@ suite("cluster: failover", () => {
       segments = Math.max(segments, a.node.wal.liveSegments);
     }
     assert.ok(segments <= 6, `${segments} segments`);
-    assert.ok(a.node.checkpoints.completed < 20, "rounds wait while they would free nothing");
+    assert.ok(
+      a.node.checkpoints.completed < 20,
+      "checkpoints are deferred while they would free nothing",
+    );
     await c.start();
     assert.ok(c.node.peers.checkpoints.installed > 0);
     assert.match(await c.get("key"), /^399 /);
   });
 
-  test("a frame leaves before the leader's own sync", async () => {
+  test("the leader sends entries to its followers before its own sync", async () => {
     const { a } = await threeNodes();
     const { peers } = a.node;
     const steps: string[] = [];
@@ -237,7 +240,7 @@ suite("cluster: failover", () => {
     assert.match(steps.join(" "), /gather frame write sync/);
   });
 
-  test("a stop without a majority waits for it only once", async () => {
+  test("repeated drains without a majority wait for the majority only once", async () => {
     const { world, a, b, c } = await threeNodes();
     await lease(world, a);
     for (const machine of [b, c]) machine.kill();
@@ -247,7 +250,7 @@ suite("cluster: failover", () => {
     assert.equal(Math.round(world.time.monotonicMs() - startMs), limits.peerSilenceMaxMs);
   });
 
-  test("a follower learns how many nodes hold its write", async () => {
+  test("a follower reports how many nodes have replicated its write", async () => {
     const { world, b, c } = await threeNodes();
     const holders = async (): Promise<number> => {
       await b.set("key", "second");

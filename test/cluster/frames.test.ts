@@ -1,4 +1,4 @@
-/** The bytes between nodes: whole in any pieces, and garbage ends its own connection only. */
+/** Frames between nodes survive any fragmentation, and garbage closes only its own connection. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { checksum } from "../../src/base/checksum.ts";
@@ -10,7 +10,7 @@ import { dial } from "../../src/cluster/link.ts";
 import { threeNodes } from "./machines.ts";
 
 suite("cluster: frames", () => {
-  test("a frame stands in these bytes", () => {
+  test("encodes a frame in the documented byte layout", () => {
     const writer = new FrameWriter();
     writer.add(sectionKinds.ping, 3, Buffer.from("7"));
     const frame = writer.take();
@@ -19,7 +19,7 @@ suite("cluster: frames", () => {
     assert.equal(frame.toString("hex", 8), "050003000100000037");
   });
 
-  test("sections arrive whole and in order, however the bytes are cut", () => {
+  test("reads sections intact and in order, however the bytes are split", () => {
     const bodies = [0, 1, 70_000, 9, 65_520, 0].map((bytes, at) => Buffer.alloc(bytes, at));
     const writer = new FrameWriter();
     const frames = bodies.flatMap((body, at) => {
@@ -35,7 +35,7 @@ suite("cluster: frames", () => {
     }
   });
 
-  test("a changed byte never gives a section; under a fitting checksum it fails by a coded error at most", () => {
+  test("a corrupted frame yields no section; with a matching checksum it throws only coded errors", () => {
     const random = new SeededRandom(1);
     const writer = new FrameWriter();
     for (let round = 0; round < 10_000; round++) {
@@ -44,17 +44,17 @@ suite("cluster: frames", () => {
       const frame = writer.take();
       const at = randomBelow(random, frame.length);
       frame[at] = frame.readUInt8(at) ^ (1 + randomBelow(random, 255));
-      const isMended = round % 2 === 0;
-      if (isMended) frame.writeUInt32LE(checksum(frame.subarray(8)), 4);
+      const hasValidChecksum = round % 2 === 0;
+      if (hasValidChecksum) frame.writeUInt32LE(checksum(frame.subarray(8)), 4);
       try {
-        new FrameReader(() => assert.ok(isMended)).push(frame);
+        new FrameReader(() => assert.ok(hasValidChecksum)).push(frame);
       } catch (error) {
         assert.ok(error instanceof TrubaError, String(error));
       }
     }
   });
 
-  test("a malformed section ends its link, and the cluster goes on", async () => {
+  test("a malformed section closes its link, and the cluster keeps serving", async () => {
     const { world, a, c } = await threeNodes();
     const { clusterId: cluster } = a.node.identity;
     const self = { ...a.node.build, cluster, from: 9, run: 9, to: 0, roster: 0, secret: "" };

@@ -1,4 +1,4 @@
-/** Members: joining, refusals, votes, and folders that were damaged, copied or moved. */
+/** Joining a cluster, voting rights, and data directories that were damaged, copied or moved. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -9,7 +9,7 @@ function damage({ files }: Machine): void {
 }
 
 suite("cluster: joining", () => {
-  test("a folder with a trimmed log becomes a cluster; the second node follows, the third makes three voters", async () => {
+  test("a node with a trimmed log grows into a cluster, which has three voters from the third node", async () => {
     const world = new Machines();
     const a = await world.machine("a").start({ clusterName: "Shop", replicationFactor: 2 });
     await a.set("key", "first");
@@ -25,7 +25,7 @@ suite("cluster: joining", () => {
     assert.equal(await c.get("key"), "first");
   });
 
-  test("a node with other settings is refused with both values, and becomes no member", async () => {
+  test("rejects a joining node whose settings differ, and names both values", async () => {
     const world = new Machines();
     const cluster = { admits: (secret: string) => secret !== "wrong" };
     const a = await world.machine("a").start({ name: "first", replicationFactor: 2, cluster });
@@ -44,7 +44,7 @@ suite("cluster: joining", () => {
     assert.equal(a.node.identity.membership, undefined);
   });
 
-  test("a copy of a running node's folder is refused; a node that lost its power is not", async () => {
+  test("rejects a copy of a running node's data directory, but accepts a node after a power loss", async () => {
     const { world, a, b } = await threeNodes();
     const twin = world.machine("d");
     twin.files = b.files.clone();
@@ -56,7 +56,7 @@ suite("cluster: joining", () => {
     assert.equal(await b.get("key"), "second");
   });
 
-  test("the replication factor decides the voters, and is changed at any node", async () => {
+  test("the replication factor sets the number of voters and can be changed at any node", async () => {
     const { world, a, c } = await threeNodes();
     await world.join("d");
     const e = await world.join("e");
@@ -67,7 +67,7 @@ suite("cluster: joining", () => {
     await world.within(1_000, () => a.voters === "a");
   });
 
-  test("a dead voter stays a member; after dead-after a fourth node gets its vote", async () => {
+  test("a dead voter stays a member, and a fourth node takes over its vote after dead-after", async () => {
     const { world, a, b, c } = await threeNodes();
     const d = await world.join("d");
     b.kill();
@@ -80,7 +80,7 @@ suite("cluster: joining", () => {
     assert.equal(await b.get("key"), "second");
   });
 
-  test("all nodes return at other addresses", async () => {
+  test("the cluster recovers when all nodes restart at new addresses", async () => {
     const { world, a, b, c } = await threeNodes();
     for (const machine of [a, b, c]) machine.kill();
     for (const machine of [a, b, c]) {
@@ -92,7 +92,7 @@ suite("cluster: joining", () => {
     assert.equal(await c.get("key"), "first");
   });
 
-  test("P7: a damaged copy returns under a new id, and votes again", async () => {
+  test("P7: a damaged replica is rebuilt under a new id and votes again", async () => {
     const { world, a, b } = await threeNodes();
     await world.time.drive(b.node.checkpoint());
     b.kill();
@@ -105,7 +105,7 @@ suite("cluster: joining", () => {
     assert.equal(await b.get("key"), "first");
   });
 
-  test("P7: the only voter keeps its damaged copy, and refuses to start", async () => {
+  test("P7: the sole voter keeps its damaged replica and refuses to start", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
     await world.join("b");
@@ -115,7 +115,7 @@ suite("cluster: joining", () => {
     await assert.rejects(a.start(), { code: "DATADAMAGED" });
   });
 
-  test("P7: a folder from a backup has less than its node confirmed: its copies are fetched anew", async () => {
+  test("P7: a node started from an outdated data directory fetches its replicas again", async () => {
     const { world, a, b } = await threeNodes();
     const backup = b.files.clone();
     await b.set("key", "second");

@@ -19,8 +19,8 @@ interface Options {
 }
 
 /**
- * Replica 1 leads. Each word describes the next replica: `voter`, `learner` or `new`, with any of
- * `silent`, `dead`, `leaving`, `lagging`, `probed`, and `lost` for one that the roster lacks.
+ * Replica 1 leads. Each word describes one replica: `voter`, `learner` or `new`, plus any of
+ * `silent`, `dead`, `leaving`, `lagging`, `probed`, and `lost` (missing from the roster).
  */
 function changeOf(text: string, due: number, options: Options = {}): string {
   const replicas = text.split(" ").map((word, at) => ({ id: at + 1, has: word.split(":") }));
@@ -48,7 +48,7 @@ function changeOf(text: string, due: number, options: Options = {}): string {
   return changes?.join(", ") ?? "none";
 }
 
-suite("cluster: the next change of a configuration", () => {
+suite("cluster: the next configuration change", () => {
   const cases: [title: string, replicas: string, due: number, change: string, options?: Options][] =
     [
       ["a new replica becomes a learner", "voter new new", 3, "learner 2"],
@@ -78,7 +78,7 @@ suite("cluster: the next change of a configuration", () => {
       ],
       ["a lost voter is replaced", "voter voter voter:lost learner", 3, "remove 3, voter 4"],
       ["a removed learner is dropped", "voter voter voter learner:lost", 3, "remove 4"],
-      ["a lower factor demotes voters", "voter voter voter", 1, "learner 2, learner 3"],
+      ["a lower replication factor demotes voters", "voter voter voter", 1, "learner 2, learner 3"],
       [
         "only the first partition's leader demotes voters",
         "voter voter voter",
@@ -108,7 +108,7 @@ suite("cluster: the next change of a configuration", () => {
         { nextReplica: 3 },
       ],
       [
-        "a leaving voter is replaced at once",
+        "a leaving voter is replaced immediately",
         "voter voter voter:leaving learner",
         3,
         "learner 3, voter 4",
@@ -121,7 +121,7 @@ suite("cluster: the next change of a configuration", () => {
       ],
       ["a leaving learner is not promoted", "voter voter voter:dead learner:leaving", 3, "none"],
       [
-        "three members become two with one voter",
+        "shrinking from three members to two leaves one voter",
         "voter voter voter:leaving",
         1,
         "learner 2, learner 3",
@@ -134,7 +134,12 @@ suite("cluster: the next change of a configuration", () => {
         "voter 2",
       ],
       ["a leaving sole voter waits for a successor", "voter:leaving learner:lagging", 1, "none"],
-      ["a leaving leader of two voters waits to hand over", "voter:leaving voter", 1, "none"],
+      [
+        "a leaving leader of two voters waits to transfer leadership",
+        "voter:leaving voter",
+        1,
+        "none",
+      ],
       ["the successor demotes the former sole voter", "voter voter:leaving", 1, "learner 2"],
       [
         "a draining voter stays while its successor replaces a lost one",
@@ -143,7 +148,7 @@ suite("cluster: the next change of a configuration", () => {
         "remove 2, voter 4",
       ],
       [
-        "a draining leader hands over before its successor is promoted",
+        "a draining leader transfers leadership before its successor is promoted",
         "voter:leaving voter voter learner",
         3,
         "none",

@@ -1,4 +1,4 @@
-/** Shipped nodes that join each other, on simulated disks, clocks and TCP. */
+/** Production nodes that form clusters on simulated disks, clocks and TCP. */
 import assert from "node:assert/strict";
 import { type PlainOperation, encodeOperation } from "../../simulator/node-operations.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
@@ -18,7 +18,7 @@ export const dataDirectory = "/srv/data";
 
 type Options = Partial<Omit<NodeOptions, "cluster">> & { cluster?: Partial<ClusterOptions> };
 
-/** The answers to one operation. */
+/** The responses to one operation. */
 export interface Asked {
   readonly answers: Outcome[];
 }
@@ -28,13 +28,13 @@ export class Machine {
   files: SimulatedFileSystem;
   clock: ProcessClock;
   syncMs = 0;
-  /** When it dialed which host. */
+  /** The hosts that this machine dialed, and when. */
   readonly dialed: { host: string; atMs: number }[] = [];
-  /** Why its node has stopped itself. */
+  /** The error with which the node stopped itself. */
   fatal: Error | undefined;
   readonly #world: Machines;
   #node: Node | undefined;
-  /** Of the last start. */
+  /** The options of the last start. */
   #options: Options = {};
   #isCutOff = false;
 
@@ -66,7 +66,7 @@ export class Machine {
     return this.#isCutOff;
   }
 
-  /** Nothing passes between it and the others. What was sent meanwhile never arrives. */
+  /** Isolates the machine from all others. Data sent during the isolation is lost. */
   set cutOff(isCutOff: boolean) {
     if (isCutOff === this.#isCutOff) return;
     this.#isCutOff = isCutOff;
@@ -85,7 +85,7 @@ export class Machine {
     return this.#node?.partitions.every(({ ledTerm }) => ledTerm > 0) === true;
   }
 
-  /** The hosts that vote, as this node knows. */
+  /** The hosts that vote, according to this node. */
   get voters(): string {
     const voters = this.node.cluster.nodes().filter(({ votes }) => votes);
     return voters.map(({ address }) => address?.host).join("");
@@ -95,7 +95,7 @@ export class Machine {
     return must(this.node.partitions[id]);
   }
 
-  /** As `truba serve` does. A node that is refused leaves no process. */
+  /** Starts the node as `truba serve` does. Kills the process if the start fails. */
   async start(options: Options = {}): Promise<this> {
     this.#options = options;
     try {
@@ -112,7 +112,7 @@ export class Machine {
     return this.start(this.#options);
   }
 
-  /** The node makes all durable, and the process ends. */
+  /** Stops the node gracefully, then ends the process. */
   async stop(): Promise<void> {
     await this.#world.time.drive(this.node.stop());
     this.kill();
@@ -155,7 +155,7 @@ export class Machine {
     return Buffer.from((await this.#world.time.drive(call)).value ?? []).toString();
   }
 
-  /** Submits an operation to a partition, and lets no time pass. */
+  /** Submits an operation to a partition without advancing the clock. */
   ask(operation: PlainOperation, id = 0): Asked {
     const partition = this.partition(id);
     const refusal = partition.admit();
@@ -196,7 +196,7 @@ export class Machines {
   readonly time = new SimulatedClock();
   readonly random = new SeededRandom(1);
   readonly network = new SimulatedNetwork({ clock: this.time, random: this.random });
-  /** In the order in which they were made. */
+  /** All machines, in order of creation. */
   readonly all: Machine[] = [];
 
   machine(host: string): Machine {
@@ -209,7 +209,7 @@ export class Machines {
     return this.all.filter((other) => other !== machine);
   }
 
-  /** A new node that joins by the host `a`. */
+  /** Starts a new node that joins through host `a`. */
   join(host: string, options: Options = {}): Promise<Machine> {
     const cluster = { join: [{ host: "a", port: 1 }], ...options.cluster };
     return this.machine(host).start({ ...options, cluster });
@@ -233,7 +233,7 @@ export class Machines {
     return must(this.all.find(leads));
   }
 
-  /** Asks the leader and waits for the answer. */
+  /** Submits an operation to the leader and waits for its outcome. */
   async ask(operation: PlainOperation, id = 0): Promise<Outcome> {
     const { answers } = (await this.leader(id)).ask(operation, id);
     await this.within(10_000, () => answers.length > 0);
@@ -247,7 +247,7 @@ export class Machines {
       assert.equal(summaryOf(each.partition(id)), wanted, `${each.address.host}, partition ${id}`);
   }
 
-  /** Writes until the first partition's log is trimmed, so those cut off need a checkpoint. */
+  /** Writes until the first partition's log is trimmed, so isolated nodes need a checkpoint. */
   async outgrowLog(operation: PlainOperation): Promise<void> {
     const linked = this.all.filter(({ cutOff }) => !cutOff);
     const behind = Math.max(...linked.map((each) => each.partition().position));
@@ -277,7 +277,10 @@ export async function threeNodes(options: Options = {}) {
   return { world, a, b, c };
 }
 
-/** Three voters without records, by default of one partition. `optionsOf`: by order of joining. */
+/**
+ * Starts three voters without records, by default with one partition. `optionsOf` receives each
+ * node's position in the join order.
+ */
 export async function emptyCluster(
   optionsOf: Options | ((order: number) => Options) = {},
 ): Promise<Machines> {
@@ -291,7 +294,7 @@ export async function emptyCluster(
   return world;
 }
 
-/** Everything that two equal states have in common. */
+/** Summarizes a partition's state. Equal states have equal summaries. */
 export function summaryOf(partition: Partition): string {
   const { position, number, timestamp, state } = partition;
   return `${position} ${number} ${timestamp} ${state.rows} ${state.digest}`;

@@ -19,7 +19,7 @@ async function clusterOf(count: number, options: HostOptions = {}, isShared = tr
   return { world, hosts, a: world.host(0), b: world.host(1), c: world.host(2), d: world.host(3) };
 }
 
-/** The members as a node knows them; voters have a star. */
+/** Lists the members that a node knows. Voters are marked with a star. */
 function membersOf({ node }: MemberHost): string {
   const members = must(node).cluster.nodes();
   return members
@@ -29,7 +29,7 @@ function membersOf({ node }: MemberHost): string {
 }
 
 suite("cluster: one configuration for all nodes", () => {
-  test("nodes with one list create one cluster, once all of them run", async () => {
+  test("nodes with the same --join list create one cluster once all of them are running", async () => {
     const world = new World(1);
     const hosts = [0, 1].map((at) => world.launch(at, [0, 1, 2]));
     await world.pass(15_000);
@@ -40,7 +40,7 @@ suite("cluster: one configuration for all nodes", () => {
     assert.equal(membersOf(world.host(2)), "h0* h1* h2*");
   });
 
-  test("the founder refuses writes until the others have joined, also after a restart", async () => {
+  test("the founding node rejects writes until all listed nodes have joined, even after a restart", async () => {
     const world = new World(1);
     const [a, , c] = [0, 1, 2].map((at) => world.launch(at, [0, 1, 2]));
     await world.until(() => a?.node !== undefined);
@@ -58,7 +58,7 @@ suite("cluster: one configuration for all nodes", () => {
     await world.set(must(a), "x");
   });
 
-  test("different lists, or another secret, create no cluster", async () => {
+  test("nodes with different --join lists or secrets create no cluster", async () => {
     const world = new World(1);
     const [a, b] = [world.launch(0, [0, 1]), world.launch(1, [1, 0])];
     await world.pass(3_000);
@@ -70,7 +70,7 @@ suite("cluster: one configuration for all nodes", () => {
     assert.match(must(a.refusal), /wants the secret/);
   });
 
-  test("a list that names only the node itself is refused", async () => {
+  test("rejects a --join list that names only the node itself", async () => {
     const world = new World(1);
     const a = world.launch(0, [0, 0]);
     await world.until(() => !a.isRunning);
@@ -81,7 +81,7 @@ suite("cluster: one configuration for all nodes", () => {
     ["RESP", "*1\r\n$4\r\nPING\r\n", /^-LOADING .*--join/],
     ["the line protocol", "GET key\n", /^Error: .*--join/],
   ] as const)
-    test(`a waiting node refuses a client of ${protocol} in that protocol`, async () => {
+    test(`a node that is waiting to join rejects a client of ${protocol} in that protocol`, async () => {
       const world = new World(1);
       const { address } = world.launch(0, [0, 1]);
       await world.pass(100);
@@ -94,7 +94,7 @@ suite("cluster: one configuration for all nodes", () => {
       assert.match(answer, refusal);
     });
 
-  test("a node that a member has called founds no cluster, though all listed nodes are empty", async () => {
+  test("an empty node that a member has contacted founds no cluster, even if all listed nodes are empty", async () => {
     const { world, hosts } = await clusterOf(3);
     const d = world.launch(3, [0, 1, 2]);
     await world.until(() => d.isReady);
@@ -108,7 +108,7 @@ suite("cluster: one configuration for all nodes", () => {
 });
 
 suite("cluster: a wiped node", () => {
-  test("returns under its name with a new source, and is ready only once it votes", async () => {
+  test("a wiped node rejoins under its name with a new source, and is ready once it votes", async () => {
     const { world, hosts } = await clusterOf(3);
     for (const host of hosts) {
       wipe(host);
@@ -121,7 +121,7 @@ suite("cluster: a wiped node", () => {
     assert.deepEqual(world.host(2).node?.cluster.removedSources, ["h0", "h1", "h2"]);
   });
 
-  test("under a new name is ready only when it has the absent member's vote", async () => {
+  test("a wiped node with a new name is ready only after it takes over the absent member's vote", async () => {
     const { world, a, b, c, d } = await clusterOf(3);
     wipe(c);
     world.launch(3, [0]);
@@ -141,7 +141,7 @@ suite("cluster: a wiped node", () => {
     assert.equal(await world.within(3_000, () => !e.isReady), false);
   });
 
-  test("is ready only when its documents have caught up", async () => {
+  test("a wiped node is ready only when its documents have caught up", async () => {
     const { world, c } = await clusterOf(3);
     wipe(c);
     c.start();
@@ -155,7 +155,7 @@ suite("cluster: a wiped node", () => {
     await world.until(() => c.isReady);
   });
 
-  test("is refused at another address, and before feature level 2", async () => {
+  test("a wiped node cannot replace its member from another address or below feature level 2", async () => {
     const { world, c, d } = await clusterOf(3);
     wipe(c);
     world.launch(3, [0], { name: "h2" });
@@ -168,7 +168,7 @@ suite("cluster: a wiped node", () => {
     assert.match(must(old.c.refusal), /needs feature level 2/);
   });
 
-  test("without a majority waits, points to truba recover, and joins the recovered node", async () => {
+  test("wiped nodes without a majority wait, suggest truba recover, and join the recovered node", async () => {
     const { world, hosts, a, b, c } = await clusterOf(3);
     for (const host of [a, b]) wipe(host);
     for (const host of [a, b]) host.start();
@@ -180,12 +180,12 @@ suite("cluster: a wiped node", () => {
     c.start();
     await world.until(() => hosts.every(({ isReady }) => isReady));
     assert.equal(await world.get(a), "first");
-    // Their names are those of the old documents' authors.
+    // The sources get a suffix, because the plain names already appear as authors in the documents.
     for (const { name, node } of hosts)
       assert.match(must(node).documents.source, RegExp(`^${name}~`));
   });
 
-  test("that founds a second cluster stops for good when the first calls, and deletes nothing", async () => {
+  test("a wiped node that founded a second cluster stops when the first contacts it, and keeps its data", async () => {
     const { world, a, b } = await clusterOf(3, {}, false);
     wipe(a);
     for (const other of ["h1", "h2"]) world.network.partition("h0", other);
@@ -200,7 +200,7 @@ suite("cluster: a wiped node", () => {
     a.start();
     await world.until(() => !a.isRunning, 100);
     assert.match(must(a.refusal), advice);
-    // Its data can still be served, and then the old members' calls do not stop it.
+    // After a recovery its data can be served, and contact by the old members does not stop it.
     await recoverOnto(world, [a]);
     world.network.healAll();
     a.start();
@@ -215,7 +215,7 @@ suite("cluster: a wiped node", () => {
     ["cluster name", { clusterName: "Other" }],
     ["secret", { cluster: { admits: () => false } }],
   ] as const)
-    test(`with another ${difference} is not stopped by the members' calls`, async () => {
+    test(`a wiped node with a different ${difference} is not stopped by its former cluster`, async () => {
       const { world, a } = await clusterOf(3, {}, false);
       wipe(a);
       world.launch(0, [], options);
@@ -223,7 +223,7 @@ suite("cluster: a wiped node", () => {
       assert.ok(a.isReady);
     });
 
-  test("that has had another member is not stopped by its former cluster", async () => {
+  test("a wiped node that another node has joined is not stopped by its former cluster", async () => {
     const { world, a } = await clusterOf(3, {}, false);
     wipe(a);
     for (const other of ["h1", "h2"]) world.network.partition("h0", other);
@@ -237,7 +237,7 @@ suite("cluster: a wiped node", () => {
 });
 
 suite("cluster: removing a member", () => {
-  test("the leader hands over, stops, keeps its files, and is refused from then on", async () => {
+  test("a removed leader transfers leadership, stops, keeps its files, and cannot restart", async () => {
     const { world, a, b } = await clusterOf(4);
     await world.remove(a, a);
     assert.equal(why(a), "the node is leaving the cluster");
@@ -250,7 +250,7 @@ suite("cluster: removing a member", () => {
     assert.deepEqual(a.files.paths(), paths);
   });
 
-  test("three members become two and then one, and the sole voter may leave", async () => {
+  test("a cluster shrinks from three members to one, even when the sole voter leaves", async () => {
     const { world, a, b, c } = await clusterOf(3);
     await world.remove(a, c);
     await world.until(() => membersOf(a) === "h0* h1");
@@ -263,7 +263,7 @@ suite("cluster: removing a member", () => {
     assert.deepEqual([membersOf(b), await world.get(b)], ["h1*", "first"]);
   });
 
-  test("a running member is removed only when another has its documents", async () => {
+  test("a running member is removed only after another member has its documents", async () => {
     const { world, a, d } = await clusterOf(4);
     const { own } = must(d.node).peers;
     const { documents } = own;
@@ -279,7 +279,7 @@ suite("cluster: removing a member", () => {
     await world.until(() => d.wasRemoved);
   });
 
-  test("a dead member is removed after dead-after, and refused when it returns", async () => {
+  test("a dead member is removed after dead-after, and rejected when it returns", async () => {
     const { world, a, b } = await clusterOf(4);
     b.end("kill");
     await world.remove(a, b);
@@ -313,7 +313,7 @@ suite("cluster: rosters and addresses", () => {
     assert.equal(await world.within(300, hasChanged), false);
   });
 
-  test("five voters return at new addresses, and --join names only one that lags", async () => {
+  test("five voters recover at new addresses when --join names only a lagging one", async () => {
     const { world, hosts, a } = await clusterOf(5, { replicationFactor: 5 });
     world.host(4).end("kill");
     await world.set(a, "second");
@@ -324,7 +324,7 @@ suite("cluster: rosters and addresses", () => {
     assert.equal(await world.get(world.host(4)), "second");
   });
 
-  test("a member starts although another cluster answers at an address of --join", async () => {
+  test("a member starts although a --join address belongs to another cluster", async () => {
     const { world, a, b, c } = await clusterOf(3);
     const stranger = world.launch(3, [], { clusterName: "Other" });
     b.end("kill");

@@ -1,4 +1,4 @@
-/** The simulator's world of members, with the steps of an operator and a client. */
+/** Extends the simulator's membership world with the actions of an operator and a client. */
 import assert from "node:assert/strict";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
 import { MemberWorld } from "../../simulator/members/member-world.ts";
@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { readinessError } from "../../src/node/readiness.ts";
 
 export class World extends MemberWorld {
-  /** `join`: the numbers of the hosts that `--join` names. */
+  /** Starts a host. `join` has the numbers of the hosts that `--join` names. */
   launch(number: number, join: readonly number[], options: HostOptions = {}): MemberHost {
     const host = this.host(number);
     const cluster = { join: join.map((each) => this.host(each).address), ...options.cluster };

@@ -1,4 +1,4 @@
-/** The only voter is started from an old copy of its folder (docs/inside/raft.md). */
+/** The sole voter is started from an old copy of its data directory (docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -26,7 +26,7 @@ async function trimBeyond(world: Machines, machine: Machine, position: number): 
   }
 }
 
-/** The error that stops the node within two seconds. */
+/** Returns the error that stops the node within two seconds, if any. */
 async function failureOf(world: Machines, machine: Machine): Promise<Error | undefined> {
   let failure: Error | undefined;
   machine.node.onFatal((error) => (failure = error));
@@ -35,12 +35,12 @@ async function failureOf(world: Machines, machine: Machine): Promise<Error | und
 }
 
 function assertRefused(failure: Error | undefined, text: RegExp): void {
-  assert.ok(failure instanceof TrubaError, "the node goes on");
+  assert.ok(failure instanceof TrubaError, "the node did not stop");
   assert.equal(failure.code, "BADCONFIG");
   assert.match(failure.message, text);
 }
 
-/** A voter and its follower, both with writes that the copy of the voter's folder lacks. */
+/** Starts a voter and a follower. Both have writes that the copied data directory lacks. */
 async function twoNodes(copied: "stopped" | "running" | "before the join") {
   const world = new Machines();
   const voter = await world.machine("a").start(options);
@@ -61,7 +61,7 @@ async function twoNodes(copied: "stopped" | "running" | "before the join") {
   return { world, voter, follower, restore };
 }
 
-/** The follower stops with both choices, and its log still ends as it did. */
+/** Asserts that the follower stops, names both remedies, and leaves its log unchanged. */
 async function assertFollowerStops(world: Machines, follower: Machine, end: readonly number[]) {
   const choices = /only voter has lost .* `truba recover --data DIR --to NEW` .* folder aside/;
   assertRefused(await failureOf(world, follower), choices);
@@ -70,9 +70,9 @@ async function assertFollowerStops(world: Machines, follower: Machine, end: read
 
 const endOf = (machine: Machine) => [raftOf(machine).lastIndex, raftOf(machine).lastTerm];
 
-suite("cluster: the only voter returns with an old copy of its folder", () => {
+suite("cluster: the sole voter restarts from an old copy of its data directory", () => {
   for (const copied of ["stopped", "running"] as const) {
-    test(`a running follower stops (copied: ${copied})`, async () => {
+    test(`a running follower stops when the voter restarts from an old copy (copied: ${copied})`, async () => {
       const { world, follower, restore } = await twoNodes(copied);
       const end = endOf(follower);
       await restore();
@@ -80,7 +80,7 @@ suite("cluster: the only voter returns with an old copy of its folder", () => {
     });
 
     for (const length of ["shorter", "equal", "longer", "trimmed"] as const) {
-      test(`a returning follower stops (copied: ${copied}; the voter's log: ${length})`, async () => {
+      test(`a restarted follower detects the voter's old copy (copied: ${copied}; voter's log: ${length})`, async () => {
         const { world, voter, follower, restore } = await twoNodes(copied);
         const end = endOf(follower);
         const { lastIndex } = raftOf(follower);
@@ -101,7 +101,7 @@ suite("cluster: the only voter returns with an old copy of its folder", () => {
     }
   }
 
-  test("a follower that has trimmed the entries since the copy stops", async () => {
+  test("a follower detects the voter's old copy even after trimming the newer entries", async () => {
     const { world, voter, follower, restore } = await twoNodes("stopped");
     const { lastIndex } = raftOf(follower);
     await trimBeyond(world, voter, lastIndex + 50);
@@ -112,7 +112,7 @@ suite("cluster: the only voter returns with an old copy of its folder", () => {
     await assertFollowerStops(world, follower, end);
   });
 
-  test("a follower does not follow a copy from before it joined", async () => {
+  test("a follower does not follow a voter whose data was copied before the follower joined", async () => {
     const { world, voter, follower, restore } = await twoNodes("before the join");
     const end = endOf(follower);
     await restore();
@@ -136,7 +136,7 @@ suite("cluster: the only voter returns with an old copy of its folder", () => {
     assert.equal(await follower.get("key"), "later");
   });
 
-  test("if the cluster has three voters by now, the old copy stops and the others go on", async () => {
+  test("a voter that restarts from an old copy stops if the cluster has grown to three voters", async () => {
     const { world, voter, follower, restore } = await twoNodes("stopped");
     const third = await world.join("c", options);
     await world.within(3_000, () => third.voters === "abc");

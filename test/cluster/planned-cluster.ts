@@ -1,4 +1,4 @@
-/** The shipped planner and keeper over a model of Raft groups, with the invariants of a move. */
+/** Runs the real planner and reconciler on a model of Raft groups, and checks every move. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { type Random, randomBelow } from "../../src/base/random.ts";
@@ -33,9 +33,9 @@ export function factsOf(node: number): NodeFacts {
 
 export class PlannedCluster {
   roster: Roster;
-  /** By node; absent: up. */
+  /** The state of each node. A node without an entry is up. */
   readonly states = new Map<number, NodeHealth["state"]>();
-  /** Replicas that the planner has added. */
+  /** The number of replicas that the planner has added. */
   addedCount = 0;
   readonly #groups: Group[];
   readonly #random: Random;
@@ -53,7 +53,7 @@ export class PlannedCluster {
     }));
   }
 
-  /** Of the staying members that are up. */
+  /** The number of replicas on each member that is up and not leaving. */
   get replicaCounts(): number[] {
     return this.#running.map(({ replicas }) => replicas.filter((id) => id !== 0).length);
   }
@@ -83,7 +83,7 @@ export class PlannedCluster {
     this.roster = { ...this.roster, members: [...this.roster.members, ...added] };
   }
 
-  /** Steps until nothing changes any more. */
+  /** Steps until nothing changes. */
   settle(maxSteps: number): void {
     for (let steps = 0, quiet = 0; quiet < 2; steps++) {
       assert.ok(steps < maxSteps, "the moves do not end");
@@ -91,7 +91,7 @@ export class PlannedCluster {
     }
   }
 
-  /** Each group acts with a chance of `percent`, then the planner. Returns whether any did. */
+  /** Runs each group with a chance of `percent`, then the planner. Returns whether any acted. */
   step(percent: number): boolean {
     const before = this.roster;
     const acted = this.#groups.filter(

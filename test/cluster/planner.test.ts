@@ -1,4 +1,4 @@
-/** The planner: its rules as a table of cases, and whole clusters that it brings to balance. */
+/** The planner's rules as tables of cases, and the balancing of entire clusters. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -17,7 +17,7 @@ import { byRound } from "../round.ts";
 
 interface Options extends Partial<Roster> {
   readonly isCalm?: boolean;
-  /** Words for each node: `up`, `silent`, `dead`, `lost`, `leaving`, `small` or `full`. */
+  /** One word for each node: `up`, `silent`, `dead`, `lost`, `leaving`, `small` or `full`. */
   readonly nodes?: string;
 }
 
@@ -80,7 +80,7 @@ function layoutOf({ members, draining = [] }: Roster): string {
   return words.join(" ");
 }
 
-/** `npm run test:long` plays more. */
+/** `npm run test:long` runs more seeds. */
 const seedsCount = Number(process.env["SEEDS"] ?? byRound({ short: 10, long: 100 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);
 
@@ -89,37 +89,100 @@ const spreadOf = (counts: readonly number[]): number => Math.max(...counts) - Ma
 suite("cluster: the planner's next moves", () => {
   const calm = { isCalm: true };
   const cases: [title: string, before: string, after: string, options?: Options][] = [
-    ["a cluster that was never spread stays", "Lvvc", "oooo", { placement: undefined }],
-    ["a missing replica goes to the node with the fewest", "Lv.. Lvv.", "oo.+ ooo."],
+    ["a cluster that was never spread is left unchanged", "Lvvc", "oooo", { placement: undefined }],
+    ["a missing replica goes to the node with the fewest replicas", "Lv.. Lvv.", "oo.+ ooo."],
     ["a partition gets one replica at a time", "La..", "oo.."],
     ["a node receives one replica at a time", "Lv. Lv. Lva", "oo. oo. ooo"],
-    ["the weakest partition comes first", "Lv. L..", "oo. o.+", { nodes: "up small" }],
-    ["a busy node below its share is awaited", "Lv.. L.va Lvv. Lvv.", "oo.. o.oo ooo. ooo."],
-    ["a dead voter is awaited", "Lvv.", "ooo.", { nodes: "up up dead" }],
+    [
+      "the partition with the fewest replicas is repaired first",
+      "Lv. L..",
+      "oo. o.+",
+      { nodes: "up small" },
+    ],
+    [
+      "a repair waits for a busy node that is below its share",
+      "Lv.. L.va Lvv. Lvv.",
+      "oo.. o.oo ooo. ooo.",
+    ],
+    [
+      "a dead voter is not replaced before it counts as lost",
+      "Lvv.",
+      "ooo.",
+      { nodes: "up up dead" },
+    ],
     ["a lost voter is replaced", "Lvv.", "oo-+", { nodes: "up up lost" }],
-    ["a lost voter stays without a target", "Lvv", "ooo", { nodes: "up up lost" }],
-    ["a small or full node is no target", "Lvv...", "oo-..+", { nodes: "up up lost small full" }],
-    ["a silent or leaving node is no target", "Lv..", "oo..", { nodes: "up up silent leaving" }],
+    ["a lost voter stays if no node can replace it", "Lvv", "ooo", { nodes: "up up lost" }],
+    [
+      "a small or full node receives no replica",
+      "Lvv...",
+      "oo-..+",
+      { nodes: "up up lost small full" },
+    ],
+    [
+      "a silent or leaving node receives no replica",
+      "Lv..",
+      "oo..",
+      { nodes: "up up silent leaving" },
+    ],
     ["a leaving member's replica is replaced", "Lvv.", "ooo+", { nodes: "up up leaving" }],
     ["the only replica is never replaced", "v.", "o.", { factor: 1, nodes: "lost" }],
-    ["a dead target is replaced", "Lva.", "oo-+", { nodes: "up up dead" }],
-    ["a target that has filled up is replaced", "Lva.", "oo-+", { nodes: "up up full" }],
-    ["the fullest node drains a surplus", "Lvvc L.vv Lvv. .Lvv", "oo-o o.oo ooo. .ooo"],
-    ["a node that is down drains first", "Lvvc", "o-oo", { nodes: "up silent" }],
+    [
+      "a replica arriving at a dead node is placed elsewhere",
+      "Lva.",
+      "oo-+",
+      { nodes: "up up dead" },
+    ],
+    [
+      "a replica arriving at a full node is placed elsewhere",
+      "Lva.",
+      "oo-+",
+      { nodes: "up up full" },
+    ],
+    [
+      "a surplus replica is drained from the fullest node",
+      "Lvvc L.vv Lvv. .Lvv",
+      "oo-o o.oo ooo. .ooo",
+    ],
+    [
+      "a surplus replica on a node that is down is drained first",
+      "Lvvc",
+      "o-oo",
+      { nodes: "up silent" },
+    ],
     ["a partition drains one replica at a time", "Lvdcc", "oo-oo"],
-    ["a demoted replica waits for its release", "Lvev", "oo-o"],
-    ["a drained replica goes", "Lvxv", "oo.o"],
+    ["a demoted replica is kept until it is drained", "Lvev", "oo-o"],
+    ["a drained replica is removed", "Lvxv", "oo.o"],
     ["a move waits for a silent target", "Lvda", "oo-o", { nodes: "up up up silent" }],
     ["a move to a dead target is cancelled", "Lvda", "oooo", { nodes: "up up up dead" }],
-    ["then the dead target drains", "Lvva", "ooo-", { nodes: "up up lost dead" }],
-    ["a leaving member's drain holds up no repair", "Ld.", "oo.", { nodes: "up leaving" }],
+    [
+      "the dead target of a cancelled move is drained",
+      "Lvva",
+      "ooo-",
+      { nodes: "up up lost dead" },
+    ],
+    [
+      "a leaving member's drain is cancelled if the partition lacks replicas",
+      "Ld.",
+      "oo.",
+      { nodes: "up leaving" },
+    ],
     ["a drained replica stays if another has died", "Lvxv", "oooo", { nodes: "up dead" }],
-    ["a difference of two moves a follower", "Lvv. Lvv.", "o-o+ ooo.", calm],
-    ["a difference of one moves nothing", "Lvv.", "ooo.", calm],
-    ["balance waits for calm", "Lvv. Lvv.", "ooo. ooo."],
-    ["balance skips a small node", "Lvv. Lvv.", "ooo. ooo.", { ...calm, nodes: "up up up small" }],
-    ["with factor 1 the only replica moves", "L. L.", "-+ o.", { ...calm, factor: 1 }],
-    ["factor 2 keeps three replicas", "Lv.", "oo+", { factor: 2 }],
+    ["an imbalance of two replicas moves a follower", "Lvv. Lvv.", "o-o+ ooo.", calm],
+    ["an imbalance of one replica moves nothing", "Lvv.", "ooo.", calm],
+    ["rebalancing waits until the cluster is stable", "Lvv. Lvv.", "ooo. ooo."],
+    [
+      "rebalancing skips a node that is too small",
+      "Lvv. Lvv.",
+      "ooo. ooo.",
+      { ...calm, nodes: "up up up small" },
+    ],
+    [
+      "with replication factor 1 the only replica is moved",
+      "L. L.",
+      "-+ o.",
+      { ...calm, factor: 1 },
+    ],
+    ["replication factor 2 keeps three replicas", "Lv.", "oo+", { factor: 2 }],
     ["full placement fills every node", "Lvv..", "ooo+.", { placement: "full" }],
     ["full placement cancels a drain", "Lvxv", "oooo", { placement: "full" }],
   ];
@@ -131,17 +194,32 @@ suite("cluster: the planner's leaders", () => {
   const even = "Lvv. L.vv Lv.v .Lvv";
   const leaders = [1, 3, 4, 2];
   const cases: [title: string, layout: string, leaders: string, options?: Options][] = [
-    ["without more nodes than replicas none are named", "Lvv Lvv", "none"],
-    ["they are evened out among the voters", even, "3,4,1,2"],
-    ["an even choice stays", even, "1,3,4,2", { leaders }],
-    ["a silent node keeps its partitions", even, "1,3,4,2", { leaders, nodes: "up up silent" }],
-    ["a dead node loses them", even, "1,1,4,2", { leaders, nodes: "up up dead" }],
-    ["during a move only unfit ones change", "Lvv. Lvdc Lv.v .Lvv", "1,0,4,2", { leaders }],
+    ["no leaders are assigned unless there are more nodes than replicas", "Lvv Lvv", "none"],
+    ["leaders are distributed evenly among the voters", even, "3,4,1,2"],
+    ["an even distribution of leaders is kept", even, "1,3,4,2", { leaders }],
+    [
+      "a silent node stays the leader of its partitions",
+      even,
+      "1,3,4,2",
+      { leaders, nodes: "up up silent" },
+    ],
+    [
+      "a dead node loses the leadership of its partitions",
+      even,
+      "1,1,4,2",
+      { leaders, nodes: "up up dead" },
+    ],
+    [
+      "during a move only ineligible leaders are changed",
+      "Lvv. Lvdc Lv.v .Lvv",
+      "1,0,4,2",
+      { leaders },
+    ],
   ];
   for (const [title, layout, expected, options = {}] of cases)
     test(title, () => assert.equal(planOf(layout, options).leaders?.join() ?? "none", expected));
 
-  test("a chain of handovers reaches a node that shares nothing with the busiest", () => {
+  test("a chain of leadership transfers reaches a node that shares no partition with the busiest", () => {
     const choices = ["ab", "ab", "bc"].map((it) => ({ current: it[0], candidates: it.split("") }));
     assert.deepEqual(evenLeaders(choices), ["b", "a", "c"]);
   });
@@ -152,7 +230,7 @@ suite("cluster: the planner over a model of Raft", () => {
     short: { nodes: 25, partitions: 256 },
     long: { nodes: 100, partitions: 1_024 },
   });
-  test(`balances ${nodes} nodes and ${partitions.toLocaleString("en")} partitions within one replica and one leader`, () => {
+  test("balances replicas and leaders across many nodes to within one, with few extra moves", () => {
     const cluster = new PlannedCluster(new SeededRandom(1), { partitions, factor: 3 });
     cluster.join();
     cluster.join();
@@ -164,7 +242,7 @@ suite("cluster: the planner over a model of Raft", () => {
     assert.ok(cluster.addedCount < 1.005 * neededCount, `${cluster.addedCount} moves`);
   });
 
-  test("ends in balance after random failures and changes", () => {
+  test("a cluster ends up balanced after random failures and membership changes", () => {
     for (let seed = firstSeed; seed < firstSeed + seedsCount; seed++)
       assert.doesNotThrow(() => playRandomly(new SeededRandom(seed)), `SEED=${seed} SEEDS=1`);
   });
@@ -189,7 +267,7 @@ function playRandomly(random: SeededRandom): void {
     else if (staying.length > 1) change({ leaving: [...(cluster.roster.leaving ?? []), node] });
     for (let steps = below(8); steps > 0; steps--) cluster.step(70);
   }
-  // Moves also end while nodes stay away.
+  // Moves must also finish while nodes are down.
   cluster.settle(2_000);
   cluster.states.clear();
   cluster.settle(2_000);

@@ -1,4 +1,4 @@
-/** The reports on replicas in a status. */
+/** The encoding of replica reports in a node's status message. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type ReplicaReport, packReport, unpackReport } from "../../src/cluster/replica-report.ts";
@@ -21,15 +21,15 @@ const totals = {
 };
 const leader: ReplicaReport = { ...follower, lead: { learners: new Map([[8, 40]]), totals } };
 
-suite("cluster: the report on a replica", () => {
-  test("is sent as these numbers, and read back whole", () => {
+suite("cluster: replica reports", () => {
+  test("encodes a replica report as fixed lists of numbers and decodes it unchanged", () => {
     const text = "[[9,4,700,2],[1,2,3],[8,40],[11,12,13,14,15,16,17,18,19,20,21]]";
     assert.equal(JSON.stringify(packReport(leader)), text);
     for (const report of [follower, leader])
       assert.deepEqual(unpackReport(packReport(report)), report);
   });
 
-  test("is refused when a list or a number is missing, or the service is unknown", () => {
+  test("rejects a replica report with a missing list, a missing number or an unknown service", () => {
     const packed = packReport(leader);
     const shortened = [0, 2, 3].map((at) => packed.with(at, packed[at]?.slice(1) ?? []));
     const others = [[], packed.slice(0, 1), packed.slice(0, 3), packed.with(0, [9, 4, 700, 4])];

@@ -1,4 +1,4 @@
-/** The next roster and the check of a removal, as tables of cases. */
+/** Tables of cases for roster updates and for the checks before a member is removed. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -45,8 +45,13 @@ suite("cluster: the next roster", () => {
   const two = "1@h1:1,1 2@h2:2,2";
   const cases: [string, Roster, Claim[], string, { released?: number[]; hasVoters?: boolean }?][] =
     [
-      ["known nodes change nothing", rosterOf(2), [claim(1), claim(2)], "unchanged"],
-      ["a silent member stays", rosterOf(2), [claim(1)], "unchanged"],
+      [
+        "claims of known nodes leave the roster unchanged",
+        rosterOf(2),
+        [claim(1), claim(2)],
+        "unchanged",
+      ],
+      ["a silent member stays in the roster", rosterOf(2), [claim(1)], "unchanged"],
       [
         "new nodes get unused replica ids",
         rosterOf(2),
@@ -54,7 +59,7 @@ suite("cluster: the next roster", () => {
         `${two} 8@h8:3,3 9@h9:4,4`,
       ],
       [
-        "a member's new address is noted",
+        "a member's new address is recorded",
         rosterOf(2),
         [claim(2, { address: { host: "x", port: 1 } })],
         "1@h1:1,1 2@x:2,2",
@@ -84,32 +89,37 @@ suite("cluster: the next roster", () => {
         `${two} 8@h8:3,3 9@h9:0,0`,
       ],
       [
-        "a cluster that is full again gives them to every node",
+        "a cluster back on full placement gives all partitions to a new node",
         rosterOf(2, { placement: "full", factor: 1 }),
         [claim(9)],
         `${two} 9@h9:3,3`,
       ],
-      ["a full cluster adds nobody", rosterOf(limits.membersMaxCount), [claim(99)], "unchanged"],
       [
-        "a wiped node replaces its namesake",
+        "a cluster with the maximum number of members adds no node",
+        rosterOf(limits.membersMaxCount),
+        [claim(99)],
+        "unchanged",
+      ],
+      [
+        "a wiped node replaces the member of the same name",
         rosterOf(2),
         [claim(9, successor)],
         `${two} 9@h2:3,3 leaving 2`,
       ],
       [
-        "a namesake with a link is not replaced",
+        "a connected member of the same name is not replaced",
         rosterOf(2),
         [claim(9, successor), claim(2)],
         "unchanged",
       ],
       [
-        "a namesake at another address is not replaced",
+        "a member of the same name at another address is not replaced",
         rosterOf(2),
         [claim(9, { ...successor, address: noAddress })],
         "unchanged",
       ],
       [
-        "a namesake is not replaced at level 1",
+        "a member of the same name is not replaced at feature level 1",
         rosterOf(2, { level: 1 }),
         [claim(9, successor)],
         "unchanged",
@@ -145,7 +155,7 @@ suite("cluster: the next roster", () => {
         "unchanged",
       ],
       [
-        "a released member is removed despite its link",
+        "a released member is removed although it is still connected",
         rosterOf(2, { leaving: [2] }),
         [claim(2)],
         "1@h1:1,1 removed n2",
@@ -160,7 +170,7 @@ suite("cluster: the next roster", () => {
       ],
       ["a new cluster waits for its voters", rosterOf(2, { expected: 2 }), [], "unchanged"],
       [
-        "a complete new cluster expects nobody",
+        "a new cluster stops waiting once it has all nodes and voters",
         rosterOf(2, { expected: 2 }),
         [],
         two,
@@ -173,13 +183,13 @@ suite("cluster: the next roster", () => {
       assert.equal(textOf(next), expected);
     });
 
-  test("a member of a full cluster can be replaced", () => {
+  test("a member can be replaced when the cluster has the maximum number of members", () => {
     const progress = { released: [], hasVoters: true };
     const next = nextRoster(rosterOf(limits.membersMaxCount), [claim(99, successor)], progress);
     assert.deepEqual([next?.members.at(-1)?.node, next?.leaving], [99, [2]]);
   });
 
-  test("a replica that is lost or goes with its member neither drains nor leads", () => {
+  test("a lost or removed replica is dropped from the roster's draining and leader lists", () => {
     const draining = [0, 1].map((partition) => ({ partition, replica: 2 }));
     const roster = rosterOf(3, { placement: "spread", draining, leaders: [1, 3], leaving: [3] });
     const claims = [{ ...claim(2), lost: draining.slice(1) }];
@@ -187,7 +197,7 @@ suite("cluster: the next roster", () => {
     assert.deepEqual([next?.draining, next?.leaders], [draining.slice(0, 1), [1, 0]]);
   });
 
-  test("leaving members do not count towards the voters that are due", () => {
+  test("leaving members do not count towards the required number of voters", () => {
     const rosters = [rosterOf(3), rosterOf(3, { leaving: [1] }), rosterOf(4, { factor: 5 })];
     assert.deepEqual(rosters.map(targetVoterCount), [3, 1, 3]);
   });
@@ -198,14 +208,14 @@ function check(roster: Roster, name: string, { down = [0], force = false } = {})
   return checkRemoval(roster, members, { name, force });
 }
 
-suite("cluster: the check of a removal", () => {
-  test("accepts a running or a dead member while the voters stay as many", () => {
+suite("cluster: checks before a member is removed", () => {
+  test("allows removing a running or dead member if the number of voters stays the same", () => {
     assert.equal(check(rosterOf(4), "n2"), 2);
     assert.equal(check(rosterOf(4), "n2", { down: [2, 3] }), 2);
     assert.equal(check(rosterOf(2), "n1"), 1);
   });
 
-  test("accepts fewer voters only by force", () => {
+  test("requires --force for a removal that reduces the number of voters", () => {
     assert.throws(() => check(rosterOf(3), "n2"), {
       code: "BADCHANGE",
       message: /3 to 1.*--force/,
@@ -214,7 +224,7 @@ suite("cluster: the check of a removal", () => {
     assert.equal(check(rosterOf(3), "n2", { force: true }), 2);
   });
 
-  test("refuses the last member, and the loss of a running majority, even by force", () => {
+  test("rejects removing the last member or losing the running majority, even with --force", () => {
     const force = true;
     assert.throws(() => check(rosterOf(1), "n1", { force }), /last member/);
     assert.throws(() => check(rosterOf(2, { leaving: [2] }), "n1", { force }), /last member/);
@@ -222,12 +232,12 @@ suite("cluster: the check of a removal", () => {
     assert.throws(() => check(rosterOf(4), "n1", { force, down: [3, 4] }), /n3, n4$/);
   });
 
-  test("refuses an unknown name, and a cluster at feature level 1", () => {
+  test("rejects a removal of an unknown member, or at feature level 1", () => {
     assert.throws(() => check(rosterOf(2), "x"), { code: "NOMEMBER", message: /"x".*n1, n2/ });
     assert.throws(() => check(rosterOf(4, { level: 1 }), "n1"), { code: "NOTSUPPORTED" });
   });
 
-  test("a name that two members share means the one that is leaving", () => {
+  test("a name that two members share refers to the leaving member", () => {
     const { members, ...rest } = rosterOf(3, { leaving: [2] });
     const roster = { ...rest, members: [{ ...factsOf(9, successor), replicas: [4] }, ...members] };
     assert.equal(check(roster, "n2"), 2);
@@ -252,18 +262,18 @@ function move(spare: number, { down = [0], force = false, members = 4 } = {}): v
   checkMovable(roster, { places, spareBytes }, { node: 1, force });
 }
 
-suite("cluster: the check of a removal in a spread cluster", () => {
-  test("accepts it when the other nodes can take all replicas, or need not", () => {
+suite("cluster: checks before a member of a spread cluster is removed", () => {
+  test("allows a removal if the other nodes have space for all replicas, or none must move", () => {
     assert.doesNotThrow(() => move(200, { down: [1] }));
     assert.doesNotThrow(() => move(0, { members: 3 }));
   });
 
-  test("accepts it without enough memory or disk only by force", () => {
+  test("requires --force for a removal if the other nodes lack memory or disk space", () => {
     assert.throws(() => move(199), { code: "BADCHANGE", message: /for partition 1 .*--force/ });
     assert.doesNotThrow(() => move(0, { force: true }));
   });
 
-  test("refuses it while a partition has no majority, even by force", () =>
+  test("rejects a removal while a partition has no majority, even with --force", () =>
     assert.throws(() => move(200, { down: [1, 3], force: true }), /first start n1 or n3$/));
 });
 
@@ -273,14 +283,14 @@ const hostsOf = (facts: NodeFacts, statuses: Parameters<typeof dialTargets>[1]) 
     .join(" ");
 
 suite("cluster: the addresses to dial", () => {
-  test("without a link: the members and the other addresses of --join", () =>
+  test("a node without a link dials the members and the other --join addresses", () =>
     assert.equal(hostsOf(factsOf(1), []), "2@h2 3@h3 0@h7"));
 
-  test("with a link: also members' addresses that peers report", () => {
+  test("a node with a link also dials the member addresses that its peers report", () => {
     const linked = [3, 8].map((node) => ({ node, address: { host: "moved", port: 1 } }));
     assert.equal(hostsOf(factsOf(1), [{ linked }]), "2@h2 3@h3 3@moved");
   });
 
-  test("never the member that this node replaces", () =>
+  test("a node never dials the member that it replaces", () =>
     assert.equal(hostsOf(factsOf(9, successor), [{}]), "1@h1 3@h3"));
 });

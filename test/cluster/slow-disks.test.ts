@@ -7,7 +7,7 @@ import { type Machine, Machines } from "./machines.ts";
 
 const raftOf = ({ node }: Machine) => must(node.groups[0]).raft;
 
-/** Voters of one partition, as many as `count`; the first leads. */
+/** Starts `count` voters of one partition. The first leads. */
 async function voters(count: number) {
   const world = new Machines();
   const first = await world.machine("a").start({ partitions: 1, replicationFactor: count });
@@ -19,14 +19,17 @@ async function voters(count: number) {
   return { world, machines };
 }
 
-/** A node waits in line for its first slow sync, which stops the clock of all simulated nodes. */
-async function meetDisks(world: Machines, leader: Machine): Promise<void> {
+/**
+ * Triggers each node's first slow sync. That sync blocks, which stops the clock of all simulated
+ * nodes.
+ */
+async function warmUpDisks(world: Machines, leader: Machine): Promise<void> {
   await leader.set("key", "value");
   await world.pass(100);
 }
 
 suite("cluster: slow disks", () => {
-  // The sync times of a bare majority, in the order in which they campaign.
+  // The sync times of a bare majority, in the order in which the nodes campaign.
   for (const syncsMs of [
     [1_200, 1_200],
     [4_000, 4_000],
@@ -40,7 +43,7 @@ suite("cluster: slow disks", () => {
       const { world, machines } = await voters(2 * syncsMs.length - 1);
       const survivors = machines.splice(-syncsMs.length);
       for (const [at, machine] of survivors.entries()) machine.syncMs = must(syncsMs[at]);
-      await meetDisks(world, must(machines[0]));
+      await warmUpDisks(world, must(machines[0]));
       const { term } = raftOf(must(survivors[0]));
       // The leader dies last, so that the survivors agree on their order and no vote is split.
       for (const machine of machines.toReversed()) {
@@ -51,16 +54,16 @@ suite("cluster: slow disks", () => {
       const isElected = (machine: Machine): boolean => raftOf(machine).role === roles.leader;
       await world.within(2 * slowestMs + 1_000, () => survivors.some(isElected));
       assert.equal(raftOf(must(survivors.find(isElected))).term, term + 1);
-      // A slow leader may hand over to a fast voter meanwhile.
+      // Meanwhile a slow leader may transfer leadership to a fast voter.
       await world.within(4 * slowestMs, () => survivors.some(({ leads }) => leads));
     });
   }
 
-  test("a candidate whose disk hangs does not hold up the election of another", async () => {
+  test("a candidate whose disk hangs does not delay the election of another node", async () => {
     const { world, machines } = await voters(5);
     const [leader, hung, ...others] = machines;
     must(hung).syncMs = 400;
-    await meetDisks(world, must(leader));
+    await warmUpDisks(world, must(leader));
     await world.pass(1_000);
     must(hung).syncMs = 20_000;
     must(leader).kill();

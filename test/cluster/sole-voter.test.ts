@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyCluster } from "./machines.ts";
 
-test("P7: the factor rises while the voters shrink to one, and that voter keeps its replica", async () => {
+test("P7: a sole voter is never replaceable, even if the replication factor rises while voters shrink", async () => {
   const world = await emptyCluster();
   const leader = await world.leader();
   const { cluster, groups, identity } = leader.node;
-  // Slow commits leave time for the next roster to enter the log before the change of the voters.
+  // Slow commits let the next roster enter the log before the voter change does.
   for (const follower of world.others(leader)) follower.syncMs = 10;
   let timesAlone = 0;
   for (let gapMs = 0; gapMs < 100; gapMs += 5) {

@@ -1,4 +1,4 @@
-/** Spread clusters of shipped nodes: replicas follow the members, and every node serves. */
+/** Spread clusters of real nodes: replicas move as members change, and every node serves. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
@@ -11,7 +11,7 @@ import { World, why, wipe } from "./member-hosts.ts";
 
 const partitions = 4;
 const never = 3_600_000;
-/** By partition. */
+/** One key for each partition. */
 const keys = [0, 1, 2, 3].map((partition) => {
   const candidates = Array.from({ length: 64 }, (_, at) => `key${at}`);
   return must(
@@ -32,7 +32,7 @@ class SpreadWorld extends World {
     return this.hosts.filter(({ node }) => node !== undefined);
   }
 
-  /** The replicas that are open on each running node. */
+  /** The number of open replicas on each running node. */
   get counts(): number[] {
     return this.running.map(({ node }) => must(node).replicas.length);
   }
@@ -63,14 +63,14 @@ class SpreadWorld extends World {
     for (const key of keys) await this.set(host, value, key);
   }
 
-  /** Every running node reads the value from every partition. */
+  /** Asserts that every running node reads the value from every partition. */
   async expect(value: string): Promise<void> {
     for (const host of this.running)
       for (const key of keys) assert.equal(await this.get(host, key), value, `${host.name} ${key}`);
   }
 }
 
-/** A cluster whose first node has written to every partition, and the others that have joined it. */
+/** Starts one node, writes to every partition, and then lets the other nodes join. */
 async function clusterOf(count: number, options: HostOptions = {}): Promise<SpreadWorld> {
   const world = new SpreadWorld(options);
   const first = world.add(0);
@@ -90,7 +90,7 @@ function holdersOf(host: MemberHost, partition: number): string[] {
   return must(placesOf(host)[partition]).replicas.map(({ name }) => name);
 }
 
-/** The partitions of which the machine has checkpoint files. */
+/** Returns the partitions for which the machine has checkpoint files. */
 function storedOn({ files, dataDirectory }: MemberHost): number[] {
   const has = (partition: number): boolean =>
     files
@@ -105,7 +105,7 @@ const lacking = (host: MemberHost) => [...keys.keys()].filter((at) => !heldBy(ho
 suite("cluster: a member without replicas", () => {
   const options = { replicationFactor: 1, cluster: { rebalanceAfterMs: never } };
 
-  test("is ready, serves all partitions and reports their totals, also after a restart", async () => {
+  test("a member without replicas serves all partitions and reports their totals, even after a restart", async () => {
     const world = await clusterOf(2, options);
     const gateway = world.host(1);
     assert.deepEqual(world.counts, [4, 0]);
@@ -120,7 +120,7 @@ suite("cluster: a member without replicas", () => {
     );
   });
 
-  test("admits new members and changes the roster", async () => {
+  test("a member without replicas admits new members and changes the roster", async () => {
     const world = await clusterOf(2, options);
     const third = world.add(2, {}, [1]);
     await world.until(() => third.isReady);
@@ -129,7 +129,7 @@ suite("cluster: a member without replicas", () => {
     await world.expect("first");
   });
 
-  test("is not ready without any leader, and never replaces the only replica", async () => {
+  test("without any leader a node is unhealthy, and the only replica is never replaced", async () => {
     const world = await clusterOf(3, options);
     const [a, b] = [world.host(0), world.host(1)];
     a.end("kill");
@@ -142,8 +142,8 @@ suite("cluster: a member without replicas", () => {
   });
 });
 
-suite("cluster: the choice of the placement", () => {
-  test("a lone node stores it, and later options may not contradict it", async () => {
+suite("cluster: choosing the placement", () => {
+  test("a single node stores its placement and rejects a later option that contradicts it", async () => {
     const world = new SpreadWorld({ placement: undefined });
     const host = world.host(0);
     const restart = async (placement?: Placement): Promise<string | undefined> => {
@@ -159,14 +159,14 @@ suite("cluster: the choice of the placement", () => {
     assert.deepEqual([await restart(), await restart("full")], ["spread", "spread"]);
   });
 
-  test("a node that names another placement than its cluster's does not join", async () => {
+  test("a node configured with a different placement cannot join the cluster", async () => {
     const world = await clusterOf(1, { placement: undefined });
     const other = world.add(1, { placement: "spread" });
     await world.until(() => other.refusal !== undefined);
     assert.match(must(other.refusal), /placement is full/);
   });
 
-  test("spread needs feature level 2", async () => {
+  test("spread placement requires feature level 2", async () => {
     const world = await clusterOf(2, { placement: undefined, maxLevel: 1 });
     const asked = must(world.host(1).node).cluster.setPlacement("spread");
     await assert.rejects(world.result(asked), { code: "NOTSUPPORTED", message: /upgrade finish/ });
@@ -174,7 +174,7 @@ suite("cluster: the choice of the placement", () => {
 });
 
 suite("cluster: spread placement", () => {
-  test("three nodes are a full cluster; three more get their share and lead", async () => {
+  test("three nodes hold all partitions, and three more get their share of replicas and leaders", async () => {
     const world = await clusterOf(3);
     await world.settle(4);
     assert.deepEqual(world.ledCounts, [4, 0, 0]);
@@ -198,7 +198,7 @@ suite("cluster: spread placement", () => {
     assert.deepEqual(storedOn(world.host(0)), heldBy(world.host(0)));
   });
 
-  test("nodes with one list create a spread cluster", async () => {
+  test("nodes with the same --join list create a spread cluster", async () => {
     const world = new SpreadWorld({});
     for (const number of [0, 1, 2, 3]) world.add(number, {}, [0, 1, 2, 3]);
     await world.settle(3);
@@ -206,7 +206,7 @@ suite("cluster: spread placement", () => {
     await world.expect("first");
   });
 
-  test("with factor 1 the only replicas move, and one lost partition leaves the others", async () => {
+  test("with replication factor 1 replicas move, and losing one partition spares the others", async () => {
     const world = await clusterOf(4, { replicationFactor: 1 });
     await world.settle(1);
     await world.expect("first");
@@ -226,7 +226,7 @@ suite("cluster: spread placement", () => {
     await world.expect("first");
   });
 
-  test("a dead node's replicas are rebuilt in time, and it deletes its own on return", async () => {
+  test("a dead node's replicas are rebuilt elsewhere, and it deletes its old ones when it returns", async () => {
     const world = await clusterOf(4);
     await world.settle(3);
     const [dead, b] = [world.host(0), world.host(1)];
@@ -255,7 +255,7 @@ suite("cluster: spread placement", () => {
     }
   });
 
-  test("a member is removed, and a wiped one is replaced", async () => {
+  test("a spread cluster removes one member and replaces a wiped one", async () => {
     const world = await clusterOf(5);
     await world.settle(2, 3);
     const [leaving, wiped] = [world.host(0), world.host(1)];
@@ -274,7 +274,7 @@ suite("cluster: spread placement", () => {
     [3, 3],
     [1, 1],
   ] as const)
-    test(`a full cluster of factor ${replicationFactor} is spread, and made full again`, async () => {
+    test(`a cluster with replication factor ${replicationFactor} switches from full to spread and back`, async () => {
       const world = await clusterOf(4, { placement: undefined, replicationFactor });
       const { cluster, peers } = must(world.host(3).node);
       await world.result(cluster.setPlacement("full"));
@@ -289,7 +289,7 @@ suite("cluster: spread placement", () => {
       await world.expect("second");
     });
 
-  test("several leaders keep one log time, whatever their clocks show", async () => {
+  test("leaders on different nodes agree on log time, even if their wall clocks differ", async () => {
     const world = await clusterOf(4);
     await world.until(() => world.ledCounts.join() === "1,1,1,1");
     world.host(1).clock?.jumpWall(3_600_000);
@@ -305,7 +305,7 @@ suite("cluster: spread placement", () => {
     assert.ok(Math.abs(must(times[0]) - world.time.wallMs()) < 5_000);
   });
 
-  test("a lower factor frees replicas", async () => {
+  test("lowering the replication factor removes replicas", async () => {
     const world = await clusterOf(4);
     await world.settle(3);
     await world.result(must(world.host(2).node).cluster.setReplicationFactor(1));
@@ -313,7 +313,7 @@ suite("cluster: spread placement", () => {
     await world.expect("first");
   });
 
-  test("replicated counts the running replicas of the partitions that were written", async () => {
+  test("replicated() counts the running replicas of the partitions that were written", async () => {
     const world = await clusterOf(4, { cluster: { rebuildAfterMs: never } });
     await world.settle(3);
     const [asker, dead] = [world.host(1), world.host(2)];

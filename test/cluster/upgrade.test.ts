@@ -31,13 +31,13 @@ const levels = (...machines: Machine[]) =>
   machines.flatMap(({ node }) => node.partitions.map(({ level }) => level)).join("");
 
 suite("feature levels", () => {
-  test("a new cluster starts at the highest level", async () => {
+  test("a new cluster starts at the highest feature level", async () => {
     const { a, b, c } = await threeNodes();
     assert.equal(levels(a, b, c), "222222");
     assert.equal(upgradeNotice(c.node), undefined);
   });
 
-  test("a node without other members raises its level at the start, and keeps it", async () => {
+  test("a single node raises its feature level at startup and never lowers it", async () => {
     const world = new Machines();
     const a = await world.machine("a").start(old);
     assert.equal(levels(a), "11");
@@ -76,7 +76,7 @@ suite("feature levels", () => {
       message: /"d"; the members are a, b, c/,
     });
     const { nodeId } = c.node.identity;
-    // It looks dead to a, and keeps its link to b.
+    // Node c appears dead to a, but keeps its link to b.
     world.network.partition("a", "c");
     await world.pass(8_000);
     await assert.rejects(finish(), /--without c/);
@@ -98,7 +98,7 @@ suite("feature levels", () => {
     assert.deepEqual(checkUpgrade([dead, { ...running, maxLevel: 2 }], upgrade), [1]);
   });
 
-  test("the leaders complete an upgrade that was interrupted", async () => {
+  test("the leaders complete an interrupted upgrade", async () => {
     const { world, a, b, c, restart } = await oldCluster();
     for (const machine of [a, b, c]) await restart(machine);
     await world.time.drive(a.node.cluster.agreeOnLevel({ level: 2, without: [] }));
@@ -106,7 +106,7 @@ suite("feature levels", () => {
     await world.within(5_000, () => levels(b, c) === "2222");
   });
 
-  test("operations and fields of a higher level are refused before the log", async () => {
+  test("rejects operations and fields of a higher feature level before they enter the log", async () => {
     const { a, restart } = await oldCluster();
     await restart(a);
     const partition = must(a.node.partitions[0]);
@@ -123,7 +123,7 @@ suite("feature levels", () => {
     }
   });
 
-  test("a schedule needs level 2 only if it has a group or starts runs", async () => {
+  test("a schedule requires feature level 2 only if it has a group or starts runs", async () => {
     const { world, a, restart } = await oldCluster();
     await restart(a);
     const request = { schedule: "s", queue: "default", cron: "0/5 * * * *" };
@@ -136,7 +136,7 @@ suite("feature levels", () => {
     assert.deepEqual(await create({}), { created: true });
   });
 
-  test("a node stops at a level that it does not support", async () => {
+  test("a node stops at a feature level that it does not support", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
     await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(3))));
@@ -144,7 +144,7 @@ suite("feature levels", () => {
     await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 3/ });
   });
 
-  test("the hello names version 0.4.0 at level 1 only", () => {
+  test("the handshake announces version 0.4.0 only at feature level 1", () => {
     const build = { version: "0.5.0", maxLevel: 2 };
     assert.equal(helloVersion(build, 1).version, "0.4.0");
     assert.equal(helloVersion(build, 2).version, "0.5.0");
@@ -152,7 +152,7 @@ suite("feature levels", () => {
 });
 
 suite("a stopping leader", () => {
-  test("transfers all partitions to one voter, and still serves", async () => {
+  test("a stopping leader transfers all partitions to one voter and keeps serving", async () => {
     const { world, a, b } = await threeNodes();
     const startMs = world.time.monotonicMs();
     await world.time.drive(a.node.peers.transferLeadership());
@@ -163,7 +163,7 @@ suite("a stopping leader", () => {
     assert.ok(b.leads);
   });
 
-  test("does not wait if no other node votes", async () => {
+  test("a stopping leader does not wait for a transfer if no other node votes", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
     await world.join("b");
@@ -171,7 +171,7 @@ suite("a stopping leader", () => {
     assert.ok(a.leads);
   });
 
-  test("gives up when its successor does not answer", async () => {
+  test("a stopping leader abandons the transfer when its successor does not respond", async () => {
     const { world, a, b } = await threeNodes();
     b.kill("powerOff");
     const startMs = world.time.monotonicMs();

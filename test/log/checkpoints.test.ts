@@ -11,7 +11,7 @@ import { changeOf, configurationOf } from "../raft/cores.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
-/** Trims as a checkpoint does, and gives that checkpoint's position and token. */
+/** Trims the log as a checkpoint does, and returns that checkpoint's position and token. */
 function checkpoint(log: RaftLog): { position: number; token: Uint8Array } {
   const { committed, token } = log.status();
   log.trim(committed);
@@ -24,8 +24,8 @@ async function write(cluster: LogCluster, leader: ReplicaId, from: number, count
   for (const replica of cluster.disks.keys()) await cluster.read(replica);
 }
 
-suite("RaftLog: a copy that was away", () => {
-  test("gets a checkpoint when its entries are gone, and goes on behind it", async () => {
+suite("RaftLog: a replica that fell behind", () => {
+  test("a lagging replica receives a checkpoint if its entries were trimmed, and continues after it", async () => {
     const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     await write(cluster, leader, 0, 3);
@@ -51,7 +51,7 @@ suite("RaftLog: a copy that was away", () => {
     assert.equal(cluster.history.get(away)?.at(-1), "batch 10");
   });
 
-  test("P1: the checkpoint counts as held only when the reset of the log is durable", async () => {
+  test("P1: a follower acknowledges a checkpoint only after its log reset is durable", async () => {
     const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     cluster.isolate(away);
@@ -80,7 +80,7 @@ suite("RaftLog: a copy that was away", () => {
     assert.ok(progress() >= position);
   });
 
-  test("a crash between the checkpoint and the reset of the log: the next start resets it", async () => {
+  test("the next start resets the log after a crash between checkpoint install and log reset", async () => {
     const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     cluster.isolate(away);
@@ -100,7 +100,7 @@ suite("RaftLog: a copy that was away", () => {
     assert.equal(cluster.log(away).status().last, cluster.log(leader).status().last);
   });
 
-  test("the same when its own log is longer, but another one", async () => {
+  test("the next start also resets a log that is longer than the checkpoint but conflicts with it", async () => {
     const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     for (let i = 0; i < 20; i++) put(cluster.log(old), batch(100 + i));
@@ -118,7 +118,7 @@ suite("RaftLog: a copy that was away", () => {
     assert.equal(cluster.log(old).status().last, cluster.log(leader).status().last);
   });
 
-  test("P7: an own checkpoint that the log contradicts is refused", async () => {
+  test("P7: rejects a local checkpoint that the log contradicts", async () => {
     await using disk = await openDisk();
     await disk.read(1);
     const { committed, token } = disk.log(1).status();
@@ -131,7 +131,7 @@ suite("RaftLog: a copy that was away", () => {
 });
 
 suite("RaftLog: membership", () => {
-  test("a change resolves when it is applied, and a checkpoint's token carries it", async () => {
+  test("a membership change resolves when it is applied, and the checkpoint token includes it", async () => {
     const cluster = await LogCluster.open({
       configuration: configurationOf([1]),
       replicas: [1, 2],
@@ -160,7 +160,7 @@ suite("RaftLog: membership", () => {
     assert.equal(cluster.history.get(2)?.at(-1), "batch 2");
   });
 
-  test("a second change while one is under way, and one that makes no sense, are refused", async () => {
+  test("rejects a membership change that is concurrent, invalid or proposed on a follower", async () => {
     const cluster = await LogCluster.open(three);
     const { group } = cluster.log(await cluster.elect());
     const change = (replica: ReplicaId) => group.propose(changeOf("addLearner", replica));
@@ -176,7 +176,7 @@ suite("RaftLog: membership", () => {
     assert.equal(await codeOf(refused), "NOTLEADER");
   });
 
-  test("a copy that is removed is told, and leads no more", async () => {
+  test("a removed leader is notified and steps down", async () => {
     const { cluster, leader } = await electedThree();
     let told = 0;
     cluster.log(leader).onRemoved(() => told++);
@@ -191,7 +191,7 @@ suite("RaftLog: membership", () => {
     assert.notEqual(await cluster.elect(rest), leader);
   });
 
-  test("leadership is handed over", async () => {
+  test("transfers leadership to the chosen replica", async () => {
     const { cluster, leader } = await electedThree();
     const heir = leader === 2 ? 3 : 2;
     cluster.log(leader).group.transferLeadership(heir);
@@ -200,7 +200,7 @@ suite("RaftLog: membership", () => {
     assert.equal(cluster.log(heir).status().role, "leader");
   });
 
-  test("P2: an only voter that its own log has joined to others does not lead alone", async () => {
+  test("P2: a former sole voter does not lead alone after a restart if its log adds a voter", async () => {
     const cluster = await LogCluster.open({
       configuration: configurationOf([1]),
       replicas: [1, 2],
@@ -228,10 +228,10 @@ suite("RaftLog: membership", () => {
   });
 });
 
-suite("RaftLog: who a copy is", () => {
+suite("RaftLog: replica identity", () => {
   const bootstrap = { replica: 4, configuration: configurationOf([4]) };
 
-  test("stands in its log from the first flush on", async () => {
+  test("stores the replica id in the log with the first flush", async () => {
     const disk = await openDisk({ bootstrap });
     put(disk.log(1), batch(0));
     await disk.settle();
@@ -244,7 +244,7 @@ suite("RaftLog: who a copy is", () => {
     await later.close();
   });
 
-  test("a log of another copy is refused", async () => {
+  test("rejects a log that belongs to another replica", async () => {
     const disk = await openDisk({ bootstrap });
     await disk.close();
     const wrong = disk.reopened({ bootstrap: { ...bootstrap, replica: 5 } });
@@ -252,7 +252,7 @@ suite("RaftLog: who a copy is", () => {
     await wrong.crash();
   });
 
-  test("a copy that was removed leaves its vote behind, and another one may come", async () => {
+  test("a removed replica leaves its vote in the log, and a new replica can take its place", async () => {
     const disk = await openDisk({ bootstrap });
     const { term } = disk.log(1).status();
     disk.logs.remove(1);

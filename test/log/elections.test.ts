@@ -1,4 +1,4 @@
-/** Votes of replicas whose logs are on disks (Ongaro's thesis, 3.8; docs/inside/raft.md). */
+/** Voting by replicas with durable logs (Ongaro's thesis, 3.8; docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { messageTypes } from "../../src/raft/vocabulary.ts";
@@ -9,7 +9,7 @@ import { messageOf, changeOf, configurationOf } from "../raft/cores.ts";
 import { LogCluster } from "./log-cluster.ts";
 import { pluck } from "../lists.ts";
 
-/** The power of a replica fails, and unsynced data is lost. */
+/** Cuts a replica's power, so its unsynced data is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {
   const { files } = cluster.disk(replica);
   await cluster.stop(replica);
@@ -17,7 +17,7 @@ async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void>
   files.restart();
 }
 
-/** Replica 3 is asked for its vote in term 7; whether it gives it. */
+/** Asks replica 3 for its vote in term 7, and returns whether it was granted. */
 async function askForVote(cluster: LogCluster, from: ReplicaId): Promise<boolean> {
   cluster.sent.length = 0;
   cluster.log(3).group.step(messageOf({ type: messageTypes.vote, from, to: 3, term: 7 }));
@@ -28,7 +28,7 @@ async function askForVote(cluster: LogCluster, from: ReplicaId): Promise<boolean
 }
 
 suite("RaftLog: elections", () => {
-  test("thesis 3.8: a copy that has started again remembers whom it gave its vote, and gives it to nobody else in that term", async () => {
+  test("thesis 3.8: a restarted replica remembers its vote and grants no second one in that term", async () => {
     const cluster = await LogCluster.open({ configuration: configurationOf([1, 2, 3]) });
     assert.equal(await askForVote(cluster, 1), true);
     await losePower(cluster, 3);
@@ -38,7 +38,7 @@ suite("RaftLog: elections", () => {
     await cluster.close();
   });
 
-  test("who refuses a vote says what is committed: the last voter learns that it needs the other no more, and leads", async () => {
+  test("a vote rejection carries the commit index, so the last voter learns it is alone and leads", async () => {
     const cluster = await LogCluster.open({ configuration: configurationOf([1, 2]) });
     assert.equal(await cluster.elect(), 1);
     const demoted = cluster.log(1).group.propose(changeOf("addLearner", 2));
@@ -47,7 +47,8 @@ suite("RaftLog: elections", () => {
     assert.deepEqual((await demoted).voters, [1]);
     await cluster.tick(2);
     await cluster.read(2);
-    // The next entry reaches 2. Then 1 loses its power, that entry, and the change's commit.
+    // The next entry reaches replica 2. Then a power loss costs replica 1 that entry and the commit
+    // index of the change.
     put(cluster.log(1), batch(1));
     cluster.disk(1).files.failAfter(0);
     await cluster.settle();

@@ -12,7 +12,7 @@ import { LogDisk } from "./log-disk.ts";
 import { configurationOf } from "../raft/cores.ts";
 
 const group = 1;
-/** Enough for any election, and for undecided requests to be given up. */
+/** Enough ticks for any election, and for undecided requests to time out. */
 const ticksMax = 200;
 
 export interface LogClusterOptions {
@@ -26,17 +26,17 @@ export class LogCluster {
   readonly clock = new SimulatedClock();
   readonly disks = new Map<ReplicaId, LogDisk>();
   readonly invariants = new RaftInvariants();
-  /** Ways that lose everything, as `from>to`. */
+  /** Links that drop every message, as `from>to`. */
   readonly cut = new Set<string>();
   /** Installed checkpoints, by replica and position. */
   readonly installed: { readonly replica: ReplicaId; readonly position: number }[] = [];
-  /** Every batch that the reader of a replica has read, since its disk was new. */
+  /** Every batch that each replica has read since its disk was created. */
   readonly history = new Map<ReplicaId, string[]>();
   readonly #options: LogClusterOptions;
   readonly #down = new Set<ReplicaId>();
-  /** Whom the invariants are not asked about. */
+  /** Replicas that are excluded from the invariant checks. */
   readonly #unseen = new Set<ReplicaId>();
-  /** All that was sent, one list for each call. */
+  /** All sent messages, one list for each call of `send`. */
   readonly sent: (readonly Message[])[] = [];
   #wires: Message[] = [];
 
@@ -52,7 +52,7 @@ export class LogCluster {
     return cluster;
   }
 
-  /** A replica on a new disk. */
+  /** Adds a replica on a new disk. */
   async add(replica: ReplicaId): Promise<void> {
     const { configuration, syncMs } = this.#options;
     const disk = new LogDisk({
@@ -72,13 +72,13 @@ export class LogCluster {
     await this.start(replica);
   }
 
-  /** A replica whose process has ended starts again, from the disk alone or from a checkpoint. */
+  /** Restarts a stopped replica, from its log alone or from a checkpoint. */
   async start(
     replica: ReplicaId,
     from?: { position: number; token?: Uint8Array; installed?: boolean },
   ): Promise<void> {
     const disk = this.disk(replica);
-    // A reset behind a checkpoint drops conflicting entries, which looks like a loss.
+    // A reset to a checkpoint drops conflicting entries, which would look like data loss.
     if (from?.installed === true) this.#unseen.add(replica);
     await disk.openOnly([group]);
     this.#down.delete(replica);
@@ -89,7 +89,7 @@ export class LogCluster {
     await this.settle();
   }
 
-  /** The process ends; messages that it has sent still arrive. */
+  /** Kills the replica's process. Messages that it has sent still arrive. */
   async stop(replica: ReplicaId): Promise<void> {
     this.#down.add(replica);
     await this.disk(replica).crash();
@@ -108,7 +108,7 @@ export class LogCluster {
     return this.disk(replica).log(group);
   }
 
-  /** Nothing passes between this replica and the others, either way. */
+  /** Cuts the links between this replica and all others, in both directions. */
   isolate(replica: ReplicaId): void {
     for (const other of this.disks.keys()) {
       this.cut.add(`${other}>${replica}`);
@@ -120,7 +120,7 @@ export class LogCluster {
     this.cut.clear();
   }
 
-  /** Time passes for all, or for some. */
+  /** Ticks the given replicas, by default all of them. */
   async tick(count = 1, replicas: Iterable<ReplicaId> = this.disks.keys()): Promise<void> {
     const ticking = [...replicas];
     for (let i = 0; i < count; i++) {
@@ -129,7 +129,7 @@ export class LogCluster {
     }
   }
 
-  /** Lets time pass until a leader has read its whole log, and gives that leader. */
+  /** Ticks until a leader has read its entire log, and returns that leader. */
   async elect(replicas: Iterable<ReplicaId> = this.disks.keys()): Promise<ReplicaId> {
     const asked = [...replicas];
     for (let i = 0; i < ticksMax; i++) {
@@ -141,7 +141,7 @@ export class LogCluster {
     throw new Error(`no leader after ${ticksMax} ticks`);
   }
 
-  /** The batches that the replica's reader has not read yet. */
+  /** Returns the committed batches that the replica has not read yet. */
   async read(replica: ReplicaId): Promise<string[]> {
     if (this.#down.has(replica)) return [];
     const texts: string[] = [];
@@ -155,12 +155,12 @@ export class LogCluster {
     return texts;
   }
 
-  /** Lets turns, disks and messages run until nothing is left to do. */
+  /** Runs turns, disks and message delivery until no work is left. */
   async settle(): Promise<void> {
     while (await this.#step());
   }
 
-  /** The same for a fixed time, even if a slow disk has work left. */
+  /** Like `settle`, but for a fixed time, even if a slow disk has work left. */
   async run(ms: number): Promise<void> {
     for (let i = 0; i < ms; i++) await this.#step();
   }
@@ -198,7 +198,7 @@ export class LogCluster {
     this.invariants.observe(copies.map((replica) => this.log(replica).group.raft));
   }
 
-  /** Brings over the announcer's newest checkpoint, as a transport would. */
+  /** Installs the sender's newest checkpoint, as the transport would. */
   #install(replica: ReplicaId, message: Message): void {
     const log = this.log(replica);
     const source = this.log(message.from).group;
@@ -212,7 +212,7 @@ export class LogCluster {
   }
 }
 
-/** Three voters after their first election. */
+/** Starts three voters and elects a leader. */
 export async function electedThree() {
   const cluster = await LogCluster.open({ configuration: configurationOf([1, 2, 3]) });
   const leader = await cluster.elect();

@@ -29,7 +29,7 @@ export interface LogDiskOptions {
 export class LogDisk {
   readonly clock: SimulatedClock;
   readonly files: SimulatedFileSystem;
-  /** The duration of a sync from now on. */
+  /** The duration of each later sync. */
   syncMs: number;
   readonly #options: LogDiskOptions;
   readonly #random: SeededRandom;
@@ -45,7 +45,7 @@ export class LogDisk {
     this.#random = new SeededRandom(seed);
   }
 
-  /** The same disk, opened in another way. */
+  /** Returns the same disk with different options. */
   reopened(options: Omit<LogDiskOptions, "clock"> = {}): LogDisk {
     return new LogDisk({ ...options, clock: this.clock }, this.files);
   }
@@ -62,14 +62,14 @@ export class LogDisk {
     return must(must(this.#open).byGroup.get(group));
   }
 
-  /** Opens and starts the groups. A lone replica leads, with its own entry durable and read. */
+  /** Opens and starts the groups. A sole replica then leads, and its empty entry is durable. */
   async open(groups: readonly number[] = [1]): Promise<void> {
     await this.openOnly(groups);
     this.logs.start();
     await this.settle();
   }
 
-  /** As a start of the node before its logs start. */
+  /** Opens the groups without starting them, like the first phase of a node's startup. */
   async openOnly(groups: readonly number[] = [1]): Promise<void> {
     const { sender, bootstrap, priority = 0 } = this.#options;
     const wal = await this.clock.drive(
@@ -107,7 +107,7 @@ export class LogDisk {
     await this.clock.settle();
   }
 
-  /** All that is confirmed, while the log goes on. */
+  /** Reads all committed entries, and lets the log run between reads. */
   async read(group: number): Promise<LogEntry[]> {
     const entries: LogEntry[] = [];
     for (;;) {
@@ -133,7 +133,7 @@ export class LogDisk {
   }
 }
 
-/** An open disk with the log 1. `await using` closes it. */
+/** Opens a disk with the log of group 1. `await using` closes it. */
 export async function openDisk(...options: ConstructorParameters<typeof LogDisk>) {
   const disk = new LogDisk(...options);
   await disk.open();

@@ -97,7 +97,7 @@ export class MemoryLog implements SharedLog {
     this.#listener = listener;
   }
 
-  /** Commits nothing any more. */
+  /** Stops the log, so that nothing more commits. */
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;

@@ -11,7 +11,7 @@ import { LogDisk, openDisk } from "./log-disk.ts";
 const plenty = 1_048_576;
 
 suite("RaftLog of one voter: a restart", () => {
-  test("P1: what was confirmed is there, in a new term, behind it an own empty entry", async () => {
+  test("P1: a restart keeps committed entries and appends an empty entry of a new term", async () => {
     await using disk = await openDisk();
     const first = disk.log(1).status();
     for (let i = 0; i < 5; i++) put(disk.log(1), batch(i));
@@ -30,7 +30,7 @@ suite("RaftLog of one voter: a restart", () => {
     );
   });
 
-  test("P1: the same after a power loss that takes all that was not synced", async () => {
+  test("P1: committed entries survive a power loss that drops all unsynced data", async () => {
     await using disk = await openDisk();
     for (let i = 0; i < 5; i++) put(disk.log(1), batch(i));
     await disk.settle();
@@ -43,7 +43,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.deepEqual(textsOf(drain(disk.log(1), plenty)), batchTexts(5));
   });
 
-  test("trimmed entries stay away, and reading goes on behind the checkpoint", async () => {
+  test("trimmed entries stay trimmed after a restart, and reading resumes after the checkpoint", async () => {
     await using disk = await openDisk();
     for (let i = 0; i < 8; i++) put(disk.log(1), batch(i));
     await disk.settle();
@@ -57,7 +57,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.deepEqual(textsOf(drain(log, plenty)), batchTexts(5, 3));
   });
 
-  test("a trim names the term of the entry, also of an earlier start", async () => {
+  test("a trim records the term of its entry, even if an earlier process wrote that entry", async () => {
     await using disk = await openDisk();
     for (let i = 0; i < 3; i++) put(disk.log(1), batch(i));
     await disk.settle();
@@ -72,7 +72,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.equal(disk.wal.group(1).trimmedTo.term, disk.log(1).status().term);
   });
 
-  test("a reset lasts, and the log goes on behind it, in no earlier term", async () => {
+  test("a log reset survives a restart, and the log continues after it in a later term", async () => {
     await using disk = await openDisk();
     const { term } = disk.log(1).status();
     put(disk.log(1), batch(0));
@@ -90,7 +90,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.deepEqual(disk.wal.group(1).reset, { index: 500, term: 7, token });
   });
 
-  test("before it leads a log can be read, takes no batch, and writes nothing", async () => {
+  test("before its replica leads, a log can be read but accepts no batch and writes nothing", async () => {
     await using disk = await openDisk();
     put(disk.log(1), batch(0));
     await disk.settle();
@@ -105,7 +105,7 @@ suite("RaftLog of one voter: a restart", () => {
 });
 
 suite("RaftLog of one voter: one disk for all logs of a node", () => {
-  test("one sync confirms what all of them have staged", async () => {
+  test("one sync commits the staged entries of all logs on a disk", async () => {
     const disk = new LogDisk();
     const groups = [0, 1, 2, 3];
     await disk.open(groups);
@@ -120,7 +120,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     await disk.close();
   });
 
-  test("what is appended during a slow flush waits for the next one", async () => {
+  test("a batch appended during a slow flush waits for the next flush", async () => {
     await using disk = await openDisk({ syncMs: 20 });
     const log = disk.log(1);
     // Slow syncs make the log use the thread pool.
@@ -131,7 +131,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     drain(log, plenty);
     put(log, batch(10));
     disk.logs.flush();
-    assert.ok(disk.logs.busy, "this test needs a flush that takes its time");
+    assert.ok(disk.logs.busy, "this test needs a slow flush");
     put(log, batch(11));
     await disk.clock.advanceSettled(50);
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 10"]);
@@ -139,7 +139,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 11"]);
   });
 
-  test("a reset during a slow flush is not confirmed by that flush", async () => {
+  test("a reset during a slow flush becomes durable only with the next flush", async () => {
     await using disk = await openDisk({ syncMs: 20 });
     const log = disk.log(1);
     for (let i = 0; i < 8; i++) {
@@ -161,7 +161,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     assert.equal(disk.wal.group(1).reset?.index, 900);
   });
 
-  test("P7: an error of the disk leaves all logs stopped", async () => {
+  test("P7: a disk error stops all logs", async () => {
     const disk = new LogDisk();
     await disk.open([1, 2]);
     disk.files.fail({ on: "sync", code: "EIO" });
@@ -174,7 +174,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     await disk.close();
   });
 
-  test("a batch that no segment can hold is refused and leaves no gap", async () => {
+  test("rejects a batch larger than a segment and leaves no gap in the log", async () => {
     await using disk = await openDisk();
     const log = disk.log(1);
     assert.equal(log.append(Buffer.alloc(60_000))?.code, "TOOLARGE");

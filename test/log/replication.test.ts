@@ -10,7 +10,7 @@ import { configurationOf } from "../raft/cores.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
-/** Replicas with slow disks, which use the thread pool. */
+/** Starts replicas with slow disks, which use the thread pool. */
 async function withSlowDisks(): Promise<LogCluster> {
   const cluster = await LogCluster.open({ ...three, syncMs: 20 });
   const leader = await cluster.elect();
@@ -29,8 +29,8 @@ function holdDisks(cluster: LogCluster, replicas: readonly ReplicaId[], syncMs =
   for (const replica of replicas) cluster.disk(replica).syncMs = syncMs;
 }
 
-suite("RaftLog of three voters: what confirms an entry", () => {
-  test("every copy reads the same, in order", async () => {
+suite("RaftLog of three voters: committing entries", () => {
+  test("every replica reads the same batches in the same order", async () => {
     const { cluster, leader } = await electedThree();
     for (let i = 0; i < 4; i++) put(cluster.log(leader), batch(i));
     await cluster.settle();
@@ -39,7 +39,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
     }
   });
 
-  test("P1: not before the leader's own sync, although all others have it on disk", async () => {
+  test("P1: an entry does not commit before the leader's own sync, even if all followers have it", async () => {
     const cluster = await withSlowDisks();
     const leader = await cluster.elect();
     const others = [1, 2, 3].filter((replica) => replica !== leader);
@@ -54,7 +54,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
     assert.deepEqual(await cluster.read(leader), ["batch 1"]);
   });
 
-  test("P1: not before a majority has synced", async () => {
+  test("P1, Q13: an entry does not commit before a majority has synced it", async () => {
     const cluster = await withSlowDisks();
     const leader = await cluster.elect();
     const others = [1, 2, 3].filter((replica) => replica !== leader);
@@ -87,7 +87,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
     for (const replica of [1, 2, 3]) assert.ok(cluster.disk(replica).logs.busy);
   });
 
-  test("one send for each group and turn", async () => {
+  test("sends the messages of a group in one call per turn", async () => {
     const { cluster, leader } = await electedThree();
     await cluster.settle();
     cluster.sent.length = 0;
@@ -101,7 +101,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
     assert.equal((await cluster.read(leader)).length, 5);
   });
 
-  test("the hard state is not written again with every batch", async () => {
+  test("does not rewrite the hard state with every batch", async () => {
     const { cluster, leader } = await electedThree();
     const states = [1, 2, 3].map((replica) => cluster.disk(replica).wal.group(1).hardState);
     for (let i = 0; i < 5; i++) {
@@ -113,8 +113,8 @@ suite("RaftLog of three voters: what confirms an entry", () => {
   });
 });
 
-suite("RaftLog of three voters: the leader changes", () => {
-  test("an entry that another one has replaced is read nowhere", async () => {
+suite("RaftLog of three voters: leader changes", () => {
+  test("no replica reads an entry that a new leader has overwritten", async () => {
     const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     for (let i = 0; i < 3; i++) put(cluster.log(old), batch(i));
@@ -126,11 +126,11 @@ suite("RaftLog of three voters: the leader changes", () => {
     await cluster.tick(5);
     for (const replica of [1, 2, 3]) {
       await cluster.read(replica);
-      assert.deepEqual(cluster.history.get(replica), ["batch 9"], `copy ${replica}`);
+      assert.deepEqual(cluster.history.get(replica), ["batch 9"], `replica ${replica}`);
     }
   });
 
-  test("an entry that the next leader has taken over is read", async () => {
+  test("every replica reads an uncommitted entry that the next leader inherited", async () => {
     const { cluster, leader: old } = await electedThree();
     const [heir = 0, third = 0] = [1, 2, 3].filter((replica) => replica !== old);
     cluster.cut.add(`${heir}>${old}`);
@@ -147,11 +147,11 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.ok(cluster.log(old).status().committed >= at);
     for (const replica of [1, 2, 3]) {
       await cluster.read(replica);
-      assert.deepEqual(cluster.history.get(replica), ["batch 1"], `copy ${replica}`);
+      assert.deepEqual(cluster.history.get(replica), ["batch 1"], `replica ${replica}`);
     }
   });
 
-  test("a copy that does not lead passes batches and questions on, and says who leads", async () => {
+  test("a follower forwards batches and read barriers, and reports the leader", async () => {
     const { cluster, leader } = await electedThree();
     const other = leader === 1 ? 2 : 1;
     assert.equal(cluster.log(other).status().leader, String(leader));
@@ -163,11 +163,11 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.equal(await barrier, cluster.log(leader).status().committed);
     for (const replica of [1, 2, 3]) {
       await cluster.read(replica);
-      assert.deepEqual(cluster.history.get(replica), ["batch 7"], `copy ${replica}`);
+      assert.deepEqual(cluster.history.get(replica), ["batch 7"], `replica ${replica}`);
     }
   });
 
-  test("P2: a leader that was cut off answers no read: NOQUORUM after 60 ticks", async () => {
+  test("P2: an isolated leader serves no read and fails it with NOQUORUM after 60 ticks", async () => {
     const { cluster, leader } = await electedThree();
     cluster.isolate(leader);
     const code = codeOf(cluster.log(leader).barrier());
@@ -182,7 +182,7 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.equal(await code, "NOQUORUM");
   });
 
-  test("P2: a read that a leader did not answer is asked again of the next one", async () => {
+  test("P2: a read that the old leader did not confirm is retried with the new leader", async () => {
     const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     const barrier = cluster.log(old).barrier();
@@ -194,10 +194,10 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.ok((await barrier) >= at);
   });
 
-  test("P2: no read before an entry of the leader's own term is committed", async () => {
+  test("P2: a leader serves no read before an entry of its own term is committed", async () => {
     const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
-    // Votes pass, appends do not.
+    // Lets the votes through, and isolates the winner before its appends arrive.
     let next: ReplicaId = 0;
     for (let i = 0; i < 200 && next === 0; i++) {
       for (const other of others) {
@@ -223,7 +223,7 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.ok((await barrier) >= cluster.log(next).status().last);
   });
 
-  test("all who ask in one turn share one round", async () => {
+  test("all read barriers of one turn share one round of heartbeats", async () => {
     const { cluster, leader } = await electedThree();
     cluster.sent.length = 0;
     const barriers = Array.from({ length: 20 }, () => cluster.log(leader).barrier());
@@ -233,7 +233,7 @@ suite("RaftLog of three voters: the leader changes", () => {
     assert.equal(rounds.length, 2);
   });
 
-  test("OVERLOADED when more than the limit waits to be confirmed", async () => {
+  test("rejects a batch with OVERLOADED when uncommitted entries exceed the limit", async () => {
     const { cluster, leader } = await electedThree();
     cluster.isolate(leader);
     const large = Buffer.alloc(30_000);

@@ -1,4 +1,4 @@
-/** What of the core's hard state goes to disk, and before what. */
+/** Which parts of Raft's hard state are written to disk, and in which order. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { WalStager } from "../../src/log/wal-stager.ts";
@@ -39,8 +39,8 @@ async function staged(readies: readonly Partial<Ready>[]) {
   return { disk, records };
 }
 
-suite("staging", () => {
-  test("a commit index alone costs no record, a term or a vote does", async () => {
+suite("staging Raft's output in the WAL", () => {
+  test("a new term or vote writes a WAL record, but a new commit index alone does not", async () => {
     const { disk, records } = await staged([
       { hard: { term: 1, vote: 0, commit: 0 } },
       { hard: { term: 1, vote: 1, commit: 0 } },
@@ -50,7 +50,7 @@ suite("staging", () => {
     await disk.close();
   });
 
-  test("thesis 4.1: what is committed is on disk before an entry that changes the members is", async () => {
+  test("thesis 4.1: the commit index is written before an entry that changes the membership", async () => {
     const { disk, records } = await staged([
       { hard: { term: 1, vote: 1, commit: 0 } },
       { entries: [entry(1, entryKinds.normal, Buffer.from("a"))] },
@@ -58,7 +58,7 @@ suite("staging", () => {
       { entries: [entry(2, entryKinds.configuration, change)] },
       { entries: [entry(3, entryKinds.configuration, change)] },
     ]);
-    // Once for what is news.
+    // The commit index is written only once, because it does not change again.
     assert.deepEqual(records, [1, 1, 0, 2, 1]);
     disk.wal.flush(() => {});
     assert.equal(disk.wal.group(5).hardState?.commit, 1);

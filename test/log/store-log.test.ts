@@ -1,4 +1,6 @@
-/** The contracts on the simulated database. test/processes/postgres.test.ts uses a real one. */
+/**
+ * Runs the contracts on the simulated database. test/processes/postgres.test.ts uses a real one.
+ */
 import { SimulatedDatabase } from "../../simulator/store/simulated-database.ts";
 import { SimulatedStore } from "../../simulator/store/simulated-store.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";

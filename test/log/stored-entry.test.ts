@@ -1,4 +1,4 @@
-/** The bytes of an entry in the WAL, and of a token. */
+/** The byte formats of WAL entries and log tokens. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { decodeToken, encodeToken } from "../../src/log/log-token.ts";
@@ -10,7 +10,7 @@ import { openDisk } from "./log-disk.ts";
 const marker = "fe54525542414501";
 
 suite("the stored form of an entry", () => {
-  test("a batch is stored as it is, without a copy", () => {
+  test("stores a batch unchanged, without copying it", () => {
     for (const data of [
       Buffer.alloc(0),
       batch(1),
@@ -20,7 +20,7 @@ suite("the stored form of an entry", () => {
       assert.equal(storedBody({ kind: entryKinds.normal, data }), data);
   });
 
-  test("a configuration is wrapped", () => {
+  test("stores a configuration entry behind a marker and a kind byte", () => {
     const body = storedBody({ kind: entryKinds.configuration, data: Buffer.from("0203", "hex") });
     assert.equal(body.toString("hex"), `${marker}010203`);
     assert.deepEqual(fromStoredBody(body), {
@@ -29,7 +29,7 @@ suite("the stored form of an entry", () => {
     });
   });
 
-  test("any bytes can be a batch, the marker itself too", () => {
+  test("a batch of any bytes round-trips, even one that starts with the marker", () => {
     for (const hex of ["", "fe", marker, `${marker}01`, `${marker}00${marker}01`]) {
       const data = Buffer.from(hex, "hex");
       const read = fromStoredBody(storedBody({ kind: entryKinds.normal, data }));
@@ -37,7 +37,7 @@ suite("the stored form of an entry", () => {
     }
   });
 
-  test("a batch that looks like a configuration is a batch after a restart", async () => {
+  test("a batch that looks like a configuration entry is still a batch after a restart", async () => {
     await using disk = await openDisk();
     const text = Buffer.from(`${marker}01`, "hex");
     void disk.log(1).append(Buffer.from(text));
@@ -48,13 +48,13 @@ suite("the stored form of an entry", () => {
     assert.deepEqual(textsOf(await disk.read(1)), [text.toString(), "batch 1"]);
   });
 
-  test("a kind of a later version is refused", () => {
+  test("rejects an unknown entry kind with DATAVERSION", () => {
     for (const hex of [`${marker}02`, marker])
       assert.throws(() => fromStoredBody(Buffer.from(hex, "hex")), { code: "DATAVERSION" }, hex);
   });
 });
 
-suite("the token of a log", () => {
+suite("the log token", () => {
   const token = {
     replica: 7,
     term: 2 ** 40,
@@ -68,25 +68,25 @@ suite("the token of a log", () => {
     configurationIndex: 12,
   };
 
-  test("says all that it was given", () => {
+  test("a log token round-trips with all its fields", () => {
     assert.deepEqual(decodeToken(encodeToken(token)), token);
   });
 
-  test("carries term runs in the list that version 0.4.0 skips", () => {
+  test("a log token stores term runs in the list that version 0.4.0 skips", () => {
     const terms = [
       { first: 0, term: 0 },
       { first: 5, term: 40_000 },
     ];
     const bytes = encodeToken({ ...token, terms });
     assert.deepEqual(decodeToken(bytes), { ...token, terms });
-    // That version does not read the count of runs.
+    // Version 0.4.0 does not read the count of runs.
     bytes.writeUInt16LE(0, 14);
     assert.deepEqual(decodeToken(bytes), token);
     bytes.writeUInt16LE(3, 14);
     assert.throws(() => decodeToken(bytes), { code: "DATADAMAGED" });
   });
 
-  test("stands in these bytes; one that names a witness is read with that among the voters", () => {
+  test("a log token has a fixed byte layout, and a witness in it is read as a voter", () => {
     const configuration = { ...token.configuration, outgoing: [], learners: [], learnersNext: [] };
     const bytes = encodeToken({ ...token, configuration });
     const rest =
@@ -100,7 +100,7 @@ suite("the token of a log", () => {
     assert.deepEqual(decodeToken(withWitness), { ...token, configuration });
   });
 
-  test("one that is cut, too long or of another format is refused", () => {
+  test("rejects a log token that is truncated, too long or of another format", () => {
     const bytes = encodeToken(token);
     for (let length = 0; length < bytes.length; length++)
       assert.throws(() => decodeToken(bytes.subarray(0, length)), { code: "DATADAMAGED" });

@@ -1,4 +1,4 @@
-/** Carries a checkpoint from one node to another without a link, for tests of its installation. */
+/** Copies a checkpoint from one node to another without a link, for tests of its installation. */
 import type { Node } from "../../src/node/node.ts";
 import type {
   CheckpointReceiver,

@@ -1,6 +1,6 @@
 /**
- * One story through every part of the node, cut off by power loss at each disk operation, with many
- * choices of surviving data. Random stories are in node-crash.test.ts.
+ * Runs one scenario through every part of the node, and cuts the power at each disk operation, with
+ * many choices of surviving data. Random scenarios are in node-crash.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -23,10 +23,10 @@ type Step =
 const remove = (key: number) => ({ kind: "delete", key: keyOf(key), version: undefined }) as const;
 
 /**
- * Sets, deletions, groups that stand and one that fails, ids and repeats, expiry, two checkpoints,
- * a rotation of the log, a large value.
+ * Covers sets, deletions, successful and failing groups, repeated request ids, expiry, two
+ * checkpoints, a log rotation and a large value.
  */
-function story(): Step[] {
+function scenario(): Step[] {
   const random = new SeededRandom(1);
   const ids = [0, 1, 2].map((i) => formatUuid(makeUuidV7(Date.UTC(2026, 0, 1) + i, random)));
   const steps: Step[] = [];
@@ -54,7 +54,7 @@ function story(): Step[] {
   return steps;
 }
 
-/** Plays the story on a fresh disk that fails after so many operations. */
+/** Plays the scenario on a fresh disk that fails after `operations` operations. */
 async function play(operations: number, syncMs: number) {
   const simulation = new NodeSimulation({
     seed: 1,
@@ -65,7 +65,7 @@ async function play(operations: number, syncMs: number) {
   const { files, clock } = simulation;
   files.failAfter(operations);
   if (await simulation.open()) {
-    for (const step of story()) {
+    for (const step of scenario()) {
       if (step === "checkpoint") void simulation.node.checkpoint();
       else if (typeof step === "number") await clock.advanceSettled(step);
       else simulation.issue(step.partition, step.operation, step.requestId);
@@ -77,7 +77,7 @@ async function play(operations: number, syncMs: number) {
   return { simulation, finished: files.alive };
 }
 
-/** Operations of the disk from one cut to the next; `TRUBA_TEST_WHOLE=1` cuts at every one. */
+/** Disk operations between two power cuts. `TRUBA_TEST_WHOLE=1` cuts at every operation. */
 const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : byRound({ short: 37, long: 4 });
 
 const choosers: readonly (readonly [string, CrashChooser | Random | "kill"])[] = [
@@ -107,20 +107,20 @@ async function recover(simulation: NodeSimulation, where: string): Promise<void>
   }
 }
 
-suite("P1, P3, P7: power loss at every operation of the disk", () => {
+suite("P1, P3, P7: power loss at every disk operation", () => {
   for (const [name, syncMs, step] of [
     ["a fast disk", 0, stride],
     ["a slow disk", 5, byRound({ short: 2, long: 4 }) * stride],
   ] as const) {
-    test(`${name}: what was acknowledged is there, groups whole, ids once; and the node goes on`, async () => {
+    test(`P1, Q13: a power loss on ${name} loses no acknowledged write, splits no group, repeats no id`, async () => {
       let cuts = 0;
       for (let operations = 0; ; operations += step) {
         const { simulation, finished } = await play(operations, syncMs);
         if (finished) {
-          assert.ok(simulation.node.wal.group(0).firstIndex > 1, "the story has a checkpoint");
+          assert.ok(simulation.node.wal.group(0).firstIndex > 1, "the scenario has a checkpoint");
           assert.ok(
             simulation.files.paths().some((path) => path.endsWith("02.wal")),
-            "the story has a second segment",
+            "the scenario has a second segment",
           );
           await simulation.die("kill");
           break;
@@ -134,11 +134,11 @@ suite("P1, P3, P7: power loss at every operation of the disk", () => {
           await recover(copy, `after ${operations} operations, ${chosen}`);
         }
       }
-      assert.ok(cuts * step > 150, `the story has only ${cuts * step} operations`);
+      assert.ok(cuts * step > 150, `the scenario has only ${cuts * step} operations`);
     });
   }
 
-  test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
+  test("a second crash at any disk operation of the recovery loses no acknowledged write", async () => {
     let crashes = 0;
     for (
       let operations = 7;

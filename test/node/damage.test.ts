@@ -1,4 +1,4 @@
-/** P7: damage at rest is harmless, or a start refuses it by name and changes nothing. */
+/** P7: damage at rest is either harmless, or startup fails, names the file and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -11,7 +11,7 @@ import { byRound } from "../round.ts";
 /** Multiplies the distance between two flipped bits. */
 const stride = byRound({ short: 7, long: 1 });
 
-/** A stopped node with two partitions, runs, a log that was trimmed and goes over two segments. */
+/** Returns a stopped node with two partitions, runs, and a trimmed log that spans two segments. */
 async function stoppedNode(): Promise<NodeSimulation> {
   const simulation = await startNode({ segmentBytes: 32_768 });
   for (const round of [0, 1]) {
@@ -19,7 +19,7 @@ async function stoppedNode(): Promise<NodeSimulation> {
     assert.ok(await simulation.clock.drive(simulation.node.checkpoint()));
     await simulation.clock.advanceSettled(100);
   }
-  // What is behind the checkpoint stays in the log: no checkpoint can be written.
+  // Makes checkpoints fail, so that the following writes stay in the log.
   simulation.files.fail({ on: "create", path: /\.run$/, code: "EIO", times: Infinity });
   for (let i = 0; i < 12; i++) {
     simulation.issue(i % 2, set(i, 3_000));
@@ -34,14 +34,14 @@ function filesOf(simulation: NodeSimulation, pattern: RegExp): string[] {
   return simulation.files.paths().filter((path) => pattern.test(path));
 }
 
-/** Starts a damaged copy. Returns the refusal, or `undefined` if all data is there. */
+/** Starts a damaged copy of the node. Returns the error, or `undefined` if all data is intact. */
 async function refusalOf(simulation: NodeSimulation, damage: (copy: NodeSimulation) => void) {
   const copy = simulation.fork();
   await copy.die("kill");
   damage(copy);
   const before = contentsOf(copy);
   try {
-    // Compares with the model.
+    // Opening also compares the node with the model.
     assert.ok(await copy.open());
   } catch (error) {
     assert.ok(error instanceof TrubaError, String(error));
@@ -54,7 +54,7 @@ async function refusalOf(simulation: NodeSimulation, damage: (copy: NodeSimulati
 }
 
 suite("P7: damage at rest", () => {
-  test("a flipped bit anywhere in a run or a manifest is refused, with the file's name", async () => {
+  test("a flipped bit anywhere in a run or manifest fails startup and names the file", async () => {
     const simulation = await stoppedNode();
     const paths = filesOf(simulation, /\.run$|manifest$/);
     assert.ok(paths.length >= 4, paths.join(" "));
@@ -68,7 +68,7 @@ suite("P7: damage at rest", () => {
     }
   });
 
-  test("a flipped bit in the records of the log is refused, or what it hit is told by its copy", async () => {
+  test("P7: a flipped bit in the log fails startup and names the segment, unless no data is affected", async () => {
     const simulation = await stoppedNode();
     const segments = filesOf(simulation, /[0-9a-f]{16}\.wal$/);
     assert.ok(segments.length >= 2, segments.join(" "));
@@ -86,11 +86,11 @@ suite("P7: damage at rest", () => {
         assert.match(error.message, /[0-9a-f]{16}\.wal/);
       }
     }
-    // What is not refused lies in the zeros between records, or in the seal.
+    // The harmless flips hit the zeros between records, or the seal.
     assert.ok(flips * stride > 100 && refused > flips * 0.9, `${refused} of ${flips} refused`);
   });
 
-  test("a file that is lost is missed: each segment, run, manifest, and the identity", async () => {
+  test("startup detects any missing segment, run, manifest or identity file", async () => {
     const simulation = await stoppedNode();
     for (const path of filesOf(simulation, /\.wal$|\.run$|manifest$|node\.json$/)) {
       const error = await refusalOf(simulation, ({ files }) => files.loseFile(path));
@@ -103,7 +103,7 @@ suite("P7: damage at rest", () => {
     ["all partitions", /\/partitions\//],
     ["one partition", /\/partitions\/0001\//],
   ] as const) {
-    test(`${name}, lost altogether, is missed`, async () => {
+    test(`startup detects the loss of ${name}`, async () => {
       const simulation = await stoppedNode();
       const error = await refusalOf(simulation, (copy) => {
         for (const path of filesOf(copy, pattern)) copy.files.loseFile(path);
@@ -113,7 +113,7 @@ suite("P7: damage at rest", () => {
     });
   }
 
-  test("a log that is lost before the first checkpoint is missed as well", async () => {
+  test("startup detects a log that was lost before the first checkpoint", async () => {
     const simulation = await startNode();
     await fill(simulation, 10);
     await simulation.stop();
@@ -124,7 +124,7 @@ suite("P7: damage at rest", () => {
     assert.match(must(error).message, /holds no segment, although .*node\.json is there/);
   });
 
-  test("an identity of a later version is refused as such", async () => {
+  test("rejects an identity file of a later format with DATAVERSION", async () => {
     const simulation = await stoppedNode();
     const path = `${dataDirectory}/node.json`;
     const { checksum } = await import("../../src/base/checksum.ts");

@@ -1,4 +1,4 @@
-/** A disk that fails for good (P1, P7) or is full (P8). */
+/** A disk that fails permanently (P1, P7) or is full (P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Issued, NodeSimulation } from "../../simulator/node-simulation.ts";
@@ -14,10 +14,10 @@ suite("P1, P7: a log that cannot be made durable", () => {
     [0, "write"],
     [20, "write"],
   ] as const) {
-    test(`EIO on ${on}, which takes ${syncMs} ms: the node stops, acknowledges nothing any more, and a restart recovers`, async () => {
+    test(`EIO on a log ${on} stops the node without acknowledging, and a restart recovers (sync: ${syncMs} ms)`, async () => {
       await using simulation = await startNode({ syncMs });
       await fill(simulation, 40);
-      // So long that the log has sealed itself and is idle.
+      // Waits until the log has sealed itself and is idle.
       await simulation.clock.advanceSettled(2_500);
       simulation.files.fail({ on, path: /wal\/0/, code: "EIO" });
       const hit = [simulation.issue(0, set(1)), simulation.issue(1, set(2))];
@@ -38,7 +38,7 @@ suite("P1, P7: a log that cannot be made durable", () => {
     });
   }
 
-  test("a checkpoint under way when the log fails ends without a word too many", async () => {
+  test("a checkpoint in progress ends cleanly when the log fails", async () => {
     await using simulation = await startNode();
     await fill(simulation, 100, 300);
     const checkpoint = simulation.node.checkpoint();
@@ -58,7 +58,7 @@ suite("P1, P7: a log that cannot be made durable", () => {
     ["sync", /manifest/],
     ["rename", /manifest$/],
   ] as const) {
-    test(`EIO on ${on} of ${path.source} costs the checkpoint only; the next one succeeds`, async () => {
+    test(`EIO on ${on} of ${path.source} fails only that checkpoint, and the next one succeeds`, async () => {
       await using simulation = await startNode();
       await fill(simulation, 100);
       simulation.files.fail({ on, path, code: "EIO", times: 2 });
@@ -73,7 +73,7 @@ suite("P1, P7: a log that cannot be made durable", () => {
   }
 });
 
-/** Writes more than the log's segments hold, while no further one can be made. */
+/** Writes more than the log's segments can hold, while no new segment can be created. */
 async function outgrowSegments(simulation: NodeSimulation): Promise<Issued[]> {
   simulation.files.fail({ on: "write", path: /spare-.*tmp/, code: "ENOSPC", times: Infinity });
   const issued = [];
@@ -85,7 +85,7 @@ async function outgrowSegments(simulation: NodeSimulation): Promise<Issued[]> {
 }
 
 suite("P8: a full disk", () => {
-  test("below the low-water mark writes are refused, reads go on, and writes resume by themselves", async () => {
+  test("below the disk reserve a node rejects writes and serves reads, then resumes automatically", async () => {
     await using simulation = await startNode();
     await fill(simulation, 20);
     const room = simulation.files.capacityBytes;
@@ -104,7 +104,7 @@ suite("P8: a full disk", () => {
     assert.equal(codeOf(taken), "record");
   });
 
-  test("a node that starts on a full disk refuses writes from the start, and reads go on", async () => {
+  test("a node that starts on a full disk rejects writes immediately and serves reads", async () => {
     await using simulation = await startNode();
     await fill(simulation, 20);
     await simulation.stop();
@@ -118,7 +118,7 @@ suite("P8: a full disk", () => {
     assert.equal(simulation.node.condition, "serving");
   });
 
-  test("a deadline that passes while the disk is full is handled in the reserve", async () => {
+  test("a record expires on a full disk, using the disk reserve", async () => {
     await using simulation = await startNode({ partitions: 1 });
     simulation.issue(0, set(1, 10, 2_000));
     await simulation.clock.settle();
@@ -131,7 +131,7 @@ suite("P8: a full disk", () => {
     assert.equal(records.count, 0);
   });
 
-  test("ENOSPC while a segment is made: what waits for it waits, and is confirmed when there is space", async () => {
+  test("writes that wait for a new segment after ENOSPC commit when space is available", async () => {
     const simulation = await startNode({ partitions: 1 });
     const issued = await outgrowSegments(simulation);
     const codes = issued.map(codeOf);
@@ -155,7 +155,7 @@ suite("P8: a full disk", () => {
     await simulation.stop();
   });
 
-  test("a stop does not wait for space; what waited is unknown", async () => {
+  test("a stop does not wait for disk space, and fails the writes that were waiting", async () => {
     const simulation = await startNode({ partitions: 1 });
     const issued = await outgrowSegments(simulation);
     const waiting = issued.filter((one) => codeOf(one) === "open");
@@ -169,7 +169,7 @@ suite("P8: a full disk", () => {
     await simulation.stop();
   });
 
-  test("a lone node that dies between a checkpoint and its trim still trims later", async () => {
+  test("a single node that dies between a checkpoint and its trim still trims later", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
     await fill(simulation, 10);
     await simulation.clock.advanceSettled(2_500);
@@ -187,7 +187,7 @@ suite("P8: a full disk", () => {
     assert.ok(liveSegments <= limits.checkpointSegmentsCount, `${liveSegments} segments`);
   });
 
-  test("ENOSPC while a checkpoint is written: tried again, and the log is trimmed then", async () => {
+  test("a checkpoint that fails with ENOSPC is retried, and then the log is trimmed", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
     simulation.files.fail({
       on: "write",
@@ -202,7 +202,7 @@ suite("P8: a full disk", () => {
     assert.ok(simulation.node.wal.liveSegments > 3, `${simulation.node.wal.liveSegments} segments`);
     assert.equal(simulation.node.condition, "serving");
     simulation.files.clearFaults();
-    // Nobody asks for anything: the node tries again by itself.
+    // The node must retry without any request from a client.
     await simulation.clock.advanceSettled(5_000);
     assert.ok(
       simulation.node.wal.liveSegments <= 2,

@@ -1,8 +1,8 @@
-/** What the log tells of its disk, for tests that set it. */
+/** Disk space levels as the log reports them, for tests that set the level directly. */
 import type { DiskSpace } from "../../src/wal/wal-options.ts";
 
 export const enough: DiskSpace = { level: "enough", freeBytes: 2, neededBytes: 1 };
-/** Only what makes room is done. */
+/** Allows only operations that add no data. */
 export const short: DiskSpace = { level: "short", freeBytes: 1, neededBytes: 2 };
-/** Nothing is done but reads. */
+/** Allows only reads. */
 export const none: DiskSpace = { level: "none", freeBytes: 0, neededBytes: 2 };

@@ -1,4 +1,4 @@
-/** P8: on a full disk new data is refused, and the backlog can be worked off. */
+/** P8: a node with a full disk rejects new data, but workers can drain the backlog. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { growthOf, growthRanks } from "../../src/machines/growth.ts";
@@ -11,7 +11,7 @@ const queue = "default";
 const payload = Buffer.from("x");
 
 suite("a full disk (P8)", () => {
-  test("records, tasks and sessions can be taken away, alone and in groups; nothing can be added", async () => {
+  test("a full disk allows removing records, tasks and sessions, but rejects new data", async () => {
     await using world = await RequestsWorld.open();
     const owner = world.owner();
     const { requests } = world.node;
@@ -52,7 +52,7 @@ suite("a full disk (P8)", () => {
     await world.push(queue, "again", owner);
   });
 
-  test("a pop that waits is served, and what a connection held goes back", async () => {
+  test("on a full disk, a closed connection's task is released and delivered to a waiting pop", async () => {
     await using world = await RequestsWorld.open();
     const [first, second] = [world.owner(), world.owner()];
     await world.push(queue, "a task", first);
@@ -64,7 +64,7 @@ suite("a full disk (P8)", () => {
     assert.equal((await waiting).tasks.length, 1);
   });
 
-  test("no operation that carries a client's bytes is done in the reserve", () => {
+  test("no operation that carries client data may use the disk reserve", () => {
     const { recordSet, queueCreate, queueAlter, queuePush, sessionNew } = operationCodes;
     const { sessionAppend, sessionReplace } = operationCodes;
     for (const code of [recordSet, queueCreate, queueAlter, queuePush, sessionNew])

@@ -1,6 +1,6 @@
 /**
- * A replica that is too far behind for its leader's log installs the leader's checkpoint. It does
- * so whole or not at all, also under power loss (docs/inside/checkpoint-format.md#transfer).
+ * A replica that is too far behind for its leader's log installs the leader's checkpoint. The
+ * installation is atomic, even under power loss (docs/inside/checkpoint-format.md#transfer).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -19,8 +19,8 @@ import { byRound } from "../round.ts";
 type Story = Awaited<ReturnType<typeof farBehind>>;
 
 /**
- * One host misses entries that the others then trim. With `leading` it led when it was cut off, and
- * has operations in hand.
+ * Makes one host miss entries that the others then trim. With `leading`, that host was the leader
+ * when it was isolated, and has operations in flight.
  */
 async function farBehind(leading: boolean) {
   const cluster = await emptyCluster();
@@ -45,8 +45,8 @@ async function expectEqual({ cluster }: Story): Promise<void> {
   await cluster.expectEqual();
 }
 
-suite("a checkpoint of a peer takes the place of a state", () => {
-  test("P1, P5: the copy goes on from there, and so it does after a restart", async () => {
+suite("installing a peer's checkpoint", () => {
+  test("P1, P5: a replica continues from an installed checkpoint, even after a restart", async () => {
     await using story = await farBehind(false);
     const { cluster, behind } = story;
     const before = behind.partition();
@@ -62,7 +62,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await expectEqual(story);
   });
 
-  test("P7: a checkpoint that has rotted on the leader's disk is not sent: it is written anew, from memory", async () => {
+  test("P7: the leader rewrites a corrupted checkpoint from memory instead of sending it", async () => {
     await using story = await farBehind(false);
     const { cluster, behind } = story;
     const { files } = await cluster.leader();
@@ -78,7 +78,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await expectEqual(story);
   });
 
-  test("P7: a run that has rotted under a node that runs does not stop its merges for ever: it is written anew, from memory", async () => {
+  test("P7: a running node rewrites a corrupted run from memory, so merges continue", async () => {
     await using cluster = new Machines();
     const host = await cluster.machine("a").start({ partitions: 1 });
     const { files } = host;
@@ -94,7 +94,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     assert.equal(host.partition().state.digest, digest);
   });
 
-  test("P3, P7: what waits on the copy goes on waiting, and is done once", async () => {
+  test("P3, P7: operations in flight survive a checkpoint install and are applied once", async () => {
     await using story = await farBehind(true);
     const { cluster, behind, inHand } = story;
     for (const { answers } of inHand) assert.deepEqual(answers, []);
@@ -109,7 +109,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await expectEqual(story);
   });
 
-  test("the copy that has it may lead, and knows of no number twice", async () => {
+  test("a replica that installed a checkpoint can lead, and its state matches the others", async () => {
     await using story = await farBehind(false);
     const { cluster, behind } = story;
     behind.cutOff = false;
@@ -125,7 +125,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await expectEqual(story);
   });
 
-  test("a message that has become old changes nothing, and checkpoints go on", async () => {
+  test("an outdated checkpoint announcement changes nothing, and checkpoints continue", async () => {
     await using story = await farBehind(false);
     const { cluster, behind } = story;
     const message = await messageOf(story);
@@ -146,7 +146,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
   });
 });
 
-/** The message that announces the checkpoint, as it would have arrived. */
+/** Returns the leader's message that announces the checkpoint. */
 async function messageOf({ cluster, behind }: Story) {
   let found: Message | undefined;
   const { peers } = (await cluster.leader()).node;
@@ -169,7 +169,7 @@ function beforeInstall(node: Node, task: () => void): void {
   };
 }
 
-/** The manifest's flag for a checkpoint that came from a peer. */
+/** Reads the manifest's flag for a checkpoint that came from a peer. */
 async function installedOn({ cluster, behind }: Story): Promise<number | undefined> {
   const { store } = await cluster.time.drive(
     CheckpointStore.open({
@@ -185,9 +185,9 @@ async function installedOn({ cluster, behind }: Story): Promise<number | undefin
   return installed;
 }
 
-suite("P1, P7: the power goes while a checkpoint is installed", () => {
+suite("P1, P7: power loss during a checkpoint install", () => {
   for (const from of ["fetch", "install"] as const) {
-    test(`at any operation of the disk from the ${from} on: the old state is there or the new one, and the copy goes on`, async () => {
+    test(`a power loss at any disk operation from the ${from} on leaves the old or the new state`, async () => {
       const seen = new Set<string>();
       for (let operations = 0; ; operations += byRound({ short: 9, long: 1 })) {
         await using story = await farBehind(operations % 2 === 1);
@@ -200,7 +200,7 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
         await cluster.pass(1_000);
         if (behind.files.alive) {
           behind.files.failAfter(Infinity);
-          // It came to its end first.
+          // The install finished before the power cut.
           await expectEqual(story);
           break;
         }

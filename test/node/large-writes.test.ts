@@ -1,4 +1,4 @@
-/** What large values and long runs cost a node: buffers, checkpoint rounds and new segments. */
+/** The cost of large values and sustained writes: buffers, checkpoint rounds and new segments. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { NodeSimulation } from "../../simulator/node-simulation.ts";
@@ -10,8 +10,8 @@ const segmentBytes = 1_048_576;
 const valueBytes = 50_000;
 
 /**
- * Writes `count` values, one in each millisecond. Returns the longest log between two writes, in
- * segments. A round that takes no time has trimmed the log by then.
+ * Writes `count` values, one per millisecond. Returns the greatest log length, in segments, seen
+ * between two writes. An instantaneous checkpoint round has trimmed the log by then.
  */
 async function write(simulation: NodeSimulation, count: number, keyOf: (at: number) => number) {
   let mostSegments = 0;
@@ -25,7 +25,7 @@ async function write(simulation: NodeSimulation, count: number, keyOf: (at: numb
   return mostSegments;
 }
 
-/** Counts the bytes that are written from now on to files whose path has `part`. */
+/** Counts the bytes that are later written to files whose path contains `part`. */
 function bytesWritten({ files }: NodeSimulation, part: string): { bytes: number } {
   const written = { bytes: 0 };
   files.onOperation = ({ kind, path, length = 0 }) => {
@@ -36,7 +36,7 @@ function bytesWritten({ files }: NodeSimulation, part: string): { bytes: number 
 
 suite("large writes", () => {
   for (const syncMs of [0, 5]) {
-    test(`batches reuse their buffers, and every value is right (sync of ${syncMs} ms)`, async () => {
+    test(`batches reuse their buffers without corrupting values (sync of ${syncMs} ms)`, async () => {
       await using simulation = await startNode({ partitions: 1, segmentBytes, syncMs });
       const { log } = must(simulation.node.partitions[0]);
       const buffers = new Set<ArrayBufferLike>();
@@ -62,7 +62,7 @@ suite("large writes", () => {
     simulation.verify();
   });
 
-  test("new rows are checkpointed at three segments, by one round each time", async () => {
+  test("new rows trigger one checkpoint round each time the log reaches three segments", async () => {
     await using simulation = await startNode({ partitions: 4, segmentBytes, syncMs: 3 });
     for (let at = 0; at < 11; at++) {
       const mostSegments = await write(simulation, 20, (key) => 20 * at + key);
@@ -72,7 +72,7 @@ suite("large writes", () => {
     assert.equal(simulation.node.checkpoints.completed, 5);
   });
 
-  test("overwritten rows wait for a longer log, and are written once, without a merge", async () => {
+  test("overwritten rows are checkpointed later, and written once without a merge", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes });
     await write(simulation, 200, (at) => at % 50);
     const runs = bytesWritten(simulation, ".run");
@@ -82,13 +82,13 @@ suite("large writes", () => {
     assert.equal(simulation.files.paths().filter((path) => path.endsWith(".run")).length, 1);
   });
 
-  test("the log has a maximum length, however much is overwritten", async () => {
+  test("the log length is bounded, however much is overwritten", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes });
     const mostSegments = await write(simulation, 500, (at) => at % 150);
     assert.equal(mostSegments, limits.checkpointSegmentsMaxCount - 1);
   });
 
-  test("a busy log makes no new segments, and an idle one gives its spares back", async () => {
+  test("a busy log recycles its segments, and an idle log releases its extra spares", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes });
     await write(simulation, 300, (at) => at % 50);
     const zeros = bytesWritten(simulation, ".tmp");

@@ -1,6 +1,6 @@
 /**
- * The bytes that are copied on the way through log, checkpoint, merge, transfer, backup and restore
- * are in proportion to the data, at every size of value. Copies are counted, not timed.
+ * The bytes copied by log, checkpoint, merge, transfer, backup and restore are proportional to the
+ * data, at every value size. The test counts copies instead of measuring time.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -17,17 +17,17 @@ import { byRound } from "../round.ts";
 
 const size = (value: unknown): number => (value instanceof Uint8Array ? value.length : 0);
 
-/** Each makes one run. */
+/** Each round creates one run. */
 const rounds = 4;
 const roundBytes = 1_500_000;
 const roundMaxRows = 2_000;
 /** Key, version and headers. */
 const rowExtraBytes = 64;
-/** Copies of each byte in one stage, those into and out of the memory disk included. */
+/** The maximum copies of each byte in one stage, including those to and from the memory disk. */
 const copiesMax = 10;
 const socketBytes = 65_536;
 
-/** Replaces every native way to copy bytes, until it is disposed. */
+/** Wraps every native method that copies bytes, until the counter is disposed. */
 class CopyCounter implements Disposable {
   bytes = 0;
   readonly #undo: (() => void)[] = [];
@@ -88,7 +88,7 @@ function* split(bytes: Buffer): Generator<Buffer> {
   for (let at = 0; at < bytes.length; at += socketBytes) yield bytes.subarray(at, at + socketBytes);
 }
 
-/** By stage: the copies of each byte of data. */
+/** Returns how often each byte of data is copied in each stage. */
 async function copiesAt(valueBytes: number): Promise<Map<string, number>> {
   await using world = await RequestsWorld.open({ partitions: 1 });
   const value = Buffer.alloc(valueBytes, 1);
@@ -121,7 +121,7 @@ async function copiesAt(valueBytes: number): Promise<Map<string, number>> {
   return copies;
 }
 
-/** On both sides of every boundary of slabs, blocks, writes and reads, and at random between. */
+/** Value sizes on both sides of each slab, block, write and read boundary, plus random ones. */
 function sizes(): number[] {
   const { runBlockBytes, runWriteBytes, runReadBytes, valueMaxBytes } = limits;
   const boundaries = [8_192, runBlockBytes / 2, runBlockBytes, runWriteBytes, runReadBytes];

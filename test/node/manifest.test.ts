@@ -1,4 +1,4 @@
-/** The state in a manifest, also of early versions (docs/inside/checkpoint-format.md). */
+/** The state in a manifest, including that of early versions (docs/inside/checkpoint-format.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -15,7 +15,7 @@ function manifestOf({ files }: NodeSimulation): Manifest {
   return decodeManifest(Buffer.from(files.contents(path)), path, 0);
 }
 
-/** Writes the manifest again with another state. */
+/** Rewrites the manifest with a different state. */
 function change(
   simulation: NodeSimulation,
   make: (state: Record<string, unknown>) => Record<string, unknown>,
@@ -30,7 +30,7 @@ function change(
   files.syncDirectorySync(`${dataDirectory}/partitions/0000`);
 }
 
-/** As the first versions wrote it. */
+/** Rewrites the manifest in the format of the first versions. */
 function makeEarly(simulation: NodeSimulation): void {
   change(simulation, ({ token: _token, installed: _installed, ...early }) => early);
 }
@@ -45,7 +45,7 @@ async function stoppedWithCheckpoint(): Promise<NodeSimulation> {
 }
 
 suite("the manifest's state", () => {
-  test("names the term of its last entry, and carries the token of the log as of there", async () => {
+  test("a manifest records the position, term and log token of its last entry", async () => {
     await using simulation = await startNode();
     await fill(simulation, 10);
     await simulation.stop();
@@ -62,11 +62,11 @@ suite("the manifest's state", () => {
     assert.deepEqual(token.configuration.voters, [1]);
   });
 
-  test("one without token and installed is that of an early version: it loads, and the next one has them", async () => {
+  test("loads an early manifest without `token` and `installed`, and adds them to the next one", async () => {
     const simulation = await stoppedWithCheckpoint();
     makeEarly(simulation);
     assert.equal(must(manifestOf(simulation).state)["token"], undefined);
-    // Compares with the model.
+    // Opening also compares the node with the model.
     assert.ok(await simulation.open());
     await fill(simulation, 5);
     assert.ok(await simulation.clock.drive(simulation.node.checkpoint()));
@@ -76,7 +76,7 @@ suite("the manifest's state", () => {
     await simulation.stop();
   });
 
-  test("a checkpoint of an early version is written anew before a peer gets it, though nothing has changed", async () => {
+  test("rewrites an early version's checkpoint before sending it to a peer, even if unchanged", async () => {
     const simulation = await stoppedWithCheckpoint();
     assert.ok(await simulation.open());
     assert.ok(await simulation.clock.drive(simulation.node.checkpoint()));
@@ -97,7 +97,7 @@ suite("the manifest's state", () => {
     ["position", "1"],
     ["term", -0.5],
   ] as const) {
-    test(`P7: ${field} = ${JSON.stringify(value)} is refused, with its name`, async () => {
+    test(`P7: rejects a manifest with ${field} = ${JSON.stringify(value)} and names the field`, async () => {
       const simulation = await stoppedWithCheckpoint();
       change(simulation, (state) => ({ ...state, [field]: value }));
       await assert.rejects(openDirectly(simulation), {
@@ -107,7 +107,7 @@ suite("the manifest's state", () => {
     });
   }
 
-  test("P7: a log that ends before the checkpoint is damage, unless the checkpoint came from a peer", async () => {
+  test("P7: rejects a log that ends before the checkpoint, unless the checkpoint came from a peer", async () => {
     const simulation = await stoppedWithCheckpoint();
     change(simulation, (state) => ({ ...state, position: Number(state["position"]) + 1_000 }));
     await assert.rejects(openDirectly(simulation), {

@@ -1,4 +1,4 @@
-/** The memory limit: its arithmetic, the refusals of a full node, and full members of a cluster. */
+/** The memory limit: its arithmetic, the errors of a full node, and full members of a cluster. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -38,7 +38,7 @@ const value = (key: string) => Buffer.alloc(1_000, key);
 const keysOf = (round: number) => Array.from({ length: 10 }, (_, at) => `{a}${round}-${at}`);
 
 suite("the memory budget", () => {
-  test("leaves headroom under a limit, and none under the machine's memory", () => {
+  test("the memory budget leaves headroom under an explicit limit, but not under machine memory", () => {
     const given = budgetOf({ maxBytes: 512 * mib, machineBytes: 2 ** 40, ownProcess });
     const machine = budgetOf({ machineBytes: 10_000 * mib, ownProcess });
     assert.equal(Math.round(given.dataBytes / mib), 235);
@@ -49,7 +49,7 @@ suite("the memory budget", () => {
     assert.deepEqual([ratio(given), ratio(machine)], [1.5, 1]);
   });
 
-  test("counts a large process as full, unless little of it is data", () => {
+  test("a process near its resident limit counts as full, unless little of it is data", () => {
     const budget = { limitBytes: 1_000, dataBytes: 500, reservesTransfer: true };
     assert.equal(withResident(0.6, budget, 899), 0.6);
     assert.equal(withResident(0.6, budget, 900), 1);
@@ -58,7 +58,7 @@ suite("the memory budget", () => {
 });
 
 suite("a node whose memory is full", () => {
-  test("refuses new data with the cause, stays ready, and resumes when tasks are done", async () => {
+  test("a node with full memory rejects new data, stays ready, and resumes when tasks are done", async () => {
     await using world = await open();
     const pushed = await fill(() => push(world));
     assert.ok(Math.abs(pushed * payload.length - 0.7 * memory.maxBytes) < mib);
@@ -83,7 +83,7 @@ suite("a node whose memory is full", () => {
     assert.match(must(world.node.memory.warning), /memory of one is 8\d % full/);
   });
 
-  test("admits what finishes work, until the reserve is used up", async () => {
+  test("a node with full memory accepts writes that finish work until its reserve is used up", async () => {
     await using world = await open();
     const { session, epoch } = await world.call("session.new", { kind: "job" });
     await fill(() => push(world));
@@ -103,7 +103,7 @@ suite("a node whose memory is full", () => {
     await world.call("session.delete", { session, epoch });
   });
 
-  test("refuses new runs, while open runs get signals, start children and finish", async () => {
+  test("a node with full memory rejects new runs, but lets open runs continue and finish", async () => {
     await using world = await open();
     const run = { workflow: "w", id: "a" };
     await world.call("workflow.start", { ...run, create: true });
@@ -127,7 +127,7 @@ suite("a node whose memory is full", () => {
     assert.deepEqual(await world.call("workflow.result", run), { state: "done", output: "2" });
   });
 
-  test("answers a repeated request as the first time", async () => {
+  test("a node with full memory returns the original response to a repeated request", async () => {
     await using world = await open();
     const context = { owner: detached, requestId: "once" };
     const again = () => world.node.requests.call("queue.push", { queue, payload }, context);
@@ -136,7 +136,7 @@ suite("a node whose memory is full", () => {
     assert.deepEqual(await again(), first);
   });
 
-  test("opens a folder above its limit, so that it can be emptied", async () => {
+  test("a node starts with more data than its memory limit, so that it can be emptied", async () => {
     const before = await RequestsWorld.open();
     await before.call("queue.create", { queue });
     for (let task = 0; task < 400; task++) await push(before);
@@ -147,14 +147,14 @@ suite("a node whose memory is full", () => {
     await push(world);
   });
 
-  test("counts documents", async () => {
+  test("documents count towards the memory limit", async () => {
     await using world = await open();
     const text = JSON.stringify({ text: "x".repeat(100_000) });
     const count = await fill((round) => world.node.documents.put(`d${round}`, text));
     assert.ok(count > 5 && count * text.length < memory.maxBytes / 4);
   });
 
-  test("gives the memory of scattered small values to large ones, and changes no row", async () => {
+  test("reuses the memory of scattered small values for large ones without changing any row", async () => {
     await using world = await open();
     const set = (key: string) =>
       world.call("record.set", { key, value: value(key), expiryMs: 60_000 });
@@ -175,7 +175,7 @@ suite("a node whose memory is full", () => {
 });
 
 suite("a cluster with a small member", () => {
-  test("refuses new data on every node while that member is up, and keeps its leader", async () => {
+  test("every node rejects new data while a member with full memory is up, and the leader stays", async () => {
     const world = new Machines();
     const options = { walSegmentBytes: 1_048_576 };
     const a = await world.machine("a").start(options);
@@ -196,7 +196,7 @@ suite("a cluster with a small member", () => {
     await a.set("more", "x");
   });
 
-  test("when spread, refuses new data only in the partitions of that member", async () => {
+  test("a spread cluster rejects new data only in the partitions of the full member", async () => {
     const world = new Machines();
     const cluster = { rebalanceAfterMs: 0 };
     const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
@@ -209,12 +209,12 @@ suite("a cluster with a small member", () => {
     await fill((round) => a.set(`${own}${round}`, large));
     await world.pass(1_000);
     await assert.rejects(small.set(`${own}more`, "x"), /memory of small is full/);
-    // Twice the small node's limit, and through that node.
+    // Writes twice the small node's limit through that node.
     for (let round = 0; round < 160; round++) await small.set(`${other}${round}`, large);
     assert.ok(a.node.memory.refuses, "documents are on all nodes");
   });
 
-  test("when spread, gives it no replica that it cannot hold", async () => {
+  test("a spread cluster gives a member no replica that exceeds its memory", async () => {
     const world = new Machines();
     const cluster = { rebalanceAfterMs: 0 };
     const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };

@@ -1,4 +1,4 @@
-/** Seeds of the power-loss simulation. `npm run simulate:crash -- --seeds 5000` plays more. */
+/** Seeds of the power-loss simulation. `npm run simulate:crash -- --seeds 5000` runs more. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { RaftLog } from "../../src/log/raft-log.ts";
@@ -12,17 +12,17 @@ import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { byRound } from "../round.ts";
 
 const seeds = byRound({ short: 3, long: 50 });
-/** A mutant that lives longer than so many seeds was not caught. */
+/** A planted bug that survives this many seeds counts as not caught. */
 const mutantSeeds = 25;
 
 suite("P1, P3, P5, P7: a node under random load, with a power loss at random moments", () => {
-  test(`${seeds} seeds`, async () => {
+  test("Q13: a node under random load keeps every acknowledged write across random power losses", async () => {
     let crashes = 0;
     for (let seed = 1; seed <= seeds; seed++) crashes += (await crashRun(seed)).crashes;
     assert.ok(crashes > seeds, `only ${crashes} crashes`);
   });
 
-  test("the same seed is the same run, to the last operation of the disk", async () => {
+  test("the same seed reproduces the same run, down to the last disk operation", async () => {
     for (const seed of byRound({ short: [3], long: [3, 1_000_003] })) {
       const first = await crashRun(seed);
       assert.deepEqual(await crashRun(seed), first);
@@ -46,9 +46,9 @@ function catches<T extends object, K extends keyof T>(
   });
 }
 
-suite("the simulation catches", () => {
+suite("the crash simulation catches planted bugs", () => {
   catches(
-    "the log is written and not synced",
+    "catches a log write that is not synced",
     SimulatedFileHandle.prototype,
     "syncDataSync",
     (sync) =>
@@ -57,7 +57,7 @@ suite("the simulation catches", () => {
       },
   );
   catches(
-    "a checkpoint's run is not synced before its manifest",
+    "catches a run that is not synced before its manifest",
     SimulatedFileHandle.prototype,
     "syncData",
     (sync) =>
@@ -66,7 +66,7 @@ suite("the simulation catches", () => {
       },
   );
   catches(
-    "the name of a manifest is not synced",
+    "catches a manifest whose directory entry is not synced",
     SimulatedFileSystem.prototype,
     "syncDirectory",
     (sync) =>
@@ -75,7 +75,7 @@ suite("the simulation catches", () => {
       },
   );
   catches(
-    "a failed group is not taken back",
+    "catches a failed group that is not rolled back",
     UndoList.prototype,
     "rollback",
     () =>
@@ -83,9 +83,14 @@ suite("the simulation catches", () => {
         this.commit();
       },
   );
-  catches("outcomes are not remembered", Once.prototype, "remember", () => () => {});
   catches(
-    "the log is trimmed one entry too far",
+    "catches request outcomes that are not stored",
+    Once.prototype,
+    "remember",
+    () => () => {},
+  );
+  catches(
+    "catches a log that is trimmed one entry too far",
     RaftLog.prototype,
     "trim",
     (trim) =>
@@ -94,7 +99,7 @@ suite("the simulation catches", () => {
       },
   );
   catches(
-    "a batch that failed is said not to have been done",
+    "catches an undecided batch that is reported as not applied",
     Outbox.prototype,
     "giveUp",
     (giveUp) =>

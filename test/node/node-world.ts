@@ -1,4 +1,4 @@
-/** A node that the simulator checks against a model, and short ways to write operations. */
+/** A node that the simulator checks against a model, and shorthands for operations. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -16,7 +16,7 @@ export function set(key: number, bytes = 10, expiryMs = 0) {
   return { kind: "set", key: keyOf(key), value, condition: "none", version: 0, expiryMs } as const;
 }
 
-/** A new node; a sync of more than 2 ms makes its log use the thread pool. */
+/** Starts a new node. A sync of more than 2 ms makes its log use the thread pool. */
 export async function startNode(
   options: { partitions?: number; segmentBytes?: number; syncMs?: number } = {},
 ): Promise<NodeSimulation & AsyncDisposable> {
@@ -32,7 +32,7 @@ export async function startNode(
   return Object.assign(simulation, { [Symbol.asyncDispose]: () => simulation.stop() });
 }
 
-/** Sets so many keys, a few at a time. */
+/** Sets `count` keys, a few at a time. */
 export async function fill(simulation: NodeSimulation, count: number, bytes = 100) {
   const issued: Issued[] = [];
   for (let i = 0; i < count; i++) {
@@ -43,13 +43,13 @@ export async function fill(simulation: NodeSimulation, count: number, bytes = 10
   return issued;
 }
 
-/** The code of an answer that is an error, else its kind; "open" if there is none. */
+/** Returns an outcome's error code or else its kind, or "open" if there is no outcome yet. */
 export function codeOf({ outcome }: { readonly outcome: Outcome | undefined }): string {
   if (outcome === undefined) return "open";
   return outcome.kind === "error" ? outcome.code : outcome.kind;
 }
 
-/** Opens the directory as another process would; only to see it refused, or to look at it. */
+/** Opens the data directory as another process would, to inspect it or to provoke an error. */
 export function openDirectly(simulation: NodeSimulation, options: NodeSetup = {}): Promise<Node> {
   const { clock, files } = simulation;
   const random = new SeededRandom(99);
@@ -58,7 +58,7 @@ export function openDirectly(simulation: NodeSimulation, options: NodeSetup = {}
   return clock.drive(openNode({ ...setup, ...options }));
 }
 
-/** Contents of all files but spare segments, whose bytes mean nothing, as text to compare. */
+/** Returns the contents of all files as text, except spare segments, whose bytes are arbitrary. */
 export function contentsOf(simulation: NodeSimulation): Map<string, string> {
   const { files } = simulation;
   const paths = files.paths().filter((path) => !path.includes("/spare-"));

@@ -1,4 +1,4 @@
-/** The life of a node: turns, refusals, draining, stopping, its identity, and its lock. */
+/** A node's lifecycle: turns, errors, draining, stopping, its identity, and its lock. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -8,7 +8,7 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { byRound } from "../round.ts";
 
 suite("one turn serves all partitions", () => {
-  test("an idle node confirms a batch of one at once, with one sync", async () => {
+  test("an idle node commits a single operation immediately, with one sync", async () => {
     await using simulation = await startNode({ partitions: 4 });
     const { batches } = simulation.node.wal.statistics;
     const one = simulation.issue(0, set(1));
@@ -17,7 +17,7 @@ suite("one turn serves all partitions", () => {
     assert.equal(simulation.node.wal.statistics.batches, batches + 1);
   });
 
-  test("what all partitions gather in a turn is one write and one sync", async () => {
+  test("the operations of all partitions in one turn share one sync", async () => {
     await using simulation = await startNode({ partitions: 4 });
     let syncs = 0;
     simulation.files.onOperation = ({ kind }) => {
@@ -29,7 +29,7 @@ suite("one turn serves all partitions", () => {
     assert.equal(syncs, 1);
   });
 
-  test("while a slow disk confirms one batch, the next gathers", async () => {
+  test("the next batch fills while a slow disk syncs the previous one", async () => {
     await using simulation = await startNode({ partitions: 1, syncMs: 20 });
     await fill(simulation, 30);
     await simulation.clock.advanceSettled(1_000);
@@ -45,7 +45,7 @@ suite("one turn serves all partitions", () => {
     assert.ok(batches >= 2 && batches <= 6, `${batches} batches of 60 operations in 60 ms`);
   });
 
-  test("what is asked for while the log proves itself synced is not forgotten", async () => {
+  test("an operation submitted while the log writes its seal is not forgotten", async () => {
     await using simulation = await startNode({ partitions: 1, syncMs: 20 });
     await fill(simulation, 30);
     await simulation.clock.advanceSettled(950);
@@ -58,8 +58,8 @@ suite("one turn serves all partitions", () => {
   });
 });
 
-suite("the emergency stop is for a log that does not confirm", () => {
-  test("a node that was idle for long and then waits for a slow disk goes on", async () => {
+suite("the emergency stop when the log commits nothing", () => {
+  test("a slow sync after a long idle period does not trigger the emergency stop", async () => {
     await using simulation = await startNode({ partitions: 1, syncMs: 900 });
     await fill(simulation, 8);
     await simulation.clock.advanceSettled(30_000);
@@ -72,7 +72,7 @@ suite("the emergency stop is for a log that does not confirm", () => {
     assert.equal(simulation.fatal, undefined);
   });
 
-  test("a node that is never idle goes on", () =>
+  test("continuous load does not trigger the emergency stop", () =>
     withLimits(byRound({ short: { confirmSilenceMaxMs: 6_000 }, long: {} }), async () => {
       await using simulation = await startNode({ partitions: 1, syncMs: 30 });
       for (let i = 0; i < byRound({ short: 900, long: 9_000 }); i++) {
@@ -84,7 +84,7 @@ suite("the emergency stop is for a log that does not confirm", () => {
       simulation.verify();
     }));
 
-  test("P7: one whose disk answers no more stops, and says so", async () => {
+  test("P7: a node whose disk hangs stops and reports why", async () => {
     const latency = { syncMs: 20 };
     const simulation = new NodeSimulation({
       seed: 1,
@@ -108,7 +108,7 @@ suite("the emergency stop is for a log that does not confirm", () => {
 
 suite("drain, stop, start", () => {
   for (const syncMs of [0, 20]) {
-    test(`P1: drain answers everything, then nothing new is taken; sync takes ${syncMs} ms`, async () => {
+    test(`P1: a drain completes pending operations and rejects new ones (sync of ${syncMs} ms)`, async () => {
       await using simulation = await startNode({ syncMs });
       await fill(simulation, 20);
       const inHand = Array.from({ length: 50 }, (_, i) => simulation.issue(i % 2, set(i)));
@@ -122,7 +122,7 @@ suite("drain, stop, start", () => {
     });
   }
 
-  test("P7: stop without drain answers what is in hand, and with the truth", async () => {
+  test("P7: a stop without a drain reports a correct outcome for every operation in flight", async () => {
     for (const syncMs of [0, 20]) {
       await using simulation = await startNode({ syncMs });
       await fill(simulation, 20);
@@ -139,7 +139,7 @@ suite("drain, stop, start", () => {
     }
   });
 
-  test("a checkpoint under way is ended by a stop, and the directory is free afterwards", async () => {
+  test("a stop ends a checkpoint in progress and unlocks the data directory", async () => {
     await using simulation = await startNode();
     await fill(simulation, 200, 300);
     const checkpoint = simulation.node.checkpoint();
@@ -149,8 +149,8 @@ suite("drain, stop, start", () => {
   });
 });
 
-suite("one process, one identity", () => {
-  test("a second process is refused", async () => {
+suite("the data directory's lock and identity", () => {
+  test("rejects a second process on the same data directory", async () => {
     const simulation = await startNode();
     await assert.rejects(openDirectly(simulation), { code: "DATALOCKED" });
     await simulation.stop();
@@ -158,7 +158,7 @@ suite("one process, one identity", () => {
     await simulation.clock.drive(other.stop());
   });
 
-  test("the identity stays; an option that contradicts it is refused, one that agrees is not", async () => {
+  test("keeps the stored identity, and rejects only options that contradict it", async () => {
     const simulation = await startNode();
     const { identity } = simulation.node;
     await simulation.stop();
@@ -178,7 +178,7 @@ suite("one process, one identity", () => {
     await simulation.clock.drive(node.stop());
   });
 
-  test("P7: a damaged identity is refused, each bit of it; so is one of a later form", async () => {
+  test("P7: rejects an identity file with a flipped bit anywhere", async () => {
     const simulation = await startNode();
     await simulation.stop();
     const path = `${dataDirectory}/node.json`;
@@ -195,7 +195,7 @@ suite("one process, one identity", () => {
     await simulation.clock.drive(node.stop());
   });
 
-  test("a first start that was cut off may be made with other options", async () => {
+  test("an interrupted first start can be repeated with different options", async () => {
     const simulation = new NodeSimulation({ seed: 1, partitions: 2, segmentBytes: 65_536 });
     simulation.files.failAfter(12);
     assert.equal(await simulation.open(), false);
@@ -209,7 +209,7 @@ suite("one process, one identity", () => {
     assert.ok(!simulation.files.existsSync(`${dataDirectory}/node.json.new`));
   });
 
-  test("keys with a tag and without are apart", async () => {
+  test("a key with a tag and the same key without it are different records", async () => {
     await using simulation = await startNode();
     const tagged = `${keyOf(1)}${Buffer.from("tag").toString("hex")}`;
     const operation = { ...set(1), value: Buffer.from("x"), condition: "nx" } as const;

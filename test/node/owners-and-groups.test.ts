@@ -11,14 +11,14 @@ function push(queue: string): unknown {
   return { verb: "queue.push", request: { queue, payload: Buffer.from("x") } };
 }
 
-suite("P4: what an owner holds", () => {
-  test("goes back at once when its connection ends, behind all its requests", async () => {
+suite("P4: tasks and sessions held by a connection", () => {
+  test("Q27: a closed connection's tasks and sessions are released right after its last request", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     for (let i = 0; i < 5; i++) await world.push("q", String(i), owner);
     const { tasks } = await world.call("queue.pop", { queue: "q", count: 4 }, owner);
     const session = await world.call("session.new", { kind: "job", data: Buffer.from("a") }, owner);
-    // Not waited for: the connection ends right behind them.
+    // Not awaited, so that the connection closes right after this request.
     const { task, lease } = must(tasks[0]);
     const acked = world.call("queue.ack", { queue: "q", leases: [{ task, lease }] }, owner);
     world.node.requests.closeOwner(owner);
@@ -32,7 +32,7 @@ suite("P4: what an owner holds", () => {
     assert.deepEqual(payloadsOf(next.tasks), ["1", "2", "3", "4"], "their old places");
   });
 
-  test("is not touched when another's connection ends, nor what is detached", async () => {
+  test("closing a connection releases neither detached work nor that of other connections", async () => {
     await using world = await worldWithQueue();
     const [one, other] = [world.owner(), world.owner()];
     for (let i = 0; i < 3; i++) await world.push("q", String(i), one);
@@ -48,7 +48,7 @@ suite("P4: what an owner holds", () => {
     assert.equal(info.state, "active");
   });
 
-  test("goes back when the node starts again, more than one operation may give back", async () => {
+  test("P4, Q28: a restart releases all leases, even more than one operation can release", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const tasks = 3 * limits.sweepMaxRows + 5;
@@ -67,7 +67,7 @@ suite("P4: what an owner holds", () => {
 });
 
 suite("sweeps", () => {
-  test("a purge drops everything, however much, and nothing that was pushed behind it", async () => {
+  test("Q23: a purge drops any number of tasks, but none that was pushed after it", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const tasks = 2 * limits.sweepMaxRows + 10;
@@ -82,7 +82,7 @@ suite("sweeps", () => {
 });
 
 suite("atomic groups", () => {
-  test("a new session takes the tag of a record's key as it is written, capitals too", async () => {
+  test("a new session in a group takes the tag of a record key, preserving its case", async () => {
     await using world = await worldWithQueue();
     const key = "{Order-7}0B5DA5B0-9C5A-4E6F-8B0E-3F3C7A1D2E4F";
     const [, opened] = (await world.node.requests.atomic(
@@ -95,7 +95,7 @@ suite("atomic groups", () => {
     assert.match(opened.session, /^\{Order-7\}/);
   });
 
-  test("all of it, with a response for each; a new session takes the tag of the group", async () => {
+  test("a group applies all its requests, responds to each, and gives a new session its tag", async () => {
     const world = await worldWithQueue();
     const owner = world.owner();
     await world.push("q", "work", owner);
@@ -123,7 +123,7 @@ suite("atomic groups", () => {
     await world.stop();
   });
 
-  test("none of it when a lease, an epoch or a version does not hold; says which and why", async () => {
+  test("Q12: a group with a failed lease, epoch or version check applies nothing and names the check", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const key = "{q}00000000-0000-4000-8000-000000000001";
@@ -167,7 +167,7 @@ suite("atomic groups", () => {
     );
   });
 
-  test("keys on several partitions, and what cannot stand in a group, are refused", async () => {
+  test("rejects a group that spans partitions, has an unsupported verb or is too large", async () => {
     await using world = await worldWithQueue();
     const groupOf = (...requests: unknown[]): Promise<string> =>
       codeOf(world.node.requests.atomic(requests as never, { owner: detached }));
@@ -183,7 +183,7 @@ suite("atomic groups", () => {
     assert.equal(await groupOf(...Array.from({ length: 1_025 }, () => push("q"))), "TOOLARGE");
   });
 
-  test("P3: a group with a request id is done once", async () => {
+  test("P3: a group with a request id is applied once", async () => {
     await using world = await worldWithQueue();
     const group = (): Promise<readonly object[]> =>
       world.node.requests.atomic(

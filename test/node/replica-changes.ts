@@ -10,18 +10,18 @@ import { memberReplica } from "../../src/node/replication.ts";
 import { type Machine, type Machines, dataDirectory } from "../cluster/machines.ts";
 import { openRun } from "../wal/wal-disk.ts";
 
-/** The id of both replicas on the third node, which the tests damage; and the next free id. */
+/** The id of both replicas on the third node, which the tests damage, and the next free id. */
 export const oldId = 3;
 export const newId = 4;
 
-/** The third node, which follows in both partitions. */
+/** Returns the third node, which is a follower in both partitions. */
 export function followerOf(cluster: Machines): Machine {
   return must(cluster.all[2]);
 }
 
 /**
- * The node stores a roster with a new id for its replica, and does not act on it, as when its
- * process ends just then.
+ * Makes the node store a roster with a new id for its replica without acting on it, as if its
+ * process had died at that moment.
  */
 export async function renumber(cluster: Machines, host: Machine, id: number): Promise<void> {
   host.node.peers.stop();
@@ -49,15 +49,15 @@ function openLog(cluster: Machines, host: Machine, nodeId: number) {
   return openRun(disk, { ...options, onDamage: "retire" });
 }
 
-/** As a crash leaves it between the record of the removal and the mark after it. */
+/** Leaves the log as a crash does between the removal record and the marker that follows it. */
 export async function removeInLog(cluster: Machines, host: Machine, nodeId: number): Promise<void> {
   await using run = await openLog(cluster, host, nodeId);
   run.wal.stageRemoved(1, 1, 0);
 }
 
 /**
- * Stops the follower, and reconciles its disk as a start does that wants no replica of one
- * partition. Returns the replicas that were retired.
+ * Stops the follower, and reconciles its disk like a startup whose roster has no replica of
+ * partition `id` on this node. Returns the replicas that were retired.
  */
 export async function settleWithout(
   cluster: Machines,

@@ -23,7 +23,7 @@ function kindsOf(name: string, number: number): readonly KindSettings[] {
 }
 
 suite("three nodes, one partition", () => {
-  test("P1, P5: what is acknowledged is on all of them, and their states are equal", async () => {
+  test("P1, P5: acknowledged writes reach all three nodes, and their states are equal", async () => {
     await using cluster = await emptyCluster();
     const leader = await cluster.leader();
     assert.equal(cluster.all.filter((host) => host.partition().ledTerm > 0).length, 1);
@@ -35,7 +35,7 @@ suite("three nodes, one partition", () => {
     assert.equal(recordsOf(leader), 40);
   });
 
-  test("P1, P2: every node takes operations and reads, and sees what the others have acknowledged", async () => {
+  test("P1, P2: every node accepts writes, and reads the writes that other nodes acknowledged", async () => {
     await using cluster = await emptyCluster();
     await cluster.leader();
     await cluster.pass(200);
@@ -51,12 +51,12 @@ suite("three nodes, one partition", () => {
   });
 });
 
-suite("kinds of sessions belong to the log", () => {
+suite("session kinds are stored in the log", () => {
   for (const [a, b] of [
     ["mail", "bill"],
     ["bill", "mail"],
   ] as const)
-    test(`each node adds its own and closes none of others, also when it comes back: ${a}, then ${b}`, async () => {
+    test(`each node adds its session kinds and closes no others, even on restart (${a}, then ${b})`, async () => {
       const named = { mail: kindsOf("mail", 1), bill: kindsOf("bill", 2) };
       await using cluster = await emptyCluster((order) => ({ kinds: named[order === 0 ? a : b] }));
       const open = async () => {
@@ -78,7 +78,7 @@ suite("kinds of sessions belong to the log", () => {
 });
 
 suite("the leader is lost", () => {
-  test("P1: another one takes over with all that was acknowledged; the old one comes back and has it too", async () => {
+  test("P1: a new leader has all acknowledged writes, and the old leader catches up on return", async () => {
     await using cluster = await emptyCluster();
     const first = await cluster.leader();
     for (let i = 0; i < 20; i++) await cluster.ask(set(i));
@@ -93,7 +93,7 @@ suite("the leader is lost", () => {
     assert.equal(recordsOf(first), 30);
   });
 
-  test("P3: what it had in hand when it was cut off is answered as undecided, and is done once", async () => {
+  test("P3: an isolated leader's writes in flight fail with UNKNOWNOUTCOME and are applied once", async () => {
     await using cluster = await emptyCluster();
     const first = await cluster.leader();
     await cluster.ask(set(0));
@@ -104,7 +104,7 @@ suite("the leader is lost", () => {
     assert.notEqual(second, first);
     await cluster.ask(set(1));
     await cluster.pass(1_500);
-    // It has noticed that nobody answers.
+    // The old leader has noticed that no follower responds.
     assert.equal(first.partition().ledTerm, 0);
     assert.deepEqual(new Set(left.map(codeOf)), new Set(["open"]));
     const gathered = first.ask(set(20));
@@ -138,7 +138,7 @@ suite("the leader is lost", () => {
 
 suite("all nodes stop and start", () => {
   for (const checkpoint of [false, true]) {
-    test(`P1, P5: equal states again, ${checkpoint ? "from checkpoints" : "from the logs"}`, async () => {
+    test(`P1, P5: all nodes restart with equal states ${checkpoint ? "from checkpoints" : "from their logs"}`, async () => {
       await using cluster = await emptyCluster({ partitions: 2 });
       for (let i = 0; i < 20; i++) await cluster.ask(set(i), i % 2);
       await cluster.pass(300);
@@ -157,8 +157,8 @@ suite("all nodes stop and start", () => {
   }
 });
 
-suite("a partition without a copy here", () => {
-  test("is empty and refuses with NOTLEADER", async () => {
+suite("a partition without a local replica", () => {
+  test("a partition without a local replica is empty and rejects requests with NOTLEADER", async () => {
     await using cluster = await emptyCluster({ partitions: 2 });
     const host = must(cluster.all[2]);
     // Otherwise the node would follow the roster, and add the replica again.

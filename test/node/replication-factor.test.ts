@@ -1,4 +1,4 @@
-/** The replication factor: its default, also in old folders, and durable changes. */
+/** The replication factor: its default (also in old data directories) and durable changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -16,18 +16,18 @@ const among = (stored: StoredReplicationFactor): number[] => {
 };
 
 suite("the replication factor", () => {
-  test("nobody has named one: as many copies as nodes have joined, at most 3", () => {
+  test("the default replication factor is the number of nodes, at most 3", () => {
     assert.deepEqual(among(firstReplicationFactor(undefined)), [1, 2, 3, 3, 3]);
     assert.deepEqual(among(firstReplicationFactor(3)), [3, 3, 3, 3, 3]);
     assert.deepEqual(among(firstReplicationFactor(5)), [5, 5, 5, 5, 5]);
   });
 
-  test("P10: in a folder of the first version 3 was what nobody had named; any other number stays", () => {
+  test("P10: in the first version's data, a stored factor of 3 means the default and others are kept", () => {
     assert.deepEqual(among({ replicationFactor: 3 }), [1, 2, 3, 3, 3]);
     assert.deepEqual(among({ replicationFactor: 2 }), [2, 2, 2, 2, 2]);
   });
 
-  test("an option of a later start names the number if nobody has, and may not contradict it", () => {
+  test("a later start may set an unset replication factor, but may not contradict a stored one", () => {
     const unnamed = firstReplicationFactor(undefined);
     assert.equal(laterReplicationFactor(unnamed, undefined), unnamed);
     assert.deepEqual(among(laterReplicationFactor(unnamed, 2)), [2, 2, 2, 2, 2]);
@@ -40,7 +40,7 @@ suite("the replication factor", () => {
     });
   });
 
-  test("a change is written before it holds, and outlives the option that stood before it", () => {
+  test("a changed replication factor is stored before it applies, and overrides the earlier option", () => {
     let stored = firstReplicationFactor(2);
     let full = true;
     const factor = new ReplicationFactor(stored, (changed) => {
@@ -57,7 +57,7 @@ suite("the replication factor", () => {
     assert.throws(() => laterReplicationFactor(stored, 3), { code: "BADCONFIG" });
   });
 
-  test("a change outlives any option that a start has taken: in folders of the first version, and where it came to agree later", () => {
+  test("a changed replication factor overrides any option that an earlier start accepted", () => {
     for (const before of [
       { replicationFactor: 2 },
       { ...firstReplicationFactor(4), replicationFactor: 2 },
@@ -70,7 +70,7 @@ suite("the replication factor", () => {
     }
   });
 
-  test("what is no number of copies is refused with field, value and limit", () => {
+  test("rejects an invalid replication factor and names the field, value and limit", () => {
     const factor = new ReplicationFactor(firstReplicationFactor(undefined), () => assert.fail());
     for (const text of ["0", "8", "-1", "3.5", "", "three", "99999999999999999999"])
       assert.throws(

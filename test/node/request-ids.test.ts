@@ -15,7 +15,7 @@ function once<V extends Verb>(
   return node.requests.call(verb, request, { owner: detached, requestId });
 }
 
-/** An id as the library makes them. */
+/** Returns a request id in the library's format. */
 const libraryId = (number: number): string => `~a-client-of-16-c~${number}~0`;
 
 async function pushMany(world: RequestsWorld, count: number): Promise<void> {
@@ -23,7 +23,7 @@ async function pushMany(world: RequestsWorld, count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, i) => world.push("default", `${i}`, owner)));
 }
 
-/** Fills the room with ids of others. */
+/** Fills the request id budget with custom ids. Returns their count. */
 async function fill(world: RequestsWorld): Promise<number> {
   for (let i = 0; ; i++) {
     if (world.node.requests.idRoom.isFull("another")) return i;
@@ -35,7 +35,7 @@ async function fill(world: RequestsWorld): Promise<number> {
 }
 
 suite("request ids at a node (P3)", () => {
-  test("a purge in slices, repeated, answers the same sum and leaves what came later", async () => {
+  test("P3: a repeated multi-step purge returns the same count and keeps later tasks", async () => {
     await using world = await RequestsWorld.open();
     const count = limits.sweepMaxRows * 2 + 10;
     await pushMany(world, count);
@@ -49,7 +49,7 @@ suite("request ids at a node (P3)", () => {
     assert.equal(waiting, limits.sweepMaxRows + 1);
   });
 
-  test("a push that a full queue has refused stays refused for the library, which may have sent it twice, and is done for others when there is room", async () => {
+  test("a QUEUEFULL error is remembered for the library's request ids, but not for custom ids", async () => {
     await using world = await RequestsWorld.open();
     const queue = "small";
     await world.call("queue.create", { queue, maxSize: 1 }, detached);
@@ -63,7 +63,7 @@ suite("request ids at a node (P3)", () => {
     await push("order-1");
   });
 
-  test("a session whose id is spelled otherwise is the same one, on the same partition", async () => {
+  test("different spellings of one UUID request id open the same session", async () => {
     await using world = await RequestsWorld.open();
     const id = "0190a0b0-0000-4abc-8def-00000000000a";
     const open = (spelled: string): Promise<ResponseOf<"session.new">> =>
@@ -74,8 +74,8 @@ suite("request ids at a node (P3)", () => {
   });
 });
 
-suite("the room for request ids (P8)", () => {
-  test("when it is full a new id waits for five seconds, and is then refused with OVERLOADED: surely not done", async () => {
+suite("the memory budget for request ids (P8)", () => {
+  test("a new request id waits five seconds for a full budget, then fails with OVERLOADED", async () => {
     await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     const count = await fill(world);
     const push = (id: string): Promise<unknown> =>
@@ -89,14 +89,14 @@ suite("the room for request ids (P8)", () => {
     assert.equal(await Promise.race([refused, Promise.resolve("waits")]), "waits");
     await world.clock.advance(1);
     await refused;
-    // Known ones are answered, and it does not wait anew for each.
+    // Known ids still get their response, and further new ids fail without waiting.
     await push("order-0");
     await assert.rejects(push("another"), { code: "OVERLOADED" });
     const { waiting } = await world.call("queue.count", { queue: "default" }, detached);
     assert.equal(waiting, count);
   });
 
-  test("requests without an id, and those of the library, go on meanwhile", async () => {
+  test("a full request id budget does not block requests without an id or with a library id", async () => {
     await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     await fill(world);
     await pushMany(world, 10);
@@ -104,7 +104,7 @@ suite("the room for request ids (P8)", () => {
       await once(world, libraryId(i), "queue.purge", { queue: "default" });
   });
 
-  test("who waits goes on when the oldest are old enough", async () => {
+  test("a full request id budget accepts new ids again once the oldest have expired", async () => {
     await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     await fill(world);
     await world.clock.advance(limits.onceWindowMs);

@@ -1,4 +1,4 @@
-/** A node in memory whose clock stands still, and requests to it. */
+/** An in-memory node on a virtual clock, with shorthands for requests. */
 import { TrubaError } from "../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -57,7 +57,7 @@ export class RequestsWorld {
     return this.stop();
   }
 
-  /** As if the process had died: nothing is said to anybody, and the files are as they are. */
+  /** Simulates a crash of the process, which leaves the files as they are. */
   async die(): Promise<void> {
     this.node.fail(new Error("the process died"));
     await this.node.stop().catch(() => {});
@@ -76,7 +76,7 @@ export class RequestsWorld {
   }
 }
 
-/** The payloads of tasks as texts. */
+/** Returns the payloads of tasks as strings. */
 export function payloadsOf(tasks: readonly { readonly payload: Uint8Array }[]): string[] {
   return tasks.map(({ payload }) => textOf(payload));
 }
@@ -85,14 +85,14 @@ export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
-/** One with a queue `q`. */
+/** Opens a node with a queue `q`. */
 export async function worldWithQueue(): Promise<RequestsWorld> {
   const world = await RequestsWorld.open();
   await world.call("queue.create", { queue: "q" }, detached);
   return world;
 }
 
-/** "done", or the code of the error. */
+/** Resolves with "done", or with the code of the error. */
 export function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(
     () => "done",

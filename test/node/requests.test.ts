@@ -1,4 +1,4 @@
-/** Requests on a node: takes that wait, and subscriptions. */
+/** Requests on a node: blocking pops and takes, and subscriptions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -8,8 +8,8 @@ import type { DeliveredTask, DeliveredSession } from "../../src/protocol/request
 import { RequestsWorld, codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
 import { pluck } from "../lists.ts";
 
-suite("a pop that waits", () => {
-  test("costs the log nothing until there is something, and then has it at once", async () => {
+suite("a waiting pop", () => {
+  test("Q25: a waiting pop writes nothing to the log, and gets a pushed task immediately", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const position = (): number =>
@@ -24,7 +24,7 @@ suite("a pop that waits", () => {
     assert.deepEqual(payloadsOf(tasks), ["late"]);
   });
 
-  test("is answered with none when its time is over", async () => {
+  test("a waiting pop returns no tasks when its wait times out", async () => {
     await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "q", waitMs: 1_000 }, world.owner());
     await turn();
@@ -32,13 +32,13 @@ suite("a pop that waits", () => {
     assert.deepEqual(await popped, { tasks: [] });
   });
 
-  test("of a queue that is not there is an error at once", async () => {
+  test("a waiting pop on a missing queue fails immediately with NOQUEUE", async () => {
     await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "none", waitMs: 30_000 }, world.owner());
     assert.equal(await codeOf(popped), "NOQUEUE");
   });
 
-  test("of `default` waits for the first push, which makes the queue", async () => {
+  test("a waiting pop on `default` waits for the first push, which creates the queue", async () => {
     await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "default", waitMs: 30_000 }, world.owner());
     await turn();
@@ -46,7 +46,7 @@ suite("a pop that waits", () => {
     assert.equal((await popped).tasks.length, 1);
   });
 
-  test("longer than the limit is refused, and says the limit", async () => {
+  test("rejects a wait longer than the limit and names the limit", async () => {
     await using world = await worldWithQueue();
     const popped = world.call(
       "queue.pop",
@@ -59,7 +59,7 @@ suite("a pop that waits", () => {
     );
   });
 
-  test("first come, first served; the pops of a thousand who wait are one entry and one sync", async () => {
+  test("Q25: a thousand waiting pops are served in arrival order, with one entry and one sync", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const served: number[] = [];
@@ -79,11 +79,11 @@ suite("a pop that waits", () => {
     assert.deepEqual(
       tasks,
       [...tasks].sort((a, b) => must(a) - must(b)),
-      "oldest task to who waits longest",
+      "the longest waiter gets the oldest task",
     );
   });
 
-  test("a task is asked for once, however many wait", async () => {
+  test("Q25: one pushed task causes one pop in the log, however many clients wait", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const waiting = Array.from({ length: 50 }, () =>
@@ -101,7 +101,7 @@ suite("a pop that waits", () => {
     assert.equal(partition.waiters.count, 0);
   });
 
-  test("a delayed task comes to who waits when its delay is over, never before", async () => {
+  test("a waiting pop gets a delayed task when its delay ends, never before", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     let at = 0;
@@ -122,7 +122,7 @@ suite("a pop that waits", () => {
     assert.ok(at >= pushedAt + 20_000 && at < pushedAt + 20_200, `after ${at - pushedAt} ms`);
   });
 
-  test("given up by its signal: it takes nothing", async () => {
+  test("a waiting pop that is aborted by its signal takes no task", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const gone = new AbortController();
@@ -143,7 +143,7 @@ suite("a pop that waits", () => {
     });
   });
 
-  test("given up while its pop is in the log: what comes goes back uncounted, at once", async () => {
+  test("Q10: a pop aborted while in the log returns its task immediately, without counting a delivery", async () => {
     await using world = await worldWithQueue();
     const answers: unknown[] = [];
     const sink = { settle: (_: number, outcome: unknown) => answers.push(outcome) };
@@ -171,7 +171,7 @@ suite("a pop that waits", () => {
 });
 
 suite("a take of sessions", () => {
-  test("given up while it is in the log: what comes goes back at once, and no repeat is counted", async () => {
+  test("S10: a take aborted while in the log returns its session immediately, without counting a repeat", async () => {
     await using world = await RequestsWorld.open();
     const session = await world.call("session.new", { kind: "job", tag: "a" });
     await world.call("session.store", { ...session, afterMs: 0 });
@@ -180,7 +180,7 @@ suite("a take of sessions", () => {
       "session.take",
       { kinds: ["job"], waitMs: 60_000 },
       { owner: detached },
-      { settle: () => assert.fail("nobody waits for it") },
+      { settle: () => assert.fail("the aborted take got a response") },
       0,
     );
     must(giveUp)();
@@ -193,7 +193,7 @@ suite("a take of sessions", () => {
 });
 
 suite("a subscription", () => {
-  test("brings tasks as far as there is credit, and more with more credit", async () => {
+  test("a subscription delivers tasks up to its credit, and more when credit is added", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const got: DeliveredTask[] = [];
@@ -213,7 +213,7 @@ suite("a subscription", () => {
     assert.equal(got.length, 5);
   });
 
-  test("several share what comes, in turn", async () => {
+  test("several subscriptions to one queue receive tasks in turn", async () => {
     await using world = await worldWithQueue();
     const owner = world.owner();
     const counts = [0, 0, 0];
@@ -227,7 +227,7 @@ suite("a subscription", () => {
     assert.deepEqual(counts, [10, 10, 10]);
   });
 
-  test("of sessions brings them from every partition, each when it is due", async () => {
+  test("a session subscription delivers sessions from every partition when they are due", async () => {
     await using world = await RequestsWorld.open();
     const owner = world.owner();
     const got: DeliveredSession[] = [];
@@ -252,7 +252,7 @@ suite("a subscription", () => {
     assert.equal(got.length, 20);
   });
 
-  test("ends with the node, and says so once, and when to come back", async () => {
+  test("a subscription ends once with SHUTTINGDOWN and a retry delay when the node stops", async () => {
     const world = await worldWithQueue();
     const told: object[] = [];
     world.node.requests.takes.tasks({ queue: "q", credit: 1 }, world.owner(), {

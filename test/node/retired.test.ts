@@ -1,4 +1,4 @@
-/** P7 in a cluster: a damaged replica is retired for good and replaced under a new id. */
+/** P7 in a cluster: a damaged replica is retired permanently and replaced under a new id. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -22,7 +22,7 @@ function pathsOf(host: Machine, pattern: RegExp): string[] {
   return host.files.paths().filter((path) => pattern.test(path));
 }
 
-/** Three nodes with records in checkpoints and in the logs behind them. */
+/** Starts three nodes with records in checkpoints and in the logs after them. */
 async function clusterAtWork(): Promise<Machines> {
   const cluster = await emptyCluster({ partitions: 2 });
   for (let i = 0; i < 20; i++) await cluster.ask(set(i, 300), i % 2);
@@ -33,7 +33,7 @@ async function clusterAtWork(): Promise<Machines> {
   return cluster;
 }
 
-/** Partition and id of each retired replica. */
+/** Returns the partition and id of each retired replica. */
 function retiredOn(host: Machine) {
   return host.node.retired.map(({ partition, replica }) => [partition, replica]);
 }
@@ -51,7 +51,7 @@ async function expectEqual(
   await cluster.expectEqual(id, hosts);
 }
 
-/** Damages the follower's disk, and starts it cut off, so that nothing is replaced yet. */
+/** Damages the follower's disk, and restarts it isolated, so that nothing is replaced yet. */
 async function damageFollower(
   cluster: Machines,
   damage: (host: Machine) => void,
@@ -64,7 +64,7 @@ async function damageFollower(
   return host;
 }
 
-/** A bit of the first record of an entry. */
+/** Flips a bit in the log entry that holds key 20. */
 function flipInLog(host: Machine): void {
   const path = must(pathsOf(host, /[0-9a-f]{16}\.wal$/)[0]);
   const bytes = Buffer.from(host.files.contents(path));
@@ -73,7 +73,7 @@ function flipInLog(host: Machine): void {
   host.files.flipBit(path, at, 3);
 }
 
-/** The node is reachable again: the cluster gives it a new replica, which votes in the end. */
+/** Reconnects the node, and waits until the cluster has given it a new replica that votes. */
 async function expectReplaced(cluster: Machines, host: Machine, id: number): Promise<void> {
   host.cutOff = false;
   const voters = (): string | undefined =>
@@ -82,7 +82,7 @@ async function expectReplaced(cluster: Machines, host: Machine, id: number): Pro
   assert.equal(replicaOn(host, id), newId);
 }
 
-suite("P7: a damaged copy is retired", () => {
+suite("P7: a damaged replica is retired", () => {
   const damages: readonly (readonly [string, (host: Machine) => void, readonly number[]])[] = [
     [
       "a bit of a run has flipped",
@@ -108,7 +108,7 @@ suite("P7: a damaged copy is retired", () => {
     ["a bit of an acknowledged record has flipped", flipInLog, [0]],
   ];
   for (const [name, damage, partitions] of damages) {
-    test(`${name}: it says so, the node goes on with its other copies, another copy takes its place`, async () => {
+    test(`retires and replaces only the damaged replica when ${name}`, async () => {
       await using cluster = await clusterAtWork();
       const host = await damageFollower(cluster, damage);
       const { retired } = host.node;
@@ -140,7 +140,7 @@ suite("P7: a damaged copy is retired", () => {
     });
   }
 
-  test("it stays retired however often the node starts, until another one is wanted", async () => {
+  test("a retired replica stays retired across restarts until the roster assigns a new one", async () => {
     await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     for (let i = 0; i < 3; i++) {
@@ -154,7 +154,7 @@ suite("P7: a damaged copy is retired", () => {
     assert.equal(host.node.groups[0]?.replica, newId);
   });
 
-  test("one whose name is what was damaged is not taken for the copy before it, and does not begin anew under its id", async () => {
+  test("a replica whose id record is damaged is retired under its own id, not its predecessor's", async () => {
     await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     await expectReplaced(cluster, host, 0);
@@ -172,7 +172,7 @@ suite("P7: a damaged copy is retired", () => {
         flipped++;
       }
     }
-    assert.ok(flipped > 0, "the log holds the name of the copy");
+    assert.ok(flipped > 0, "the log holds the replica's id");
     await host.startAgain();
     assert.ok(
       host.node.retired.some(({ partition, replica }) => partition === 0 && replica === newId),
@@ -181,7 +181,7 @@ suite("P7: a damaged copy is retired", () => {
     assert.equal(host.node.groups[0], undefined);
   });
 
-  test("one that nobody wanted when it was found damaged does not stand in the way of the next one", async () => {
+  test("a damaged replica that was already dropped from the roster does not block its successor", async () => {
     await using cluster = await clusterAtWork();
     const host = followerOf(cluster);
     await renumber(cluster, host, 0);
@@ -194,7 +194,7 @@ suite("P7: a damaged copy is retired", () => {
     }
   });
 
-  test("whenever the power goes while it is retired, the next start ends it", async () => {
+  test("the next start completes a retirement that a power loss interrupted at any point", async () => {
     const stride = byRound({ short: 5, long: 1 });
     let points = 0;
     for (let operations = 0; ; operations += stride) {
@@ -225,8 +225,8 @@ suite("P7: a damaged copy is retired", () => {
   });
 });
 
-suite("copies come and go", () => {
-  test("a copy that is wanted no more goes at the next start, with its state", async () => {
+suite("adding and removing replicas", () => {
+  test("startup deletes a replica that the roster has dropped, including its state", async () => {
     await using cluster = await clusterAtWork();
     const host = followerOf(cluster);
     assert.deepEqual(await settleWithout(cluster, 1), []);
@@ -235,7 +235,7 @@ suite("copies come and go", () => {
     await cluster.ask(set(50), 1);
   });
 
-  test("a copy under another id begins anew and gets everything from its leader", async () => {
+  test("a replica with a new id starts empty and gets all data from its leader", async () => {
     await using cluster = await clusterAtWork();
     const host = followerOf(cluster);
     await renumber(cluster, host, 1);
@@ -245,7 +245,7 @@ suite("copies come and go", () => {
     assert.equal(host.partition(1).stack.records.count, 15);
   });
 
-  test("a copy goes while the node runs, and another one comes", async () => {
+  test("a running node removes a replica and adds its successor", async () => {
     await using cluster = await clusterAtWork();
     const host = followerOf(cluster);
     const { node } = host;
@@ -274,8 +274,8 @@ suite("copies come and go", () => {
   });
 });
 
-suite("a copy that comes with a checkpoint of a peer", () => {
-  test("starts from it, under its own id, and gets the rest from the log; whenever the power goes meanwhile", async () => {
+suite("a replica that is added with a peer's checkpoint", () => {
+  test("a new replica starts from a peer's checkpoint and catches up, despite a power loss at any point", async () => {
     for (let operations = 0; ; operations += byRound({ short: 9, long: 1 })) {
       const cluster = await clusterAtWork();
       const leader = await cluster.leader(1);
@@ -302,15 +302,15 @@ suite("a copy that comes with a checkpoint of a peer", () => {
       await expectEqual(cluster, 1, cluster.all);
       await cluster.stop();
       if (came) break;
-      assert.ok(operations < 100, "the copy never comes");
+      assert.ok(operations < 100, "the replica is never added");
     }
   });
 });
 
-suite("P7: a copy that left never comes back under its old id", () => {
+suite("P7: a removed replica never returns under its old id", () => {
   for (const [name, marked] of [
-    ["removed while the node ran", true],
-    ["also when the log does not say who it was", false],
+    ["a replica removed from a running node stays retired after restarts", true],
+    ["a removed replica stays retired even if the log does not record its id", false],
   ] as const) {
     test(name, async () => {
       await using cluster = await clusterAtWork();

@@ -1,42 +1,42 @@
-/** Room for operations in hand: who finds none waits in line. */
+/** Backpressure on operations in flight: callers queue up while the node has no capacity. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { Backpressure } from "../../src/node/backpressure.ts";
 
-const notCalled = (): void => assert.fail("it has given up");
+const notCalled = (): void => assert.fail("a caller that left was resumed");
 
-suite("room for operations in hand (P8)", () => {
+suite("backpressure on operations in flight (P8)", () => {
   const full = limits.pipelineMaxOperations + 1;
 
-  test("who comes while there is none goes on when there is, first come first served, and nobody overtakes", () => {
+  test("callers that wait for capacity resume in arrival order, and later callers cannot overtake", () => {
     const load = { bytes: 0, operations: full, committed: 0 };
     const room = new Backpressure(load, () => false);
     const done: string[] = [];
     const caller = (name: string): (() => void) => {
-      const goOn = (): void => {
-        if (!room.admits(goOn)) return;
+      const resume = (): void => {
+        if (!room.admits(resume)) return;
         done.push(name);
         load.operations++;
       };
-      return goOn;
+      return resume;
     };
     for (const name of ["a", "b", "c"]) caller(name)();
     assert.deepEqual(done, []);
     room.serve();
-    assert.deepEqual(done, [], "there is still no room");
+    assert.deepEqual(done, [], "there is still no capacity");
     load.operations = full - 2;
     caller("late")();
-    assert.deepEqual(done, [], "the late one waits behind the others");
+    assert.deepEqual(done, [], "the late caller waits for the others");
     room.serve();
-    assert.deepEqual(done, ["a", "b"], "as many as there is room for");
+    assert.deepEqual(done, ["a", "b"], "only as many as the capacity allows");
     load.operations = 0;
     room.serve();
     assert.deepEqual(done, ["a", "b", "c", "late"]);
     assert.equal(room.waiting, 0);
   });
 
-  test("bytes count as operations do; who gives up is not called; nobody waits to be refused", () => {
+  test("backpressure counts bytes, skips callers that left, and does not delay a rejection", () => {
     const load = { bytes: limits.pipelineMaxBytes + 1, operations: 1, committed: 0 };
     let refuses = false;
     const room = new Backpressure(load, () => refuses);

@@ -1,4 +1,4 @@
-/** Schedules on a virtual clock: firing times across sleeps, crashes and refusals. */
+/** Schedules on a virtual clock: firing times across sleeps, crashes and rejected pushes. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -28,7 +28,7 @@ suite("schedules", () => {
     world.call(verb, request, detached);
   const create = (settings: object) =>
     call("schedule.create", { ...named, ...stamped, ...settings });
-  /** The due times in the queue, as minutes of the day; with `from` 5, with their dates. */
+  /** Lists the due times in the queue as HH:MM. With `from` = 5, they include their dates. */
   const fired = async (from = 11): Promise<string> => {
     const { tasks } = await call("queue.peek", { queue: "q", count: 1_000 });
     return tasks.map(({ payload }) => textOf(payload).slice(from, 16)).join(" ");
@@ -39,7 +39,7 @@ suite("schedules", () => {
     await world.clock.advance(2_000);
   };
 
-  test("each due time fires at its millisecond, not before", async () => {
+  test("a schedule fires at the exact millisecond of each due time, not before", async () => {
     await create({ cron: "* * * * *" });
     assert.equal((await call("schedule.get", named)).nextAtMs, world.clock.wallMs() + minute);
     await world.clock.advance(minute - 1);
@@ -56,7 +56,7 @@ suite("schedules", () => {
     ["all", "01:00 02:00 03:00 "],
   ])
     for (const outage of ["sleep", "crash"])
-      test(`catch-up ${catchUp} after a ${outage}`, async () => {
+      test(`catch-up "${catchUp}" fires the right missed due times after a ${outage}`, async () => {
         await create({ cron: "@hourly", catchUp });
         if (outage === "sleep") await sleep(3.5 * hour);
         else {
@@ -69,7 +69,7 @@ suite("schedules", () => {
         assert.equal(await fired(), `${missed}04:00`);
       });
 
-  test("the latest missed due time may be this very millisecond", async () => {
+  test("catch-up fires the latest missed due time even if it is the current millisecond", async () => {
     await create({ cron: "@hourly" });
     await world.stop();
     world.clock.shiftWall(3 * hour);
@@ -83,14 +83,14 @@ suite("schedules", () => {
     ["repeats", "2026-10-24", "10-24T00:30 10-25T00:30 10-26T01:30"],
   ] as const)
     for (const catchUp of ["one", "all"])
-      test(`a local time that daylight saving ${change} fires once (${catchUp})`, async () => {
+      test(`a local time that daylight saving ${change} fires once (catch-up "${catchUp}")`, async () => {
         await sleep(Date.parse(day) - world.clock.wallMs());
         await create({ cron: "30 2 * * *", timeZone: "Europe/Berlin", catchUp });
         for (const hours of [12, 13.25, 0.5, 36]) await sleep(hours * hour);
         assert.equal(await fired(5), times);
       });
 
-  test("a clock that is set back repeats no due time, also after pause and resume", async () => {
+  test("setting the clock back repeats no due time, even after pause and resume", async () => {
     await create({ cron: "@hourly" });
     await sleep(1.5 * hour);
     await sleep(-hour);
@@ -102,7 +102,7 @@ suite("schedules", () => {
     assert.equal(await fired(), "01:00 02:00");
   });
 
-  test("while log time is a day ahead, a schedule goes by the wall clock", async () => {
+  test("a schedule follows the wall clock while log time is a day ahead", async () => {
     await sleep(24 * hour);
     await sleep(-24 * hour);
     await create({ cron: "@hourly" });
@@ -112,7 +112,7 @@ suite("schedules", () => {
     assert.equal(await fired(5), "01-01T01:00");
   });
 
-  test("a moment fires once, however often it is created or resumed", async () => {
+  test("a one-time schedule fires once, however often it is created or resumed", async () => {
     const atMs = world.clock.wallMs() + hour;
     for (let round = 0; round < 2; round++) {
       await create({ atMs });
@@ -124,7 +124,7 @@ suite("schedules", () => {
     assert.equal((await call("schedule.get", named)).state, "done");
   });
 
-  test("a pause skips due times and outlasts a new pattern; a deleted schedule is silent", async () => {
+  test("a paused schedule skips due times even with a new pattern, and a deleted one never fires", async () => {
     await create({ cron: "@daily" });
     await call("schedule.pause", named);
     await create({ cron: "@hourly", catchUp: "all" });
@@ -137,7 +137,7 @@ suite("schedules", () => {
     assert.equal(await fired(), "02:30 03:00");
   });
 
-  test("a refused firing shows its error and is tried again", async () => {
+  test("a schedule whose push is rejected reports the error and retries", async () => {
     await call("queue.alter", { queue: "q", maxSize: 0 });
     await create({ cron: "@hourly", catchUp: "all" });
     await sleep(2.5 * hour);
@@ -154,7 +154,7 @@ suite("schedules", () => {
     assert.deepEqual(firstFailingSchedules(world.node), []);
   });
 
-  test("P10: a stored schedule fires as before, although its timing would be refused now", async () => {
+  test("P10: a stored schedule keeps firing although validation would reject its timing", async () => {
     const timing = { cron: "0 12 * * ? *", timeZone: "BST" };
     await assert.rejects(create(timing), { code: "BADVALUE" });
     const name = { ...named, kind: null };
@@ -169,7 +169,7 @@ suite("schedules", () => {
     assert.equal(await fired(), "00:12 01:12");
   });
 
-  test("tasks get the schedule's group, until it is replaced without one", async () => {
+  test("tasks get the schedule's group until the schedule is replaced by one without a group", async () => {
     await create({ cron: "@hourly", catchUp: "all", group: "g" });
     assert.equal((await call("schedule.get", named)).group, "g");
     await sleep(2.5 * hour);
@@ -195,7 +195,7 @@ suite("schedules", () => {
       });
   });
 
-  test("a leader that does not know the time zone leaves the due time for later", async () => {
+  test("a leader that does not know the time zone defers the due time", async () => {
     await create({ cron: "@hourly" });
     await world.clock.advance(0);
     for (const partition of world.node.partitions) {
@@ -210,7 +210,7 @@ suite("schedules", () => {
     assert.equal(await fired(), "01:00");
   });
 
-  /** Works out the step for the next due time now; the function submits it. */
+  /** Computes the step for the next due time, and returns a function that submits it. */
   const preparedStep = (): (() => void) => {
     const partition = world.node.routeOf(scheduleSlot({ ...named, kind: null })).mustBeLocal();
     const row = must(partition.stack.schedules.table.get(keyOf({ ...named, kind: null })));
@@ -224,7 +224,7 @@ suite("schedules", () => {
     ["got another pattern", () => create({ cron: "@daily" }), ""],
     ["was deleted", () => call("schedule.delete", named), ""],
   ] as const)
-    test(`a late step of another leader does nothing if the schedule ${since} since`, async () => {
+    test(`another leader's late step does nothing if the schedule ${since} in the meantime`, async () => {
       await create({ cron: "@hourly" });
       await world.clock.advance(0);
       const submit = preparedStep();
@@ -235,7 +235,7 @@ suite("schedules", () => {
       assert.equal(await fired(), times);
     });
 
-  test("a step whose due time has not come by the log's clock does nothing", async () => {
+  test("a schedule step does nothing before log time reaches its due time", async () => {
     await create({ cron: "@hourly" });
     await world.clock.advance(0);
     preparedStep()();
@@ -244,7 +244,7 @@ suite("schedules", () => {
   });
 
   for (const part of ["time zone", "pattern", "moment"] as const)
-    test(`a schedule that is created again with another ${part} is planned again`, async () => {
+    test(`recreating a schedule with a different ${part} recomputes its next due time`, async () => {
       const nowMs = world.clock.wallMs();
       const [before, after] = {
         "time zone": [{ cron: "0 12 * * *" }, { cron: "0 12 * * *", timeZone: "Asia/Tokyo" }],
@@ -261,7 +261,7 @@ suite("schedules", () => {
       }
     });
 
-  test("P3: a repeated run fires once", async () => {
+  test("P3: a repeated schedule.run with the same request id fires once", async () => {
     await create({ cron: "@daily" });
     const { requests } = world.node;
     const run = () => requests.call("schedule.run", named, { owner: detached, requestId: "r" });
@@ -269,7 +269,7 @@ suite("schedules", () => {
     assert.equal(await fired(), "00:00");
   });
 
-  test("each due time starts one run of a workflow, also after a crash", async () => {
+  test("each due time starts one workflow run, even after a crash", async () => {
     const target = { schedule: "s", workflow: "w" };
     const timing = { cron: "@hourly", catchUp: "all", placeholder: "DUE" } as const;
     await call("workflow.define", { workflow: "w" });
@@ -285,7 +285,7 @@ suite("schedules", () => {
     assert.deepEqual(started, ["01:00", "02:00", "03:00"]);
   });
 
-  test("a workflow's input must be JSON, also with a due time in it", async () => {
+  test("rejects a scheduled workflow input that is not JSON, before or after the time is inserted", async () => {
     const request = { schedule: "s", workflow: "w", cron: "@daily" };
     const refused = (text: string, message: RegExp) =>
       assert.rejects(
@@ -301,7 +301,7 @@ suite("schedules", () => {
     await refused("[1]", /^payload with a time in place of the placeholder is not JSON/);
   });
 
-  test("a stored input that is not JSON holds up its schedule, and nothing else", async () => {
+  test("a stored input that is not JSON makes its schedule fail with BADJSON", async () => {
     await call("workflow.define", { workflow: "w" });
     await call("schedule.create", { schedule: "s", workflow: "w", cron: "@hourly" });
     const name = { schedule: "s", queue: null, kind: null, workflow: "w" };
@@ -313,7 +313,7 @@ suite("schedules", () => {
     assert.deepEqual(firstFailingSchedules(world.node), [{ ...name, error: "BADJSON" }]);
   });
 
-  test("300 schedules with one due time all fire, and pages list each once", async () => {
+  test("300 schedules with the same due time all fire, and pagination lists each once", async () => {
     const names = Array.from({ length: 150 }, (_, i) => `s${i}`).sort();
     for (const target of [{ queue: "q" }, { kind: "job" }])
       await Promise.all(

@@ -15,7 +15,7 @@ import { LocalChannel } from "../../src/node/local-channel.ts";
 import { openNode, stopNode } from "../node-builder.ts";
 
 const taskBytes = 10_000;
-/** Ten tasks make a checkpoint, and its hundred pieces take about ten seconds. */
+/** Ten tasks trigger a checkpoint, and uploading its hundred pieces takes about ten seconds. */
 const small = { storeCheckpointBytes: 10 * taskBytes, storePieceBytes: 1_000 };
 const weather = { latencyMs: 100, failures: 0, newsMs: 2, isSynchronous: true };
 
@@ -29,7 +29,7 @@ class World {
     return this.database.tables(0).checkpoint?.position ?? 0;
   }
 
-  /** Keys of the files that the stored checkpoint does not name. */
+  /** The keys of the files that the stored checkpoint does not reference. */
   get orphans(): string[] {
     const { files, checkpoint } = this.database.tables(0);
     return [...files.keys()].filter((key) => !checkpoint?.files.some((file) => file.key === key));
@@ -65,7 +65,7 @@ class World {
     while (!holds()) await delay(this.time, 50);
   }
 
-  /** The row of a node that stays in the middle of catching up. */
+  /** Simulates the heartbeat row of a node that never finishes catching up. */
   catchingUp(reached?: number[]): Disposable {
     const facts = JSON.stringify({ role: "follower", startedMs: this.time.wallMs(), reached });
     const beat = (): void => {
@@ -76,7 +76,7 @@ class World {
     return { [Symbol.dispose]: () => (timer.cancel(), this.database.leave(1)) };
   }
 
-  /** A node that has stored a checkpoint of so many tasks. */
+  /** Starts a node, and waits until it has stored a checkpoint of `count` tasks. */
   async stored(count: number): ReturnType<World["start"]> {
     const first = await this.start();
     await first.push(count);
@@ -106,19 +106,22 @@ scenario("short-lived nodes store checkpoints, trim the log and leave no pieces"
   assert.deepEqual(world.warnings, []);
 });
 
-scenario("a node that finishes an upload stays the oldest for those that start", async (world) => {
-  const first = await world.start();
-  await first.push(30);
-  const closed = first.close();
-  await delay(world.time, 12_000);
-  await (await world.start()).close();
-  await closed;
-  assert.notEqual(world.storedPosition, 0);
-  assert.ok(world.database.writtenBytes < 35 * taskBytes, "one upload");
-});
+scenario(
+  "a stopping node finishes its upload, and a new node starts no second one",
+  async (world) => {
+    const first = await world.start();
+    await first.push(30);
+    const closed = first.close();
+    await delay(world.time, 12_000);
+    await (await world.start()).close();
+    await closed;
+    assert.notEqual(world.storedPosition, 0);
+    assert.ok(world.database.writtenBytes < 35 * taskBytes, "one upload");
+  },
+);
 
 scenario(
-  "a stop cuts a later upload off and says so; the next deletes its pieces",
+  "a stop aborts a later upload with a warning, and the next node deletes its pieces",
   async (world) => {
     const first = await world.stored(11);
     const position = world.storedPosition;
@@ -133,7 +136,7 @@ scenario(
   },
 );
 
-scenario("the pieces of killed nodes do not pile up", async (world) => {
+scenario("checkpoint pieces uploaded by killed nodes do not pile up", async (world) => {
   for (let run = 0; run < 4; run++) {
     const node = await world.start();
     await node.push(run === 0 ? 11 : 1);
@@ -144,7 +147,7 @@ scenario("the pieces of killed nodes do not pile up", async (world) => {
   }
 });
 
-scenario("an upload goes on after an outage with the pieces that are missing", async (world) => {
+scenario("an upload resumes after an outage and sends only the missing pieces", async (world) => {
   const node = await world.start();
   await node.push(11);
   await world.until(() => world.database.writtenBytes > 8 * taskBytes);
@@ -155,7 +158,7 @@ scenario("an upload goes on after an outage with the pieces that are missing", a
   assert.ok(world.database.writtenBytes < 13 * taskBytes, "one upload");
 });
 
-scenario("a stop does not wait for an upload while the database is away", async (world) => {
+scenario("a stop does not wait for an upload while the database is unreachable", async (world) => {
   const node = await world.start();
   await node.push(11);
   await world.until(() => world.orphans.length > 0);
@@ -165,7 +168,7 @@ scenario("a stop does not wait for an upload while the database is away", async 
 });
 
 scenario(
-  "runs that a node has loaded are not sent again, even after its restart",
+  "runs that a node has downloaded are not uploaded again, even after its restart",
   async (world) => {
     await (await world.stored(50)).close();
     const files = new MemoryFileSystem();
@@ -182,7 +185,7 @@ scenario(
   },
 );
 
-scenario("a stop with a time limit cuts even the first upload off", async (world) => {
+scenario("a stop with a time limit aborts even the first checkpoint upload", async (world) => {
   const node = await world.start(undefined, 1_000);
   await node.push(30);
   await node.close();
@@ -190,7 +193,7 @@ scenario("a stop with a time limit cuts even the first upload off", async (world
   assert.match(world.warnings.join(), /the stop has cut off the upload/);
 });
 
-scenario("a checkpoint waits only for nodes that need the stored one", async (world) => {
+scenario("an upload waits only for nodes that still need the stored checkpoint", async (world) => {
   const node = await world.stored(11);
   const position = world.storedPosition;
   for (const reached of [undefined, [0]]) {
@@ -204,21 +207,24 @@ scenario("a checkpoint waits only for nodes that need the stored one", async (wo
   await world.until(() => world.storedPosition > position);
 });
 
-scenario("the next node stores an overdue checkpoint that the oldest has left", async (world) => {
-  const oldest = await world.stored(11);
-  const position = world.storedPosition;
-  const next = await world.start();
-  {
-    using _ = world.catchingUp([0]);
-    for (let n = 0; n < 2; n++) {
+scenario(
+  "the next node stores an overdue checkpoint that the oldest node abandoned",
+  async (world) => {
+    const oldest = await world.stored(11);
+    const position = world.storedPosition;
+    const next = await world.start();
+    {
+      using _ = world.catchingUp([0]);
+      for (let n = 0; n < 2; n++) {
+        await delay(world.time, 3_000);
+        await next.push(11);
+      }
       await delay(world.time, 3_000);
-      await next.push(11);
     }
-    await delay(world.time, 3_000);
-  }
-  await world.until(() => world.orphans.length > 0);
-  await oldest.close();
-  assert.equal(world.storedPosition, position);
-  using _ = world.catchingUp([0]);
-  await world.until(() => world.storedPosition > position);
-});
+    await world.until(() => world.orphans.length > 0);
+    await oldest.close();
+    assert.equal(world.storedPosition, position);
+    using _ = world.catchingUp([0]);
+    await world.until(() => world.storedPosition > position);
+  },
+);

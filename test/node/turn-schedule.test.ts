@@ -1,4 +1,4 @@
-/** When turns run, on the real event loop; only the reading of the clock is set. */
+/** The scheduling of turns on the real event loop. Only the clock's reading is faked. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as round } from "node:timers/promises";
@@ -6,7 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { TurnSchedule } from "../../src/node/turn-schedule.ts";
 
-/** Each write takes `writeMs`. `batches` has the operations of each turn that had any. */
+/** Each write takes `writeMs`. `batches` has the operation count of each non-empty turn. */
 function world({ writeMs = 0 }) {
   const clock = new SystemClock();
   let nowMs = 0;
@@ -25,7 +25,7 @@ function world({ writeMs = 0 }) {
       waiting.push(resolve);
       schedule.wake();
     });
-  /** In each round, so many connections send one write each. */
+  /** Runs one event loop round for each count, in which that many connections send one write. */
   const rounds = async (...counts: number[]): Promise<void> => {
     for (const count of counts) {
       for (let i = 0; i < count; i++) void write();
@@ -36,19 +36,19 @@ function world({ writeMs = 0 }) {
 }
 
 suite("TurnSchedule", () => {
-  test("writes of several rounds share a turn, until a round brings none", async () => {
+  test("writes from several event loop rounds share a turn until a round brings no write", async () => {
     const { batches, rounds } = world({});
     await rounds(2, 3, 1, 0, 2, 0);
     assert.deepEqual(batches, [6, 2]);
   });
 
-  test("writes that keep coming do not put their turn off", async () => {
+  test("a steady stream of writes does not postpone a turn indefinitely", async () => {
     const { batches, rounds } = world({ writeMs: limits.turnPatienceMs / 4 });
     await rounds(2, 2, 2, 2, 2, 2);
     assert.deepEqual(batches, [6, 6]);
   });
 
-  test("a single write does not wait for another round", async () => {
+  test("a single write does not wait for another event loop round", async () => {
     const { batches, rounds } = world({});
     await rounds(1, 1, 1);
     assert.deepEqual(batches, [1, 1, 1]);

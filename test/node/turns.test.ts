@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { openWorld } from "../documents/documents-world.ts";
 
 suite("turns of a node", () => {
-  test("one turn asks for one more at most: others in the process have theirs in between", async () => {
+  test("back-to-back turns yield to other work on the event loop", async () => {
     await using node = await openWorld().open();
     let turnsOfOthers = 0;
     let isOver = false;

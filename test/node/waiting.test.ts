@@ -1,4 +1,4 @@
-/** A waiter of sessions stands at every partition. None of them may be forgotten or starved. */
+/** A session waiter waits at every partition. No partition may be forgotten or starved. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
@@ -7,7 +7,7 @@ import { open } from "../../src/embedded/open.ts";
 
 const job = session("job");
 
-/** Twelve due sessions, spread over the partitions, the oldest first. */
+/** Creates twelve due sessions across the partitions. `ids` lists the oldest first. */
 async function backlog() {
   const clock = new VirtualClock();
   const db = await open({ memory: true, clock, sessions: [job] });
@@ -21,8 +21,8 @@ async function backlog() {
   return { db, clock, ids, [Symbol.asyncDispose]: () => db.close() };
 }
 
-suite("a waiter of sessions on several partitions", () => {
-  test("gets the oldest due session first, wherever it is", async () => {
+suite("a session waiter on several partitions", () => {
+  test("a session handler gets the oldest due session first, whichever partition has it", async () => {
     await using here = await backlog();
     const seen: string[] = [];
     here.db.sessions(job).handle(({ id }) => {
@@ -33,7 +33,7 @@ suite("a waiter of sessions on several partitions", () => {
     assert.deepEqual(seen, here.ids);
   });
 
-  test("uses at once the credit that one partition has left over", async () => {
+  test("credit that one partition leaves unused goes to the other partitions immediately", async () => {
     await using here = await backlog();
     const handling = here.db.sessions(job).handle({ concurrency: 12 }, () => new Promise(() => {}));
     await here.clock.advance(10);

@@ -1,4 +1,4 @@
-/** Reads that wait work at any node of a cluster; a task's moment goes by the wall clock. */
+/** Blocking reads work at any node of a cluster, and a task's due time follows the wall clock. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -13,9 +13,9 @@ import { set } from "./node-world.ts";
 const queue = "jobs";
 const context = { owner: detached };
 
-suite("a result and its event, awaited at a follower", () => {
+suite("waiting at a follower for a task's result and event", () => {
   for (const byCheckpoint of [false, true]) {
-    test(`they arrive by ${byCheckpoint ? "a checkpoint that replaces its state" : "the log"}`, async () => {
+    test(`a follower delivers an awaited result and event that arrive by ${byCheckpoint ? "checkpoint" : "log"}`, async () => {
       const cluster = await emptyCluster();
       const leader = await cluster.leader();
       await cluster.pass(300);
@@ -56,7 +56,7 @@ suite("a result and its event, awaited at a follower", () => {
   }
 });
 
-test("a task is due at its moment of the wall clock, also while log time is a day ahead", async () => {
+test("a task is due at its wall clock time, even while log time is a day ahead", async () => {
   const clock = new VirtualClock();
   await using db = await open({ memory: true, clock });
   const jobs = db.queue("default");

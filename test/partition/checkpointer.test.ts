@@ -1,4 +1,4 @@
-/** A checkpoint holds one moment, and a partition starts from it. */
+/** A checkpoint is a point-in-time snapshot, and a partition can start from it. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -9,15 +9,15 @@ import { set } from "../node/node-world.ts";
 import { digestBatch } from "./foreign-batch.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
-/** A millisecond passes with each look, so that work in slices lets other work in between. */
-class WearyClock extends SimulatedClock {
+/** Advances 1 ms at each reading, so that time-sliced work yields to other work. */
+class SelfAdvancingClock extends SimulatedClock {
   override monotonicMs(): number {
     this.elapse(1);
     return super.monotonicMs();
   }
 }
 
-/** The next start of a partition, from a checkpoint that holds all that was applied. */
+/** Restarts the partition from a checkpoint of everything that was applied. */
 async function startedFromCheckpoint(world: PartitionWorld): Promise<PartitionWorld> {
   assert.ok(await world.clock.drive(world.partition.checkpointer.run()));
   assert.equal(world.partition.checkpointer.position, world.partition.position);
@@ -25,9 +25,9 @@ async function startedFromCheckpoint(world: PartitionWorld): Promise<PartitionWo
   return PartitionWorld.open(world, world.writer + 1);
 }
 
-suite("P1: a checkpoint is of one moment", () => {
-  test("what is applied while its rows are sorted is not in it, and comes from the log behind it", async () => {
-    const clock = new WearyClock();
+suite("P1: a checkpoint is a point-in-time snapshot", () => {
+  test("an operation applied during a checkpoint is left out of it and replayed from the log", async () => {
+    const clock = new SelfAdvancingClock();
     const world = await PartitionWorld.over(new MemoryLog(clock), clock);
     for (let i = 0; i < 2_000; i++) world.issue(set(i, 1));
     await world.run();
@@ -49,7 +49,7 @@ suite("P1: a checkpoint is of one moment", () => {
 });
 
 suite("a start from a checkpoint", () => {
-  test("P3: a request that was done and forgotten before it is refused after it, not done again", async () => {
+  test("P3: a request id that expired before a checkpoint is still rejected after a restart", async () => {
     const world = await PartitionWorld.open();
     const id = versionSeven(world.clock.wallMs(), 1);
     await world.send(set(1), id);
@@ -63,10 +63,10 @@ suite("a start from a checkpoint", () => {
   });
 
   for (const [name, difference] of [
-    ["a leader that had the same digest there is believed", 0],
-    ["a leader that had another digest there stops the copy", 1],
+    ["a matching digest of an earlier operation is accepted", 0],
+    ["a different digest of an earlier operation stops the replica", 1],
   ] as const) {
-    test(`P5: the digest at an operation before it is compared after it: ${name}`, async () => {
+    test(`P5: after a start from a checkpoint, ${name}`, async () => {
       const world = await PartitionWorld.open();
       await world.send(set(1));
       world.log.append(digestBatch(1, 0, 0));

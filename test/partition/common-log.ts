@@ -1,6 +1,6 @@
 /**
- * A log in memory that orders and stamps the batches of equal replicas, as a database does. Entries
- * of others arrive late, and some appends have an unknown outcome.
+ * An in-memory log that orders and timestamps the batches of equal replicas, as a database does.
+ * Other replicas' entries arrive late, and some appends have an unknown outcome.
  */
 import type { Clock } from "../../src/base/time/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -13,7 +13,7 @@ export class CommonStore {
   readonly batches: Buffer[] = [];
   readonly clock: Clock;
   readonly random: Random;
-  /** Part of the appends whose outcome is unknown. */
+  /** The fraction of appends whose outcome is unknown. */
   unknown = 0;
 
   constructor(clock: Clock, random: Random) {
@@ -24,9 +24,9 @@ export class CommonStore {
 
 export class CommonLog implements SharedLog {
   readonly #store: CommonStore;
-  /** Of the connection: what was given to one before it may be lost. */
+  /** Counts connections. Batches sent on an earlier connection may be lost. */
   #term = 1;
-  /** The log's end when the connection began: a replica leads that has read so far. */
+  /** The log's end when the connection opened. A replica leads once it has read this far. */
   #begunAt: Position = 0;
   #known: Position = 0;
   #read: Position = 0;
@@ -37,7 +37,7 @@ export class CommonLog implements SharedLog {
     this.#hear();
   }
 
-  /** The node is cut off, or its process stands still: nothing comes and nothing goes. */
+  /** Simulates an isolated or paused node, which sends and receives nothing. */
   isCut = false;
 
   append(batch: Buffer): TrubaError | undefined {
@@ -73,7 +73,7 @@ export class CommonLog implements SharedLog {
   trim(): void {}
 
   async resetTo(): Promise<void> {
-    throw new TrubaError("STOPPED", "nobody sends checkpoints here");
+    throw new TrubaError("STOPPED", "this log does not support checkpoints");
   }
 
   status(): LogStatus {
@@ -109,7 +109,7 @@ export class CommonLog implements SharedLog {
     this.#listener();
   }
 
-  /** News come when they come. */
+  /** Notices new entries after a random delay. */
   #hear(): void {
     const { clock, random, batches } = this.#store;
     clock.after(1 + randomBelow(random, 20), () => {

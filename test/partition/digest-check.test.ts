@@ -1,16 +1,16 @@
-/** Replicas whose states differ (P5): the one that is wrong gives up, and no other. */
+/** Replicas whose states differ (P5): only the replica that is wrong stops. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { OperationReader, OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import { DigestCheck, type NotedDigest } from "../../src/partition/digest-check.ts";
 
-/** Replicas that apply one log of nothing but digests; the first leads. */
+/** Replicas that apply a shared log with only digest operations. The first replica leads. */
 class Replicas {
   readonly #checks: DigestCheck[];
   readonly #digests: number[];
   readonly #log: { from: number; bytes: Buffer }[] = [];
-  /** Nodes that have given up, and why. */
+  /** The nodes that have stopped, with their errors. */
   readonly gone = new Map<number, string>();
   disputes = 0;
 
@@ -64,16 +64,16 @@ class Replicas {
   }
 }
 
-suite("copies whose states differ (P5)", () => {
+suite("replicas whose states differ (P5)", () => {
   for (const [name, digests, gone] of [
-    ["all are equal", [5, 5, 5], []],
+    ["all digests are equal", [5, 5, 5], []],
     ["a follower differs", [5, 5, 6], [3]],
     ["the leader differs", [6, 5, 5], [1]],
-    ["one against one: nobody knows which is right", [5, 6], []],
-    ["three that all differ", [5, 6, 7], []],
+    ["the only two replicas disagree", [5, 6], []],
+    ["all three replicas differ", [5, 6, 7], []],
     ["two of five are wrong in the same way", [6, 6, 5, 5, 5], [1, 2]],
   ] as const)
-    test(`${name}: ${gone.length === 0 ? "none" : gone.join(" and ")} gives up`, () => {
+    test(`a digest check stops ${gone.length === 0 ? "no replica" : `replica ${gone.join(" and ")}`} when ${name}`, () => {
       const replicas = new Replicas([...digests]);
       replicas.compare();
       assert.deepEqual(
@@ -83,7 +83,7 @@ suite("copies whose states differ (P5)", () => {
       assert.equal(replicas.disputes > 0, new Set(digests).size > 1);
     });
 
-  test("a copy that differs from its own earlier word gives up at once, also alone", () => {
+  test("a replica that contradicts its own earlier digest stops immediately, even when alone", () => {
     const replicas = new Replicas([5]);
     replicas.compare();
     assert.equal(replicas.gone.size, 0);

@@ -18,7 +18,7 @@ const queue = "default";
 const replicas = 3;
 const tasks = 60;
 
-/** Takes one task after the other at its replica, and acknowledges it. */
+/** Pops and acknowledges one task after another at this replica. */
 function work(world: PartitionWorld<CommonLog>, done: string[]): void {
   const { partition } = world;
   let isAsked = false;
@@ -46,9 +46,9 @@ function work(world: PartitionWorld<CommonLog>, done: string[]): void {
   );
 }
 
-suite("copies that write to one log as equals", () => {
+suite("replicas that write to one log as equals", () => {
   for (const [name, unknown, jumps] of [
-    ["with late news", 0, false],
+    ["with late notifications", 0, false],
     ["with appends of unknown outcome", 0.3, false],
     ["while the clock is set forward by hours", 0.1, true],
   ] as const)

@@ -1,12 +1,12 @@
-/** When a node may ask for a task before the other nodes know of it. */
+/** When a node may pop a task early, before the other nodes know about it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { FairShare } from "../../src/partition/fair-share.ts";
 
-test("a node asks early only after eight races without a rival, and keeps racing now and then", () => {
+test("a node pops early only after eight uncontested races, and still races occasionally", () => {
   const share = new FairShare(new SimulatedClock(), () => {});
-  /** `e` for each task that it asks for early, `r` for a race. It wins them all. */
+  /** Returns `e` for each early pop and `r` for each race. The node wins every task. */
   const play = (count: number): string =>
     Array.from({ length: count }, () => {
       const isEarly = share.asksEarly("q");

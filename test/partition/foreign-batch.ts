@@ -1,4 +1,4 @@
-/** Batches that another writer, or nobody sane, has put into the log. */
+/** Builds batches as another writer would append them, including invalid ones. */
 import { OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../src/partition/batch.ts";
 import { writeWriterRegistration } from "../../src/partition/writers.ts";
@@ -14,12 +14,12 @@ export function foreignBatch(
   write(writer);
   const batch = writer.take();
   writeBatchHeader(batch, { timestamp: 0, ...header, seed: 0, sending: 0 }, count);
-  // Its writer has not begun, as in versions without that step.
+  // Format 2 comes from versions whose writers did not register with a `begin` operation.
   batch[0] = 2;
   return batch;
 }
 
-/** A deletion of key 5. */
+/** Writes a deletion of key 5. */
 export function writeDelete(writer: OperationWriter): void {
   writer.begin(operationCodes.recordDelete, undefined);
   writer.u8(0);
@@ -28,7 +28,7 @@ export function writeDelete(writer: OperationWriter): void {
   writer.end();
 }
 
-/** The leader's digest at operation `number`. */
+/** Builds a batch with the leader's digest at operation `number`. */
 export function digestBatch(sequence: number, number: number, digest: number): Buffer {
   return foreignBatch({ writer: 9, sequence }, (writer) => {
     writer.begin(operationCodes.digest, undefined);
@@ -38,7 +38,7 @@ export function digestBatch(sequence: number, number: number, digest: number): B
   });
 }
 
-/** Somebody begins to write. */
+/** Builds the batch with which a writer registers. */
 export function beginning({ node, name }: { node: number; name: number }): Buffer {
   const batch = foreignBatch({ writer: 0, sequence: 0 }, (writer) => {
     writer.begin(operationCodes.begin, undefined);

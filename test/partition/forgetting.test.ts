@@ -1,4 +1,4 @@
-/** Request ids are forgotten ten minutes after they came, also when clocks jump. */
+/** Request ids expire ten minutes after they arrive, even when clocks jump. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -20,13 +20,13 @@ async function repeated(world: PartitionWorld, id: string): Promise<string> {
   return answer.kind === "record" ? `version ${answer.version}` : world.codeOf(tag);
 }
 
-suite("the ten minutes of a request id (P3)", () => {
+suite("request id expiry (P3)", () => {
   for (const [what, happens] of [
     ["nothing else happens", async () => {}],
     ["the machine sleeps for eight hours", async (world) => world.clock.jumpWall(8 * hourMs)],
     ["the clock is set back by an hour", async (world) => world.clock.jumpWall(-hourMs)],
     [
-      "the clock is set forward by an hour, minute after minute",
+      "the clock jumps forward an hour every minute",
       async (world) => {
         for (let i = 0; i < 5; i++) {
           world.clock.jumpWall(hourMs);
@@ -35,7 +35,7 @@ suite("the ten minutes of a request id (P3)", () => {
       },
     ],
   ] as readonly [string, (world: PartitionWorld) => Promise<void>][]) {
-    test(`it is known for ten minutes, and gone three later, when ${what}`, async () => {
+    test(`P3: a request id is kept for ten minutes and gone after thirteen when ${what}`, async () => {
       const world = await PartitionWorld.open();
       const ids = ["order-17", "~a-client-of-16-c~1~0"];
       const first = [];
@@ -53,7 +53,7 @@ suite("the ten minutes of a request id (P3)", () => {
     });
   }
 
-  test("each has its own ten minutes, while others come all the time", async () => {
+  test("each request id is kept for its own ten minutes while new ids keep arriving", async () => {
     const world = await PartitionWorld.open();
     const first: string[] = [];
     for (let minute = 0; minute < 40; minute++) {
@@ -66,7 +66,7 @@ suite("the ten minutes of a request id (P3)", () => {
     world.stop();
   });
 
-  test("more than one operation may forget go as well", async () => {
+  test("all request ids expire, even more than one operation can remove", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 2.5 * limits.dueMaxRows; i++) world.issue(set(1), `order-${i}`);
     await world.clock.advanceSettled(13 * minuteMs);
@@ -74,7 +74,7 @@ suite("the ten minutes of a request id (P3)", () => {
     world.stop();
   });
 
-  test("a restart begins them anew", async () => {
+  test("a restart gives stored request ids another ten minutes", async () => {
     const first = await PartitionWorld.open();
     const version = await repeated(first, "order-17");
     await first.clock.advanceSettled(9 * minuteMs);
@@ -86,7 +86,7 @@ suite("the ten minutes of a request id (P3)", () => {
     second.stop();
   });
 
-  test("an id of version 7 whose clock was a minute ahead is never new again, though log time goes slowly", async () => {
+  test("a UUIDv7 request id from a fast clock is never applied twice, even while log time runs slow", async () => {
     const world = await PartitionWorld.open();
     const id = versionSeven(world.clock.wallMs() + limits.requestAheadMaxMs, 1);
     world.clock.jumpWall(-hourMs);
@@ -102,7 +102,7 @@ suite("the ten minutes of a request id (P3)", () => {
     world.stop();
   });
 
-  test("a copy that leads no more has none forgotten, though an outcome still comes", () => {
+  test("a former leader proposes no further expiry when a late outcome arrives", () => {
     const clock = new SimulatedClock();
     const writer = new OperationWriter();
     let proposed = 0;

@@ -19,7 +19,7 @@ const step = fc.record({
 });
 
 suite("log time", () => {
-  test("never goes back, never stands still, and is never behind the wall clock", () => {
+  test("Q1: log time never goes back, never stands still, and never lags the wall clock", () => {
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
@@ -48,7 +48,7 @@ suite("log time", () => {
     );
   });
 
-  test("jumps to a wall clock that is ahead at once; of one that is behind it waits at 15/16 of real speed", () => {
+  test("log time jumps forward to the wall clock, and runs at 15/16 speed while ahead of it", () => {
     const clock = new SimulatedClock();
     const logClock = new LogClock(clock);
     clock.jumpWall(86_400_000);
@@ -63,7 +63,7 @@ suite("log time", () => {
     assert.equal(logClock.now(), clock.wallMs());
   });
 
-  test("after a jump of more than a second nothing is due for 100 ms; regular looks and small steps are no jumps", () => {
+  test("a clock jump of over a second defers deadlines by 100 ms, but small steps do not", () => {
     const clock = new SimulatedClock();
     const logClock = new LogClock(clock);
     let told: number = 0;

@@ -1,4 +1,4 @@
-/** A partition asks for the node's turn; without it, its work would wait for ever. */
+/** A partition requests a turn of the node. Without one, its work would wait forever. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -8,7 +8,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { set } from "../node/node-world.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
-/** Refuses so many batches, as a group does that has as much in hand as it may. */
+/** Rejects the next `refusals` batches, like a Raft group with too many pending proposals. */
 class RefusingLog extends MemoryLog {
   refusals = 0;
 
@@ -19,8 +19,8 @@ class RefusingLog extends MemoryLog {
   }
 }
 
-suite("a partition has news", () => {
-  test("when the log has refused what the partition had proposed by itself: it is sent again (P4)", async () => {
+suite("a partition requests a turn", () => {
+  test("P4: a partition resends its own proposal after the log has rejected it", async () => {
     const clock = new SimulatedClock();
     const log = new RefusingLog(clock);
     const world = await PartitionWorld.over(log, clock);

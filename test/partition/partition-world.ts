@@ -24,14 +24,14 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   readonly files: SimulatedFileSystem;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   readonly idRoom: RequestIdBudget;
-  /** This run of the node. */
+  /** The number of this run of the node. */
   readonly writer: number;
-  /** All that was answered, in order: tag and outcome. */
+  /** All responses in order, each with its tag and outcome. */
   readonly answers: { readonly tag: number; readonly outcome: Outcome }[] = [];
   readonly #node: number;
   readonly #appended: Buffer[] = [];
   readonly #watch: NodeWatch | undefined;
-  /** Whether a turn seals: without, operations gather as during a flush. */
+  /** Whether a turn seals the batch. If not, operations accumulate as they do during a flush. */
   sealing = true;
   #partition: Partition | undefined;
   #woken = false;
@@ -52,14 +52,14 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     this.files = parts.files;
   }
 
-  /** A new partition whose log always leads, or a restart on the log and files of `from`. */
+  /** Opens a new partition whose log always leads, or restarts on the log and files of `from`. */
   static async open(from?: PartitionWorld, writer = 1): Promise<PartitionWorld> {
     if (from !== undefined) return PartitionWorld.again(from, writer);
     const clock = new SimulatedClock();
     return PartitionWorld.over(new MemoryLog(clock), clock, writer);
   }
 
-  /** A new partition over a log of the test's choice. */
+  /** Opens a new partition over the given log. */
   static async over<L extends SharedLog>(
     log: L,
     clock: SimulatedClock,
@@ -96,7 +96,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     return this.batches.map(({ operations }) => operations.length);
   }
 
-  /** Gives the operation to the partition; returns its tag. */
+  /** Submits the operation to the partition and returns its tag. */
   issue(operation: PlainOperation, requestId?: string): number {
     const tag = this.#nextTag++;
     encodeOperation(this.partition.open(), operation, requestId);
@@ -115,20 +115,20 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     this.answers.push({ tag, outcome });
   }
 
-  /** The code of the only answer to a tag that is an error, else its kind. */
+  /** Returns the error code of a tag's outcome, or its kind if it is not an error. */
   codeOf(tag: number): string {
     const outcome = this.answer(tag);
     return outcome.kind === "error" ? outcome.code : outcome.kind;
   }
 
-  /** The only answer to a tag. */
+  /** Returns a tag's outcome. Throws unless there is exactly one. */
   answer(tag: number): Outcome {
     const found = this.answers.filter((answer) => answer.tag === tag);
     if (found.length !== 1) throw new Error(`operation ${tag} was answered ${found.length} times`);
     return must(found[0]).outcome;
   }
 
-  /** Lets all that is ready happen, without time. */
+  /** Runs all ready work without advancing the clock. */
   async run(): Promise<void> {
     await this.clock.settle();
   }
@@ -168,7 +168,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     await this.run();
   }
 
-  /** With regular looks, as the node's turns give it. */
+  /** Creates a log clock that is polled regularly, as the node's turns poll it. */
   #logClock(): LogClock {
     const logClock = new LogClock(this.clock);
     const look = (): void => {
@@ -186,7 +186,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     this.clock.soon(() => {
       this.#woken = false;
       if (this.sealing) this.partition.seal();
-      // As the node's turns do.
+      // The node's turns do the same.
       if (this.partition.hasPendingWork) this.partition.applyCommitted(Infinity);
     });
   }

@@ -1,4 +1,4 @@
-/** An operation's way through one partition, and the leader's own proposals. */
+/** An operation's path through one partition, and the leader's own proposals. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -9,8 +9,8 @@ import { logClockTickMs } from "../../src/partition/log-clock.ts";
 import { PartitionWorld } from "./partition-world.ts";
 import { pluck } from "../lists.ts";
 
-suite("gather: a batch takes what is there", () => {
-  test("an idle pipeline takes a batch of one at once", async () => {
+suite("batching operations", () => {
+  test("an idle partition sends a single operation immediately as its own batch", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 3; i++) {
       const tag = await world.send(set(i));
@@ -20,7 +20,7 @@ suite("gather: a batch takes what is there", () => {
     assert.deepEqual(pluck(world.batches, "sequence"), [1, 2, 3]);
   });
 
-  test("a busy one takes all that has gathered, in the order of the calls", async () => {
+  test("a busy partition batches all accumulated operations in call order", async () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     const tags = Array.from({ length: 500 }, (_, i) => world.issue(set(i)));
@@ -56,8 +56,8 @@ suite("gather: a batch takes what is there", () => {
   });
 });
 
-suite("answer: by writer and sequence, once each", () => {
-  test("a batch of another writer answers nobody, whatever its sequence", async () => {
+suite("each operation gets one response, matched by writer and sequence", () => {
+  test("another writer's batch settles no local operation, whatever its sequence number", async () => {
     const world = await PartitionWorld.open();
     world.log.append(foreignBatch({ writer: 2, sequence: 1 }, writeDelete));
     const tag = world.issue(set(5));
@@ -68,7 +68,7 @@ suite("answer: by writer and sequence, once each", () => {
     assert.equal(world.partition.number, 3);
   });
 
-  test("P7: when the log fails, what it had is unknown, what had gathered was not done", async () => {
+  test("P7: when the log fails, sent operations get UNKNOWNOUTCOME and unsent ones get STOPPED", async () => {
     const world = await PartitionWorld.open();
     const first = await world.send(set(1));
     const inFlight = [world.issue(set(2)), world.issue(set(3))];
@@ -84,12 +84,12 @@ suite("answer: by writer and sequence, once each", () => {
     assert.ok(world.partition.idle);
   });
 
-  test("P7: confirmed and not applied when the node stops: unknown as well, answered once", async () => {
+  test("P7: an operation committed but not applied at a stop gets exactly one response", async () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     const tag = world.issue(set(1));
     world.partition.seal();
-    // Only the log has had its turn.
+    // Lets the log commit, but does not run the partition's turn.
     world.clock.runReady();
     const before = world.answers.length;
     world.partition.fail();
@@ -98,7 +98,7 @@ suite("answer: by writer and sequence, once each", () => {
     assert.ok(before === 1 || world.codeOf(tag) === "UNKNOWNOUTCOME");
   });
 
-  test("P7: a batch that cannot be applied to its end answers all of its operations", async () => {
+  test("P7: a batch that fails midway still responds to all of its operations", async () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     const done = world.issue(set(1));
@@ -116,7 +116,7 @@ suite("answer: by writer and sequence, once each", () => {
 });
 
 suite("log time and deadlines", () => {
-  test("the time of batches never goes back, whatever the wall clock does", async () => {
+  test("batch timestamps never go back, whatever the wall clock does", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 200; i++) {
       await world.send(set(i));
@@ -132,7 +132,7 @@ suite("log time and deadlines", () => {
     assert.ok(Math.abs(passed - world.clock.monotonicMs()) <= world.clock.monotonicMs() / 16 + 50);
   });
 
-  test("a restart goes on at the larger of the log's last time and the wall clock", async () => {
+  test("after a restart, log time resumes at the later of the last timestamp and the wall clock", async () => {
     const world = await PartitionWorld.open();
     await world.send(set(1));
     const last = world.partition.timestamp;
@@ -148,7 +148,7 @@ suite("log time and deadlines", () => {
     assert.equal(third.partition.timestamp, third.clock.wallMs());
   });
 
-  test("P4: `due` is proposed when the first deadline has come, not early, once", async () => {
+  test("P4: the leader proposes `due` once for each deadline, and never early", async () => {
     const world = await PartitionWorld.open();
     world.issue(set(1, 10, 5_000));
     await world.send(set(2, 10, 9_000));
@@ -170,18 +170,18 @@ suite("log time and deadlines", () => {
     assert.equal(world.partition.stack.records.count, 0);
   });
 
-  test("P4: when the wall clock is found ahead what is due ends soon, but not before clients were heard", async () => {
+  test("P4: after the wall clock jumps ahead, deadlines fire only after a 100 ms grace period", async () => {
     const world = await PartitionWorld.open();
     await world.send(set(1, 10, 16_000));
     world.clock.jumpWall(24 * 3_600_000);
-    // The next regular look finds it; then there is a rest of 100 ms.
+    // The next regular check notices the jump, and a grace period of 100 ms follows.
     await world.clock.advanceSettled(logClockTickMs + 99);
     assert.equal(world.partition.stack.records.count, 1);
     await world.clock.advanceSettled(2);
     assert.equal(world.partition.stack.records.count, 0);
   });
 
-  test("P4: a clock that was ahead and is set right leaves lengths as they are, give or take a sixteenth, over a restart too", async () => {
+  test("P4: correcting a fast clock changes durations by at most 1/16, even across a restart", async () => {
     for (const restarts of [false, true]) {
       const first = await PartitionWorld.open();
       first.clock.jumpWall(86_400_000);
@@ -196,7 +196,7 @@ suite("log time and deadlines", () => {
     }
   });
 
-  test("P4: while log time is ahead of the wall clock it is written down, so that a restart does not begin a long delay anew", async () => {
+  test("P4: log time is persisted while ahead of the wall clock, so a restart resets no long delay", async () => {
     const first = await PartitionWorld.open();
     first.clock.jumpWall(86_400_000);
     await first.clock.advanceSettled(2_000);
@@ -211,7 +211,7 @@ suite("log time and deadlines", () => {
     assert.equal(second.partition.stack.records.count, 0);
   });
 
-  test("more rows are due than one operation may handle: several, until none is", async () => {
+  test("the leader proposes several `due` operations when more rows are due than one can handle", async () => {
     const world = await PartitionWorld.open();
     const count = 2 * limits.dueMaxRows + 100;
     for (let i = 0; i < count; i++) world.issue(set(i, 1, 1_000));
@@ -224,7 +224,7 @@ suite("log time and deadlines", () => {
     assert.equal(due.length, 3);
   });
 
-  test("P7: what has gathered when the disk is found full was not done: DISKFULL", async () => {
+  test("P7: unsent operations fail with DISKFULL when the disk becomes full", async () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     const tag = world.issue(set(1));
@@ -233,7 +233,7 @@ suite("log time and deadlines", () => {
     assert.equal(world.codeOf(tag), "DISKFULL");
   });
 
-  test("while operations are refused nothing is proposed; afterwards it is", async () => {
+  test("a partition proposes nothing while it rejects operations, and resumes afterwards", async () => {
     const world = await PartitionWorld.open();
     await world.send(set(1, 10, 1_000));
     world.partition.refusal = {
@@ -250,7 +250,7 @@ suite("log time and deadlines", () => {
 });
 
 suite("P5: digests", () => {
-  test("one is proposed every 65,536 operations, with the digest of the one before", async () => {
+  test("the leader proposes a digest check every 65,536 operations", async () => {
     const world = await PartitionWorld.open();
     const every = limits.digestEveryOperations;
     for (let i = 0; i < 2 * every + 600; i++) {
@@ -268,7 +268,7 @@ suite("P5: digests", () => {
 
 suite("P1, P5: stop and start again", () => {
   for (const checkpoint of [false, true]) {
-    test(`number, log time and digest are the same, ${checkpoint ? "from a checkpoint and the log behind it" : "from the log alone"}`, async () => {
+    test(`a restart ${checkpoint ? "from a checkpoint" : "from the log alone"} restores the operation number, log time and digest`, async () => {
       const world = await PartitionWorld.open();
       for (let i = 0; i < 300; i++)
         world.issue(set(i % 50, i), i % 3 === 0 ? `id-${i}` : undefined);

@@ -1,4 +1,4 @@
-/** A partition as leaders come and go: admission, resending and answers. */
+/** A partition across leader changes: admission, resending and responses. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -17,7 +17,7 @@ const second = 1_000;
 
 const open = () => PartitionWorld.over(new TermLog(), new SimulatedClock());
 
-/** Commits batches until no more come. */
+/** Commits batches until the partition sends no more. */
 async function settle(world: PartitionWorld<TermLog>): Promise<void> {
   for (let i = 0; i < 4; i++) {
     world.log.takeOver();
@@ -40,12 +40,12 @@ async function openFollowing(): Promise<PartitionWorld<TermLog>> {
   return world;
 }
 
-function inHand({ load }: PartitionWorld<TermLog>): object {
+function loadOf({ load }: PartitionWorld<TermLog>): object {
   return { bytes: load.bytes, operations: load.operations };
 }
 
-suite("a copy that follows", () => {
-  test("P3: takes operations, passes them on, and answers when they come back", async () => {
+suite("a follower", () => {
+  test("P3: a follower forwards operations to the leader and responds when they commit", async () => {
     const world = await openFollowing();
     const tags = [world.issue(set(1)), world.issue(set(2))];
     await world.run();
@@ -55,10 +55,10 @@ suite("a copy that follows", () => {
     await world.run();
     for (const tag of tags) assert.equal(world.codeOf(tag), "record");
     assert.ok(world.partition.idle);
-    assert.deepEqual(inHand(world), nothing);
+    assert.deepEqual(loadOf(world), nothing);
   });
 
-  test("takes nothing before it has begun to write: LOADING, with the time to come back", async () => {
+  test("a follower returns LOADING with a retry delay until it has registered as a writer", async () => {
     const world = await open();
     assert.equal(world.partition.serves, false);
     world.log.lose(7);
@@ -71,7 +71,7 @@ suite("a copy that follows", () => {
     assert.equal(world.partition.admit(), undefined);
   });
 
-  test("P5: applies what others wrote, and proposes nothing that no client asks for", async () => {
+  test("P5: a follower applies other writers' batches and proposes nothing on its own", async () => {
     const world = await openFollowing();
     const { position, number } = world.partition;
     for (let i = 1; i <= 5; i++)
@@ -87,7 +87,7 @@ suite("a copy that follows", () => {
     assert.equal(world.answers.length, 0);
   });
 
-  test("P5: a copy that follows stops, too, when its state is another one than its log says", async () => {
+  test("P5: a follower stops when its digest differs from the one in the log", async () => {
     const world = await open();
     world.log.lose(2);
     world.log.receive(0, digestBatch(1, 0, 0));
@@ -99,7 +99,7 @@ suite("a copy that follows", () => {
     });
   });
 
-  test("log time is that of the last stamp, and what has passed since", async () => {
+  test("a follower's log time is the last timestamp plus the time elapsed since", async () => {
     const world = await openFollowing();
     const behind = world.clock.wallMs() - 500 * second;
     const header = { writer: 2, sequence: 1, timestamp: behind };
@@ -111,8 +111,8 @@ suite("a copy that follows", () => {
   });
 });
 
-suite("P3: a batch is applied once, whatever its way does to it", () => {
-  test("doubled: the second one changes nothing", async () => {
+suite("P3: a batch is applied once, whatever the network does", () => {
+  test("a duplicated batch is applied once", async () => {
     const world = await openFollowing();
     const tag = await world.send(set(1));
     const [batch] = world.log.passedOn;
@@ -123,7 +123,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
     assert.equal(world.codeOf(tag), "record");
   });
 
-  test("lost: what came behind it is not applied, and all comes again in its order", async () => {
+  test("batches after a lost batch are skipped, and all are resent in order", async () => {
     const world = await openFollowing();
     const tags = [set(1, 1), set(1, 2), set(1, 3)].map((operation) => {
       const tag = world.issue(operation);
@@ -149,7 +149,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
     );
   });
 
-  test("lost, and nothing behind it: it comes again after a second or two", async () => {
+  test("a lost batch is resent after a timeout if no batch follows it", async () => {
     const world = await openFollowing();
     const tag = await world.send(set(1));
     world.log.passedOn = [];
@@ -158,13 +158,13 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
     assert.equal(world.codeOf(tag), "record");
   });
 
-  test("with a leader that is none any more: the next one gets it, and it is done once", async () => {
+  test("resends a batch after a leader change and applies it once", async () => {
     for (const survives of [false, true]) {
       const world = await openLeading();
       const { position } = world.partition;
       const tag = await world.send(set(1));
       world.log.lose(2);
-      // The next leader has it, or has something else there.
+      // The next leader either has the batch, or has another entry at its position.
       if (!survives) world.log.receive(position, Buffer.alloc(0));
       await world.run();
       assert.equal(world.answers.length, 0);
@@ -173,11 +173,11 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
       await settle(world);
       assert.equal(world.partition.number, number + 1);
       assert.equal(world.codeOf(tag), "record");
-      assert.deepEqual(inHand(world), nothing);
+      assert.deepEqual(loadOf(world), nothing);
     }
   });
 
-  test("a run that was taken for dead begins again, and sends what was not applied", async () => {
+  test("a writer that was presumed dead registers again and resends its unapplied batches", async () => {
     const world = await openFollowing();
     const tag = await world.send(set(1));
     const [late] = world.log.passedOn.splice(0);
@@ -193,8 +193,8 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
   });
 });
 
-suite("nobody leads", () => {
-  test("what has gathered waits for a leader, and is done", async () => {
+suite("a partition without a leader", () => {
+  test("an operation waits for the election of a leader and is then applied", async () => {
     const world = await openFollowing();
     world.log.lose();
     await world.run();
@@ -206,7 +206,7 @@ suite("nobody leads", () => {
     assert.equal(world.codeOf(tag), "record");
   });
 
-  test("P7: after three seconds it was surely not done: NOQUORUM; a write that had left is undecided, and stays in line", async () => {
+  test("P7: after 3 s without a leader, unsent writes get NOQUORUM and sent ones UNKNOWNOUTCOME", async () => {
     const world = await openFollowing();
     const left = await world.send(set(1));
     world.log.passedOn = [];
@@ -226,8 +226,8 @@ suite("nobody leads", () => {
   });
 });
 
-suite("a copy that begins to lead", () => {
-  test("takes operations only when everything up to its own term's first entry is applied", async () => {
+suite("a new leader", () => {
+  test("a new leader accepts operations only after applying the first entry of its term", async () => {
     const world = await open();
     world.log.lose(2);
     world.log.receive(0, foreignBatch({ writer: 2, sequence: 1 }, writeDelete));
@@ -241,7 +241,7 @@ suite("a copy that begins to lead", () => {
     assert.ok(world.partition.ledTerm > 0);
   });
 
-  test("P4: gives back at once what earlier runs of its node hold, and only that, before it takes anything", async () => {
+  test("P4: before serving, a new leader releases only the leases of its node's earlier runs", async () => {
     const world = await open();
     world.log.lose(2);
     const queue = "q";
@@ -275,7 +275,7 @@ suite("a copy that begins to lead", () => {
     assert.equal(world.clock.monotonicMs(), 0);
   });
 
-  test("log time goes on from the log's last timestamp when that is ahead of its wall clock", async () => {
+  test("a new leader's log time continues from the last timestamp if that is ahead of its clock", async () => {
     const world = await open();
     const ahead = world.clock.wallMs() + 500 * second;
     world.log.lose(2);
@@ -288,7 +288,7 @@ suite("a copy that begins to lead", () => {
     assert.equal(world.partition.timestamp, ahead);
   });
 
-  test("P4: the new leader proposes the deadline that the earlier one has not handled", async () => {
+  test("P4, Q29: a new leader proposes a deadline that the previous leader did not handle", async () => {
     const world = await openLeading();
     world.issue(set(1, 10, second));
     await settle(world);
@@ -321,7 +321,7 @@ suite("a copy that begins to lead", () => {
 });
 
 suite("P2: a barrier resolves when all that was acknowledged before it is applied", () => {
-  test("behind what is confirmed and not applied yet, in the order of the calls", async () => {
+  test("barriers wait until committed entries are applied, and resolve in call order", async () => {
     const world = await openLeading();
     const passed: string[] = [];
     const read = (name: string): void => {
@@ -344,7 +344,7 @@ suite("P2: a barrier resolves when all that was acknowledged before it is applie
     assert.deepEqual(passed, [`first at ${position + 2}`, `second at ${position + 2}`]);
   });
 
-  test("rejects with STOPPED when the node stops", async () => {
+  test("a pending barrier rejects with STOPPED when the node stops", async () => {
     const world = await openLeading();
     world.issue(set(1));
     world.partition.seal();
@@ -355,31 +355,31 @@ suite("P2: a barrier resolves when all that was acknowledged before it is applie
   });
 });
 
-suite("a copy that goes", () => {
-  test("answers all that is in hand, and applies nothing any more", async () => {
+suite("a removed replica", () => {
+  test("a removed replica fails all operations in flight and applies nothing more", async () => {
     const world = await openLeading();
     const inFlight = world.issue(set(1));
     world.partition.seal();
     const gathered = world.issue(set(2));
-    world.partition.retire("the copy is removed");
+    world.partition.retire("the replica is removed");
     world.log.commit();
     await world.run();
     assert.equal(world.codeOf(inFlight), "UNKNOWNOUTCOME");
     assert.equal(world.codeOf(gathered), "NOTLEADER");
     assert.equal(world.partition.admit()?.code, "STOPPED");
     assert.equal(world.partition.stack.records.count, 0);
-    assert.deepEqual(inHand(world), nothing);
+    assert.deepEqual(loadOf(world), nothing);
     assert.equal(await world.clock.drive(world.partition.checkpointer.run()), false);
   });
 
-  test("where there is none, nothing is taken and nothing waits: NOTLEADER", async () => {
+  test("a partition without a replica rejects operations and barriers with NOTLEADER", async () => {
     const world = await PartitionWorld.over(new AbsentLog(), new SimulatedClock());
     await world.clock.advanceSettled(10 * second);
     assert.equal(world.partition.admit()?.code, "NOTLEADER");
     await assert.rejects(world.partition.barrier(), { code: "NOTLEADER" });
   });
 
-  test("leaves its room for request ids to the other partitions", async () => {
+  test("a removed replica frees its share of the request id budget", async () => {
     const world = await openLeading();
     world.idRoom.note(1, (limits.requestIdsBytes * 7) / 8 - 1);
     world.issue(set(1), "order-17");
@@ -387,7 +387,7 @@ suite("a copy that goes", () => {
     world.log.commit();
     await world.run();
     assert.equal(world.idRoom.isTight, true);
-    world.partition.retire("the copy is removed");
+    world.partition.retire("the replica is removed");
     assert.equal(world.idRoom.isTight, false);
   });
 });

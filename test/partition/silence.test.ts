@@ -40,13 +40,13 @@ class Nodes {
     else this.#silent.delete(node);
   }
 
-  /** Its outcome, as soon as there is one. */
+  /** Pushes a task at the node and waits for the outcome. */
   async push(node: number): Promise<void> {
     const push = { queue, payload: Buffer.from("x") };
     await this.#submit(node, queueOperation("queue.push", push, detached));
   }
 
-  /** By a client of the node. */
+  /** Pops a task as a client of the node. */
   async pop(node: number): Promise<{ task: number; lease: number }[]> {
     const owner = { node, run: node * 100, connection: 1 };
     const outcome = await this.#submit(node, queueOperation("queue.pop", { queue }, owner));
@@ -69,8 +69,8 @@ class Nodes {
   }
 }
 
-suite("nodes of which nothing is heard (P4)", () => {
-  test("what a dead node's clients hold goes back, once its time is over and not before", async () => {
+suite("silent nodes (P4)", () => {
+  test("the leases of a dead node's clients are released after dead-after, not before", async () => {
     const nodes = await Nodes.open(3);
     await nodes.push(1);
     assert.equal((await nodes.pop(3)).length, 1);
@@ -81,7 +81,7 @@ suite("nodes of which nothing is heard (P4)", () => {
     assert.equal((await nodes.pop(1)).length, 1);
   });
 
-  test("a node that was silent for less, again and again, keeps what its clients hold", async () => {
+  test("a node that is repeatedly silent for less than dead-after keeps its clients' leases", async () => {
     const nodes = await Nodes.open(2);
     await nodes.push(1);
     const [lease] = await nodes.pop(2);
@@ -95,7 +95,7 @@ suite("nodes of which nothing is heard (P4)", () => {
     assert.notEqual((await nodes.ack(2, must(lease))).kind, "error");
   });
 
-  test("a node that was taken for dead and comes back writes again; what its clients held is not theirs any more", async () => {
+  test("a node that was presumed dead can write again, but its clients have lost their leases", async () => {
     const nodes = await Nodes.open(3);
     await nodes.push(1);
     const [lease] = await nodes.pop(3);

@@ -4,7 +4,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
 
 export class TermLog implements SharedLog {
-  /** What this replica has passed on to the leader that it follows. */
+  /** The batches that this replica has forwarded to its leader. */
   passedOn: Buffer[] = [];
   readonly #entries: { readonly term: number; readonly batch: Buffer }[] = [];
   #term = 1;
@@ -14,7 +14,7 @@ export class TermLog implements SharedLog {
   #read = 0;
   #listener: () => void = () => {};
 
-  /** Wins an election: an empty entry of the new term, which is not committed yet. */
+  /** Wins an election, and appends the new term's empty entry without committing it. */
   win(): void {
     this.#term++;
     this.#leading = true;
@@ -23,7 +23,7 @@ export class TermLog implements SharedLog {
     this.#listener();
   }
 
-  /** Another replica leads, or nobody is known to. What was appended stays, for the time being. */
+  /** Follows another leader, or none. Appended entries stay until they are overwritten. */
   lose(leader?: number): void {
     this.#term++;
     this.#leading = false;
@@ -43,7 +43,7 @@ export class TermLog implements SharedLog {
     this.commit();
   }
 
-  /** Everything up to `position`, or to the end, is on a majority. */
+  /** Commits everything up to `position`, by default the entire log. */
   commit(position = this.#entries.length): void {
     this.#committed = position;
     this.#listener();
@@ -52,7 +52,7 @@ export class TermLog implements SharedLog {
   append(batch: Buffer): TrubaError | undefined {
     if (this.#leading) this.#entries.push({ term: this.#term, batch });
     else if (this.#leader !== undefined) this.passedOn.push(batch);
-    else return new TrubaError("NOTLEADER", "nobody leads");
+    else return new TrubaError("NOTLEADER", "there is no leader");
     return undefined;
   }
 

@@ -1,4 +1,4 @@
-/** Waiters while the node refuses. A bug here is a timer that fires endlessly at one instant. */
+/** Waiters while the node rejects writes. A typical bug is a timer that fires in a busy loop. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
@@ -10,7 +10,7 @@ import { TermLog } from "./term-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 suite("waiters of a node with a full disk (P8)", () => {
-  test("a session that falls due rings once, not again and again, and comes when there is space", async () => {
+  test("a session that falls due on a full disk causes no busy loop, and is delivered later", async () => {
     await using world = await RequestsWorld.open();
     const session = await world.call("session.new", { kind: "job", detached: true }, detached);
     await world.call("session.store", { ...session, afterMs: 1_000 }, detached);
@@ -26,7 +26,7 @@ suite("waiters of a node with a full disk (P8)", () => {
     );
   });
 
-  test("a pop that begins to wait meanwhile gets a task that was ready before", async () => {
+  test("a pop that starts waiting on a full disk gets a ready task once there is space", async () => {
     await using world = await RequestsWorld.open();
     const queue = "default";
     const { task } = await world.call("queue.push", { queue, payload: Buffer.from("x") }, detached);
@@ -43,7 +43,7 @@ suite("waiters of a node with a full disk (P8)", () => {
 });
 
 suite("a partition without a leader", () => {
-  test("P7: whoever waits there goes on waiting: a take of several partitions may have asked another one already", async () => {
+  test("P7: a waiter stays queued while its partition has no leader, and is served afterwards", async () => {
     const world = await PartitionWorld.over(new TermLog(), new SimulatedClock());
     const settle = async (): Promise<void> => {
       for (let i = 0; i < 4; i++) {
@@ -81,7 +81,7 @@ suite("a partition without a leader", () => {
 });
 
 suite("a subscription to sessions shares the log's writes", () => {
-  test("takes from all partitions in one write", async () => {
+  test("a session subscription takes from all partitions in one log write", async () => {
     await using world = await RequestsWorld.open({ partitions: 8 });
     await world.call("workflow.define", { workflow: "w" });
     for (let n = 0; n < 40; n++) await world.call("workflow.start", { workflow: "w", id: `${n}` });
@@ -89,7 +89,7 @@ suite("a subscription to sessions shares the log's writes", () => {
     assert.deepEqual([await writesOf(world, () => subscribe(world, got)), got.length], [1, 40]);
   });
 
-  test("takes a run in the write that starts it", async () => {
+  test("a session subscription takes a run in the same log write that starts it", async () => {
     await using world = await RequestsWorld.open();
     await world.call("workflow.define", { workflow: "w" });
     const got: unknown[] = [];
@@ -99,7 +99,7 @@ suite("a subscription to sessions shares the log's writes", () => {
   });
 });
 
-/** Resolves with the number of writes that `work` and the deliveries have needed. */
+/** Resolves with the number of log writes caused by `work` and the resulting deliveries. */
 async function writesOf(world: RequestsWorld, work: () => unknown): Promise<number> {
   await world.clock.advance(0);
   const before = world.node.wal.statistics.batches;

@@ -8,7 +8,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { CommonLog, CommonStore } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
-test("P5: a due time that three copies propose fires once", async () => {
+test("P5: a due time that three replicas propose fires once", async () => {
   const clock = new SimulatedClock();
   const store = new CommonStore(clock, new SeededRandom(1));
   const worlds: PartitionWorld<CommonLog>[] = [];
@@ -26,7 +26,7 @@ test("P5: a due time that three copies propose fires once", async () => {
   await clock.advanceSettled(1_000);
   store.unknown = 0.2;
   await clock.advanceSettled(50_000);
-  assert.ok(first.number > 40, "several copies proposed");
+  assert.ok(first.number > 40, "several replicas proposed");
   for (const { partition } of worlds) {
     assert.equal(partition.stack.queues.read("queue.count", { queue: "default" }).waiting, 20);
     assert.equal(partition.digest, first.digest);

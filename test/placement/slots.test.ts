@@ -1,4 +1,4 @@
-/** Slots against the published values of Redis Cluster; partitions against what they must cover. */
+/** Checks slots against Redis Cluster's published values, and that partitions cover all slots. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
@@ -14,25 +14,25 @@ import {
 const slot = (key: string) => slotOf(Buffer.from(key));
 
 suite("slots (Redis Cluster specification)", () => {
-  test("CRC16 is XMODEM's: its check value is the published one", () => {
+  test("CRC16 matches the published XMODEM check value", () => {
     assert.equal(crc16(Buffer.from("123456789")), 0x31c3);
     assert.equal(crc16(Buffer.from("")), 0);
     assert.equal(crc16(Buffer.from("xx123456789y"), 2, 11), 0x31c3);
   });
 
-  test("a UUID is in the slot of its text in small letters, however it is written", () => {
+  test("a UUID has the slot of its lowercase text, regardless of case", () => {
     const text = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
     for (const written of [text, text.toUpperCase(), text.replace("d", "D")]) {
       assert.equal(slotOfUuid(Buffer.from(`xx${written}`), 2), slot(text));
     }
   });
 
-  test("a key has the same slot as text and as bytes, wherever its braces stand", () => {
+  test("a key has the same slot as text and as bytes, wherever its braces are", () => {
     for (const key of ["a", "a{b}c", "{b}", "a{}{b}", "a{{b}}", "}a{b", "a{b}{c}", "{", "}{b}"])
       assert.equal(slotOfAscii(key), slot(key), key);
   });
 
-  test("keys are in the slots that Redis says", () => {
+  test("keys have the same slots as in Redis", () => {
     assert.equal(slot("foo"), 12_182);
     assert.equal(slot("bar"), 5_061);
     assert.equal(slot("123456789"), 0x31c3);
@@ -40,7 +40,7 @@ suite("slots (Redis Cluster specification)", () => {
     assert.equal(slot("foo{hash_tag}"), 2_515);
   });
 
-  test("only the tag counts: between the first { and the } after it, if anything is there", () => {
+  test("only the tag between the first { and the next } decides the slot", () => {
     assert.equal(slot("{user1000}.following"), slot("{user1000}.followers"));
     assert.equal(slot("{user1000}.following"), slot("user1000"));
     assert.equal(slot("foo{{bar}}zap"), slot("{bar"));
@@ -48,19 +48,19 @@ suite("slots (Redis Cluster specification)", () => {
     assert.equal(slot("}foo{bar}"), slot("bar"));
   });
 
-  test("without a whole, non-empty tag all of the key counts", () => {
+  test("the entire key decides the slot if it has no complete, non-empty tag", () => {
     for (const key of ["foo{}{bar}", "foo{bar", "foo}bar{", "{", "{}", "foo{"]) {
       assert.equal(slot(key), crc16(Buffer.from(key)) % slotsCount, key);
     }
   });
 
-  test("a key's slot does not depend on where it stands", () => {
+  test("a key's slot does not depend on the bytes around it in the buffer", () => {
     const bytes = Buffer.from("}{a}xx{user1000}.following}y");
     assert.equal(slotOf(bytes, 6, 26), slot("{user1000}.following"));
     assert.equal(slotOf(bytes, 6, 12), slot("{user1"));
   });
 
-  test("every slot belongs to the one partition whose range holds it, for any number of partitions", () => {
+  test("every slot belongs to exactly one partition, for any number of partitions", () => {
     for (const partitions of [1, 2, 3, 7, 16, 1_000, 1_024, slotsCount]) {
       let next = 0;
       const sizes = new Set<number>();
@@ -78,7 +78,7 @@ suite("slots (Redis Cluster specification)", () => {
     }
   });
 
-  test("a range of a partition that is not there is a bug", () => {
+  test("slotRange asserts that the partition exists", () => {
     assert.throws(() => slotRange(16, 16), { name: "AssertionError" });
     assert.throws(() => slotRange(-1, 16), { name: "AssertionError" });
   });

@@ -8,20 +8,20 @@ const uuid = "0B5DA5B0-9C5A-4E6F-8B0E-3F3C7A1D2E4F";
 const slot = (text: string): number => slotOf(Buffer.from(text, "utf8"));
 
 suite("tags of keys", () => {
-  test("what stands in the first braces, as it is written", () => {
+  test("a key's tag is the text in its first braces, with its case preserved", () => {
     assert.equal(tagOfKey("{Order-7}mail"), "Order-7");
     assert.equal(tagOfKey("a{b}c{d}"), "b");
     assert.equal(tagOfKey("{{b}"), "{b");
   });
 
-  test("without one, a tag of the same slot: the whole key, if that can be a tag", () => {
+  test("a key without a tag is its own tag, if it is valid as one", () => {
     assert.equal(tagOfKey("mail"), "mail");
     assert.equal(tagOfKey("a{b"), "a{b");
     assert.equal(tagOfKey("{}mail"), undefined);
     assert.equal(tagOfKey("x".repeat(65)), undefined);
   });
 
-  test("whatever the key: who uses the tag goes to the key's slot", () => {
+  test("the tag of any key maps to that key's slot", () => {
     const key = fc.string({ unit: fc.constantFrom("a", "B", "{", "}", "é"), maxLength: 12 });
     fc.assert(
       fc.property(key, (text) => {
@@ -31,7 +31,7 @@ suite("tags of keys", () => {
     );
   });
 
-  test("a record's UUID counts in small letters, its tag as it is", () => {
+  test("a record key's UUID is lowercased for its tag, but an explicit tag is kept as written", () => {
     assert.equal(tagOfRecordKey(uuid), uuid.toLowerCase());
     assert.equal(tagOfRecordKey(`{Order-7}${uuid}`), "Order-7");
     assert.equal(tagOfRecordKey("Order-7"), "Order-7");

@@ -1,4 +1,4 @@
-/** Addresses of PostgreSQL databases, and names of schemas. */
+/** PostgreSQL addresses and schema names. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { readPostgresAddress, readSchemaName } from "../../src/postgres/address.ts";
@@ -10,7 +10,7 @@ function read(text: string) {
 }
 
 suite("a PostgreSQL address", () => {
-  test("has a URL for each host, with the role, the database and the parameters", () => {
+  test("an address yields one URL per host, each with the role, database and parameters", () => {
     const { text, role, hasPassword, urls } = read("postgresql://a%40b@one:6432,two:5433/db?x=1");
     assert.deepEqual(
       [text, role, hasPassword],
@@ -28,13 +28,13 @@ suite("a PostgreSQL address", () => {
     "postgres://app@host/db?sslmode=require&password=secret",
     "postgres://app@host/db?%70assword=secret",
   ]) {
-    test(`reports the password of ${given}, and leaves it out of messages`, () => {
+    test(`detects the password in ${given} and omits it from messages`, () => {
       const { hasPassword, text } = read(given);
       assert.deepEqual([hasPassword, text], [true, "postgres://app@host/db"]);
     });
   }
 
-  test("may leave out any part, which then is the driver's to choose", () => {
+  test("an address may omit any part and leave it to the driver", () => {
     for (const [given, url] of [
       ["postgres://app@host/db", "postgres://app@host/db"],
       ["postgres://app@host:1?x=1", "postgres://app@host:1/?x=1"],
@@ -45,18 +45,18 @@ suite("a PostgreSQL address", () => {
       assert.deepEqual(read(given).urls, [url]);
   });
 
-  test("names its socket and its role when they are parameters", () => {
+  test("reads the socket path and the role from an address's query parameters", () => {
     const { text, role } = read("postgres:///db?password=secret&host=/run&user=app&port=1");
     assert.deepEqual([text, role], ["postgres:///db?host=/run&port=1", "app"]);
   });
 
-  test("keeps checking the certificate with sslmode=require, unless libpq's modes are asked for", () => {
+  test("sslmode=require still verifies the certificate, unless libpq compatibility is requested", () => {
     const [base, libpq] = ["postgres://host/db?sslmode=", "require&uselibpqcompat=true"];
     assert.deepEqual(read(`${base}require&x=1`).urls, [`${base}verify-full&x=1`]);
     assert.deepEqual(read(base + libpq).urls, [base + libpq]);
   });
 
-  test("is rejected with a bad host or an unencoded password, by a text that repeats no password", () => {
+  test("rejects an address with a bad host or an unencoded password, without echoing the password", () => {
     for (const rest of [
       "secret",
       "secret@host,/db",
@@ -73,7 +73,7 @@ suite("a PostgreSQL address", () => {
   });
 });
 
-test("a schema name is plain, short and not reserved", () => {
+test("accepts only schema names that are plain, short and not reserved", () => {
   for (const name of ["truba", "_a1", "a".repeat(63)]) assert.equal(readSchemaName(name), name);
   for (const name of ["", "Truba", "1a", "pg_a", 'a"b', "a$$", "a\n", "a".repeat(64)])
     assert.notEqual(typeof readSchemaName(name), "string", name);

@@ -16,7 +16,7 @@ import { PostgresServer, noPostgres, urlOf } from "./postgres-server.ts";
 
 const clock = new SystemClock();
 
-/** The role and the database that a connection gets. */
+/** Connects, and returns the role and database of the connection. */
 async function reached(log: OpenOptions["log"] | URL): Promise<string> {
   const { session, facts } = await connectPrimary({ ...readLogOption(log), schema: "s" }, clock);
   session.end();
@@ -39,7 +39,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
   });
   after(() => server[Symbol.asyncDispose]());
 
-  test("takes the addresses that pg takes", async () => {
+  test("accepts the same addresses as pg", async () => {
     const { port, folder } = server;
     for (const [given, expected] of [
       [`postgresql://app:any@/template1?host=${folder}&port=${port}&ssl=0`, "app in template1"],
@@ -53,7 +53,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
       assert.equal(await reached(given), expected, String(given));
   });
 
-  test("leaves a missing port to PGPORT, and reads an IPv6 address", async (t) => {
+  test("uses PGPORT for a missing port, and parses IPv6 addresses", async (t) => {
     const { PGPORT } = process.env;
     t.after(() => {
       if (PGPORT === undefined) delete process.env["PGPORT"];
@@ -66,7 +66,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
     assert.deepEqual(clients.map(hostOf), hosts);
   });
 
-  test("takes the options of a pool, and a stream of the program's own", async () => {
+  test("accepts the options of a pg pool, including a custom stream", async () => {
     let streams = 0;
     const config: PoolConfig = {
       host: "127.0.0.1",
@@ -83,7 +83,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
     assert.equal(streams, 2);
   });
 
-  test("asks the password function for every connection, and outlasts its failure", async () => {
+  test("calls the password function for every connection, and recovers after it fails", async () => {
     await server.addRole("rotating", "pear");
     let token: string | undefined = "pear";
     const password = async (): Promise<string> => token ?? Promise.reject(new Error("no token"));
@@ -104,7 +104,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
     assert.doesNotMatch(said, /pear|plum|stale/);
   });
 
-  test("gives up on a password function that hangs", async () => {
+  test("times out a password function that hangs", async () => {
     const virtual = new VirtualClock();
     let isAsked = false;
     const password = () => new Promise(() => void (isAsked = true));
@@ -117,12 +117,12 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
     await refused;
   });
 
-  test("names sslmode when the database has no TLS", async () => {
+  test("suggests sslmode=disable when the database has no TLS", async () => {
     const message = /does not support SSL.*sslmode=disable/;
     await assert.rejects(reached(`${server.url}?sslmode=require`), { code: "BADCONFIG", message });
   });
 
-  test("accepts fsync = off only if the storage is stated to be durable, or is Neon's", async () => {
+  test("accepts fsync = off only if the storage is declared durable, or on Neon", async () => {
     const log = server.checkedUrl;
     await server.set("fsync", "off");
     await server.set("full_page_writes", "off");
@@ -139,58 +139,66 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
   });
 });
 
-suite("connecting to a PostgreSQL that demands TLS", { skip: noPostgres || noOpenssl }, () => {
-  let certificates: Certificates;
-  let server: PostgresServer;
-  before(async () => {
-    certificates = new Certificates();
-    server = await PostgresServer.create({ tls: certificates.directory });
-  });
-  after(async () => {
-    await server[Symbol.asyncDispose]();
-    certificates[Symbol.dispose]();
-  });
+suite(
+  "connecting to a PostgreSQL server that requires TLS",
+  { skip: noPostgres || noOpenssl },
+  () => {
+    let certificates: Certificates;
+    let server: PostgresServer;
+    before(async () => {
+      certificates = new Certificates();
+      server = await PostgresServer.create({ tls: certificates.directory });
+    });
+    after(async () => {
+      await server[Symbol.asyncDispose]();
+      certificates[Symbol.dispose]();
+    });
 
-  test("works with an authority in the address or the options, or without a check", async () => {
-    const ssl = { ca: certificates.authority.certificate };
-    const unchecked = `${server.url}?sslmode=no-verify`;
-    for (const log of [server.checkedUrl, unchecked, { connectionString: server.url, ssl }])
-      assert.equal(await reached(log), "postgres in postgres");
-  });
+    test("connects over TLS with a CA in the address or the options, or without verification", async () => {
+      const ssl = { ca: certificates.authority.certificate };
+      const unchecked = `${server.url}?sslmode=no-verify`;
+      for (const log of [server.checkedUrl, unchecked, { connectionString: server.url, ssl }])
+        assert.equal(await reached(log), "postgres in postgres");
+    });
 
-  test("a failure is BADCONFIG and names what helps, without a warning of pg", async (t) => {
-    const warnings = t.mock.method(process, "emitWarning", () => {});
-    const { url, checkedUrl, port } = server;
-    const { authority, client, server: own } = certificates;
-    const ssl = { ca: authority.certificate };
-    const refusals: [OpenOptions["log"], RegExp][] = [
-      [`${url}?sslmode=disable`, /no encryption; .*add sslmode=verify-full/],
-      [`${url}?sslmode=require`, /certificate.*sslrootcert=FILE.*sslmode=no-verify/],
-      [`${url}?sslrootcert=missing.pem`, /\(sslrootcert=missing.pem\) cannot be read/],
-      [
-        `${checkedUrl}&sslcert=${client.certificateFile}&sslkey=${own.keyFile}`,
-        /sslcert and sslkey/,
-      ],
-      [{ connectionString: url, ssl: { ...ssl, servername: "other" } }, /certificate lists/],
-      [{ host: "127.0.0.1", port, ssl: true }, /ssl: true, false, or \{ ca/],
-      [{ connectionString: `${url}?sslmode=require`, ssl }, /replace the whole option ssl/],
-    ];
-    for (const [log, message] of refusals)
-      await assert.rejects(reached(log), { code: "BADCONFIG", message });
-    assert.equal(warnings.mock.callCount(), 0);
-  });
+    test("a TLS failure is BADCONFIG and names the remedy, without a warning from pg", async (t) => {
+      const warnings = t.mock.method(process, "emitWarning", () => {});
+      const { url, checkedUrl, port } = server;
+      const { authority, client, server: own } = certificates;
+      const ssl = { ca: authority.certificate };
+      const refusals: [OpenOptions["log"], RegExp][] = [
+        [`${url}?sslmode=disable`, /no encryption; .*add sslmode=verify-full/],
+        [`${url}?sslmode=require`, /certificate.*sslrootcert=FILE.*sslmode=no-verify/],
+        [`${url}?sslrootcert=missing.pem`, /\(sslrootcert=missing.pem\) cannot be read/],
+        [
+          `${checkedUrl}&sslcert=${client.certificateFile}&sslkey=${own.keyFile}`,
+          /sslcert and sslkey/,
+        ],
+        [{ connectionString: url, ssl: { ...ssl, servername: "other" } }, /certificate lists/],
+        [{ host: "127.0.0.1", port, ssl: true }, /ssl: true, false, or \{ ca/],
+        [{ connectionString: `${url}?sslmode=require`, ssl }, /replace the whole option ssl/],
+      ];
+      for (const [log, message] of refusals)
+        await assert.rejects(reached(log), { code: "BADCONFIG", message });
+      assert.equal(warnings.mock.callCount(), 0);
+    });
 
-  test("a running instance keeps trying until its authority's file is right again", async () => {
-    const file = certificates.file("trusted.crt", certificates.authority.certificate);
-    let said = "";
-    const warn = (fields: object, text: string): void =>
-      void (said += text + JSON.stringify(fields));
-    const logger = { ...silentLogger, warn, error: warn };
-    await using db = await open({ memory: true, log: `${server.url}?sslrootcert=${file}`, logger });
-    certificates.file("trusted.crt", certificates.stranger.certificate);
-    await breakConnections(server);
-    await eventually(() => said.includes("sslrootcert=FILE"));
-    certificates.file("trusted.crt", certificates.authority.certificate);
-    await db.queue("default").push("a task");
-  });
-});
+    test("a running instance keeps reconnecting until its CA file is correct again", async () => {
+      const file = certificates.file("trusted.crt", certificates.authority.certificate);
+      let said = "";
+      const warn = (fields: object, text: string): void =>
+        void (said += text + JSON.stringify(fields));
+      const logger = { ...silentLogger, warn, error: warn };
+      await using db = await open({
+        memory: true,
+        log: `${server.url}?sslrootcert=${file}`,
+        logger,
+      });
+      certificates.file("trusted.crt", certificates.stranger.certificate);
+      await breakConnections(server);
+      await eventually(() => said.includes("sslrootcert=FILE"));
+      certificates.file("trusted.crt", certificates.authority.certificate);
+      await db.queue("default").push("a task");
+    });
+  },
+);

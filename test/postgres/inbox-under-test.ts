@@ -1,4 +1,4 @@
-/** A real inbox for its contract suite. */
+/** Adapts a real PostgreSQL inbox to the inbox contract suite. */
 import { inboxAddCall } from "../../src/postgres/inbox-schema.ts";
 import type { InboxUnderTest } from "../contract/inbox.ts";
 import { type Log, storeOf } from "./instances.ts";
@@ -15,7 +15,7 @@ export function inboxUnderTest(log: Log): InboxUnderTest {
     lock: async (number) => {
       const tx = await begun(log);
       await tx.query(`DELETE FROM ${log.schema}.inbox WHERE number = ${number}`);
-      // A closed connection frees its locks only a little later.
+      // Rolls back explicitly, because a closed connection frees its locks only after a delay.
       return { [Symbol.asyncDispose]: () => tx.query("ROLLBACK").then(() => tx.end()) };
     },
   };

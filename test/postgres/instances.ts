@@ -1,4 +1,4 @@
-/** Nodes in this process on a real database, each with its library and a disk in memory. */
+/** In-process nodes on a real database, each with a client and an in-memory disk. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
@@ -20,7 +20,7 @@ export interface Log {
 export interface Instance extends AsyncDisposable {
   readonly node: Node;
   readonly db: Truba;
-  /** The lines of its own log. */
+  /** The messages that the instance has logged. */
   readonly said: readonly string[];
 }
 

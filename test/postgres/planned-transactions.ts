@@ -28,7 +28,7 @@ const ways = ["push", "pushMany", "start", "function", "trigger"] as const;
 export interface Plan {
   readonly way: (typeof ways)[number];
   readonly target: string;
-  /** One for each row. A task's value is its label, padded with spaces to `bytes`. */
+  /** One label for each row. A task's value is its label, padded with spaces to `bytes`. */
   readonly labels: readonly string[];
   readonly bytes: number;
   readonly commits: boolean;
@@ -44,7 +44,7 @@ export function planOf({ seed, number }: { seed: number; number: number }): Plan
     way,
     target: way === "start" ? sessionKind : must(queues[randomBelow(random, queues.length)]),
     labels: (way === "pushMany" ? ["a", "b", "c"] : [""]).map((letter) => `${number}${letter}`),
-    // Enough large values that a long round comes to checkpoints.
+    // Enough large values that a long round triggers checkpoints.
     bytes: chance(random, 0.2) ? 50_000 : 16,
     commits: number % 3 !== 0,
     isSynchronous: chance(random, 0.75),

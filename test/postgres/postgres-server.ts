@@ -1,9 +1,9 @@
 /**
- * A PostgreSQL of a test's own: in a temporary folder, on a free port of loopback. Two variables
+ * A private PostgreSQL server in a temporary directory, on a free loopback port. Two variables
  * change every such server; scripts/postgres-newest.ts sets them.
  *
- *     TRUBA_TEST_POSTGRES_BIN   the folder of PostgreSQL's programs
- *     TRUBA_TEST_POSTGRES_TLS   a folder of test/certificates.ts; the server then demands TLS
+ *     TRUBA_TEST_POSTGRES_BIN   the directory of PostgreSQL's programs
+ *     TRUBA_TEST_POSTGRES_TLS   a directory from test/certificates.ts; the server then requires TLS
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -40,7 +40,7 @@ const pgbouncer = folders
   .map((folder) => join(folder, "pgbouncer"))
   .find((path) => existsSync(path));
 
-/** For `{ skip }`. */
+/** The reason to skip a test, for the `skip` option. */
 export const noPostgres = binaries === undefined && "not installed: PostgreSQL";
 export const noPooler = noPostgres || (pgbouncer === undefined && "not installed: PgBouncer");
 
@@ -57,7 +57,7 @@ export function urlOf(ports: readonly number[], role = "postgres"): string {
   return `postgres://${role}@${ports.map((port) => `127.0.0.1:${port}`).join(",")}/postgres`;
 }
 
-/** Runs SQL on a connection of its own; resolves with the first value of a single statement. */
+/** Runs SQL on a new connection. Resolves with the first value of a single statement. */
 export async function sql(url: string, text: string): Promise<string> {
   const client = new Client(url).on("error", () => {});
   await client.connect();
@@ -73,7 +73,7 @@ export class PostgresServer implements AsyncDisposable {
   readonly port: number;
   readonly url: string;
   readonly folder = mkdtempSync(join(tmpdir(), "truba-postgres-"));
-  /** With TLS its programs look for certificates in the home folder, so they get their own. */
+  /** With TLS, PostgreSQL's programs look for certificates in HOME, so they get their own. */
   readonly #as = { ...account(), cwd: this.folder, env: { ...process.env, HOME: this.folder } };
   readonly #certificates: string | false;
   #sockets = "";
@@ -87,8 +87,8 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   /**
-   * `tls`: a folder of test/certificates.ts, with which the server demands TLS. `hasSocket`: it
-   * also listens on a Unix socket in its folder.
+   * With `tls`, a directory from test/certificates.ts, the server requires TLS. With `hasSocket`,
+   * it also listens on a Unix socket in its directory.
    */
   static async create({
     tls = process.env["TRUBA_TEST_POSTGRES_TLS"] ?? false,
@@ -102,7 +102,7 @@ export class PostgresServer implements AsyncDisposable {
     return server;
   }
 
-  /** A standby that streams from this server. */
+  /** Starts a standby that streams from this server. */
   async standby(): Promise<PostgresServer> {
     const standby = new PostgresServer(await freePort(), this.#certificates);
     await standby.tool(
@@ -113,7 +113,7 @@ export class PostgresServer implements AsyncDisposable {
     return standby;
   }
 
-  /** A PgBouncer in transaction mode before this server. `more` has further lines of settings. */
+  /** Starts a PgBouncer in transaction mode in front of this server. `more` adds settings. */
   async pooler(more = ""): Promise<{ url: string } & AsyncDisposable> {
     const port = await freePort();
     const settings = `[databases]\npostgres = host=127.0.0.1 port=${this.port} user=postgres\n[pgbouncer]
@@ -139,7 +139,7 @@ server_tls_ca_file = data/authority.crt\n`;
       .stdout;
   }
 
-  /** After a kill the first attempts may fail, until the last of its processes has gone. */
+  /** Starts the server. After a kill, attempts may fail until all old processes have exited. */
   async start(): Promise<void> {
     const words = `-D data -p ${this.port} -h 127.0.0.1 --unix_socket_directories=${this.#sockets} --dynamic_shared_memory_type=mmap`;
     let output = "";
@@ -157,24 +157,24 @@ server_tls_ca_file = data/authority.crt\n`;
     return sql(this.checkedUrl, text);
   }
 
-  /** As `url`, with the TLS parameters that this server needs, whatever PGSSLMODE says. */
+  /** Like `url`, plus the TLS parameters that this server needs, regardless of PGSSLMODE. */
   get checkedUrl(): string {
     if (this.#certificates === false) return `${this.url}?sslmode=disable`;
     return `${this.url}?sslmode=verify-full&sslrootcert=${this.#certificates}/authority.crt`;
   }
 
-  /** Makes a role that must give its password. */
+  /** Creates a role that must authenticate with a password. */
   async addRole(name: string, password: string): Promise<void> {
     await this.sql(`CREATE ROLE "${name}" LOGIN SUPERUSER PASSWORD '${password}'`);
     const rules = join(this.folder, "data", "pg_hba.conf");
     const kind = this.#certificates === false ? "host" : "hostssl";
     const rule = `${kind} all "${name}" 127.0.0.1/32 scram-sha-256\n`;
     writeFileSync(rules, rule + readFileSync(rules, "utf8"));
-    // The setting shows when the rules have been read.
+    // Once this setting is visible, the server has also reloaded the rules.
     await this.set("log_line_prefix", name);
   }
 
-  /** Waits until a query gives this value. */
+  /** Waits until the query returns this value. */
   until(text: string, value: string): Promise<void> {
     return eventually(
       async () => (await this.sql(text)) === value,
@@ -188,10 +188,12 @@ server_tls_ca_file = data/authority.crt\n`;
     await this.until(`SHOW ${name}`, value);
   }
 
-  /** kill -9 of the server and, on Linux, of all its children. Elsewhere they end by themselves. */
+  /**
+   * Sends SIGKILL to the server and, on Linux, to its children. Elsewhere they exit on their own.
+   */
   async kill(): Promise<void> {
     const child = must(this.#child);
-    // While it is stopped it starts no child and reaps none, so their ids stay theirs.
+    // A stopped server neither forks nor reaps children, so their ids cannot be reused.
     child.kill("SIGSTOP");
     const list = `/proc/${child.pid}/task/${child.pid}/children`;
     const children = existsSync(list) ? readFileSync(list, "latin1").match(/\d+/g) : null;
@@ -199,7 +201,7 @@ server_tls_ca_file = data/authority.crt\n`;
     await end(child, "SIGKILL");
   }
 
-  /** An immediate shutdown: as a crash, but it frees its shared memory. */
+  /** Shuts down immediately, like a crash, except that shared memory is freed. */
   stop(): Promise<void> {
     return end(this.#child, "SIGQUIT");
   }

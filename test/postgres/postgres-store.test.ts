@@ -1,4 +1,4 @@
-/** What the store checks when it connects again, against a real PostgreSQL. */
+/** The checks that the store makes when it reconnects, against a real PostgreSQL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -16,7 +16,7 @@ test("a reconnect accepts only the same cluster and settings", { skip: noPostgre
   t.after(() => store.close());
   await store.open({ clusterId: "first", clusterName: "name", partitions: 1 });
 
-  /** A heartbeat on a new connection: the store closes the old one after a failed query. */
+  /** Sends a heartbeat on a new connection. The store closes the old one after a failed query. */
   const reconnect = async (): Promise<unknown> => {
     await assert.rejects(store.beat(0.5, "{}"));
     return store.beat(1, "{}");

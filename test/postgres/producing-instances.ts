@@ -8,7 +8,7 @@ import { eventually } from "../processes/fixtures/eventually.ts";
 import { RunningProcess, ServerProcess } from "../processes/fixtures/program.ts";
 import { Producer } from "./planned-transactions.ts";
 
-/** No wait of a round may last longer. */
+/** The timeout of every wait in a round. */
 export const waitMaxMs = 120_000;
 
 export interface InstanceOptions {
@@ -24,16 +24,18 @@ export interface ProducingInstance extends AsyncDisposable {
   /** Whether `run` may be called. */
   readonly canRun: boolean;
   start(): Promise<void>;
-  /** Resolves with its client port. */
+  /** Resolves with the instance's client port. */
   listen(): Promise<number>;
   /** Resolves with what the process has logged. */
   kill(): Promise<string>;
   signal(signal: NodeJS.Signals): void;
-  /** As `Producer.run`. */
+  /** Runs a transaction; see `Producer.run`. */
   run(number: number): Promise<string>;
 }
 
-/** A `truba serve`. Its transactions come from a client in this process, also while it is down. */
+/**
+ * A `truba serve` process. A client in this process runs its transactions, even while it is down.
+ */
 export class ServedInstance implements ProducingInstance {
   readonly name = "the server";
   readonly folder: string;
@@ -87,7 +89,7 @@ export class ServedInstance implements ProducingInstance {
   }
 }
 
-/** An application that embeds its instance. Its open transactions stop and die with it. */
+/** An application with an embedded instance. Its open transactions pause and die with it. */
 export class EmbeddedInstance implements ProducingInstance {
   readonly name: string;
   readonly folder: string;

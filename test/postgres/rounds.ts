@@ -1,7 +1,8 @@
 /**
- * Three `truba serve` on one PostgreSQL, under load, while nodes and database are killed. Clients
- * of every node push numbered tasks. Others take them, and in one group acknowledge each and push
- * its number to a second queue. At the end that queue must hold every acknowledged number once.
+ * Runs three `truba serve` processes on one PostgreSQL under load, and kills nodes and the
+ * database. Clients of every node push numbered tasks. Workers acknowledge each task and push its
+ * number to a second queue in one atomic group. At the end, that queue must hold every acknowledged
+ * number exactly once.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -14,22 +15,22 @@ import { ServerProcess, TemporaryDirectory, freePort } from "../processes/fixtur
 import { PostgresServer, urlOf } from "./postgres-server.ts";
 
 export interface RoundsOptions {
-  /** Kills of a node, and as many of the database. */
+  /** The number of rounds. Each kills one node and then the database. */
   readonly rounds: number;
-  /** A node stands still for so long; its `--dead-after` is two thirds of it, at least a second. */
+  /** How long one node is paused. `--dead-after` is two thirds of this, at least a second. */
   readonly stopMs: number;
-  /** Pushes through every node between two faults. */
+  /** The number of pushes through each node between two faults. */
   readonly pushes: number;
   readonly say: (line: string) => void;
 }
 
 const tags = ["a", "b", "c", "d"];
-/** Large enough that long rounds come to checkpoints. */
+/** Large enough that long rounds trigger checkpoints. */
 const payloadBytes = 4_096;
 
 class Load {
   readonly acknowledged = new Set<number>();
-  /** By node. */
+  /** The number of acknowledged pushes through each node. */
   readonly pushed = [0, 0, 0];
   readonly slowestMs = [0, 0, 0];
   pushes = true;
@@ -65,7 +66,7 @@ class Load {
     while (this.works) await step().catch(refused);
   }
 
-  /** Waits for so many more pushes through each of the nodes. */
+  /** Waits for `count` more pushes through each of the nodes. */
   async progress(count: number, nodes = [0, 1, 2]): Promise<void> {
     const before = [...this.pushed];
     await eventually(
@@ -75,7 +76,7 @@ class Load {
     );
   }
 
-  /** The slowest push through the other nodes while one is out. */
+  /** Returns the duration of the slowest push through the other nodes while the victim is down. */
   async pauseMs(victim: number, count: number, fault: () => Promise<unknown>): Promise<number> {
     const others = [0, 1, 2].filter((node) => node !== victim);
     this.slowestMs.fill(0);
@@ -85,7 +86,7 @@ class Load {
   }
 }
 
-/** Rejects when a write is lost or done twice, or when digests differ. */
+/** Rejects if a write is lost or applied twice, or if digests differ. */
 export async function playRounds({
   rounds,
   stopMs,
@@ -159,11 +160,11 @@ export async function playRounds({
   }
 }
 
-/** `lanes` alternate: a pushing one, a working one. */
+/** Checks the results. `lanes` alternates between producers and workers. */
 async function judge(db: Truba, load: Load, lanes: readonly Promise<void>[]): Promise<void> {
   load.pushes = false;
   await Promise.all(lanes.filter((_, index) => index % 2 === 0));
-  // By task: a node that is taken for dead hands out the same task again.
+  // Keyed by task, because a node that is presumed dead can deliver the same task again.
   const done = new Map<string, number>();
   for (const tag of tags) {
     const isEmpty = async (): Promise<boolean> => {

@@ -1,6 +1,6 @@
 /**
- * Only silence breaks a connection. The database is real, and the session's time is virtual: it
- * passes as a proxy carries bytes, so the line can be slow while the test is not.
+ * Only silence breaks a connection. The database is real, but the session's clock is virtual. It
+ * advances as a proxy forwards bytes, so the link can be slow while the test is fast.
  */
 import assert from "node:assert/strict";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
@@ -16,7 +16,7 @@ import { PostgresServer, noPostgres } from "./postgres-server.ts";
 const large = 2_000_000;
 const silence = { message: /gave no answer within 10000 ms/ };
 
-/** A session behind a line of so many bytes a millisecond. `isCut` drops what the session sends. */
+/** Opens a session over a link with the given bandwidth. `isCut` drops what the session sends. */
 async function behindLine(t: TestContext, server: PostgresServer, bytesPerMs: number) {
   const clock = new VirtualClock();
   const line = { isCut: false, droppedBytes: 0 };
@@ -61,19 +61,19 @@ for (const hasTls of [false, true]) {
       certificates?.[Symbol.dispose]();
     });
 
-    test("receives an answer that takes 40 seconds", async (t) => {
+    test("a slow link receives a response that takes 40 seconds", async (t) => {
       const { session } = await behindLine(t, server, 50);
       const [[text] = []] = await session.query("SELECT repeat('x', $1)", [large]);
       assert.equal(text?.length, large);
     });
 
-    test("sends a query that takes 40 seconds", async (t) => {
+    test("a slow link sends a query that takes 40 seconds", async (t) => {
       const { session } = await behindLine(t, server, 50);
       const rows = await session.query("SELECT length($1::bytea)", [Buffer.alloc(large)]);
       assert.deepEqual(rows, [[String(large)]]);
     });
 
-    test("on a fast line breaks after ten seconds of silence, also during a large query", async (t) => {
+    test("a fast link breaks after ten seconds of silence, even during a large query", async (t) => {
       const { clock, line, session } = await behindLine(t, server, Infinity);
       const send = () => session.query("SELECT length($1::bytea)", [Buffer.alloc(large)]);
       await send();
@@ -87,7 +87,7 @@ for (const hasTls of [false, true]) {
       await broken;
     });
 
-    test("breaks when only notifications arrive", async (t) => {
+    test("a connection with an unanswered query breaks although notifications arrive", async (t) => {
       const { clock, line, session } = await behindLine(t, server, Infinity);
       let isNotified = false;
       session.onNotification(() => (isNotified = true));

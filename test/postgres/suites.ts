@@ -1,5 +1,5 @@
 /**
- * Runs the library's suites on a PostgreSQL of their own.
+ * Runs the library's suites on a private PostgreSQL server.
  *
  *     node --import tsx test/postgres/suites.ts [WORD…]     words as for test/all.ts
  */

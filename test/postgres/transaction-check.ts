@@ -8,16 +8,16 @@ import { sql } from "./postgres-server.ts";
 /** Each task of the small queue is moved here in the group that acknowledges it. */
 export const movedQueue = "{small}moved";
 
-/** How a transaction may end when a process or the database is killed under it. */
+/** Matches the errors of a transaction whose process or database was killed. */
 const interrupted =
   /application was killed|Connection terminated|not queryable|ECONNRESET|EPIPE|server conn crashed|postmaster exit/;
 
 export interface Counts {
   readonly committed: number;
   readonly rolledBack: number;
-  /** Their outcome was not reported; the table says whether they committed. */
+  /** Transactions without a reported outcome. The table shows whether they committed. */
   readonly interrupted: number;
-  /** Confirmed with `synchronous_commit = off`, and lost in a kill of the database. */
+  /** Transactions confirmed with `synchronous_commit = off`, and lost in a database kill. */
   readonly undone: number;
   readonly tasks: number;
 }
@@ -53,7 +53,7 @@ export async function checkTasks(
   return counts;
 }
 
-/** Each as "label target bytes". */
+/** Returns each task and session as "label target bytes". */
 async function readTasks(db: Truba): Promise<string[]> {
   const found: string[] = [];
   const add = (target: string, value: Uint8Array): void => {

@@ -1,10 +1,11 @@
 /**
- * Transactions that insert rows and push them, a third of them rolled back, while instances and
- * database are killed. One instance is a `truba serve`, and two are embedded in applications. At the
- * end each committed row must have exactly one task, and no other task may exist.
+ * Runs transactions that insert rows and push them, while instances and the database are killed. A
+ * third of the transactions roll back. One instance is a `truba serve`, and two are embedded in
+ * applications. At the end each committed row must have exactly one task, and no other task may
+ * exist.
  *
- * A round kills an instance, kills one and empties its folder, stops one until it counts as dead,
- * and kills the database. The seed fixes the transactions and the faults, but not their timing.
+ * A round kills one instance, kills and wipes another, pauses one until it counts as dead, and
+ * kills the database. The seed fixes the transactions and the faults, but not their timing.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -47,7 +48,7 @@ export interface TransactionRoundsOptions {
 
 const deadAfterMs = 1_000;
 const lanesPerInstance = 4;
-/** Room for the open transactions, and a quick return after a kill of the database. */
+/** Enough connections for the open transactions, and a quick reconnect after a database kill. */
 const poolerSettings = "default_pool_size = 24\nserver_login_retry = 1\n";
 const instanceFaults = ["killed", "killed and emptied", "stopped"] as const;
 
@@ -96,7 +97,7 @@ export async function playTransactionRounds(options: TransactionRoundsOptions): 
   return counts;
 }
 
-/** Runs the numbered transactions through all instances, as far as they are released. */
+/** Runs the numbered transactions through all instances, up to the released count. */
 class Load implements Disposable {
   readonly outcomes = new Map<number, string>();
   #begun = 0;
@@ -128,7 +129,7 @@ class Load implements Disposable {
     this.#isOver = true;
   }
 
-  /** Slowly, so that the small queue is often full. */
+  /** Consumes slowly, so that the small queue is often full. */
   async #consume(db: Truba): Promise<void> {
     while (!this.#isOver) {
       await moveSmallTasks(db).catch(refused);
@@ -159,7 +160,7 @@ class Faults {
   readonly #options: TransactionRoundsOptions;
   readonly #parts: Parts;
   readonly #random: SeededRandom;
-  /** In the order of their starts. The oldest reads the inbox. */
+  /** The instances in start order. The oldest reads the inbox. */
   #byAge: readonly ProducingInstance[];
   #played = 0;
 
@@ -241,7 +242,7 @@ async function kill(instance: ProducingInstance): Promise<void> {
   assert.doesNotMatch(await instance.kill(), /has lost|copies differ/);
 }
 
-/** Makes room in the small queue. Exactly one task is pushed for each that is acknowledged. */
+/** Frees space in the small queue. Exactly one task is pushed for each acknowledged task. */
 async function moveSmallTasks(db: Truba): Promise<void> {
   const tasks = await db.queue(smallQueue).popMany(8, { lease: "5s" });
   if (tasks.length === 0) return;
@@ -265,7 +266,7 @@ async function drain(server: PostgresServer, db: Truba): Promise<void> {
   );
 }
 
-/** Each call starts a process of the database, so polls are slowed down. */
+/** Counts inbox rows after a pause, because each call starts a database process. */
 async function inboxRows(server: PostgresServer, where = "true"): Promise<number> {
   await sleep(100);
   return Number(await server.sql(`SELECT count(*) FROM truba.inbox WHERE ${where}`));

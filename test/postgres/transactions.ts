@@ -4,7 +4,7 @@ import { eventually } from "../processes/fixtures/eventually.ts";
 import type { Log } from "./instances.ts";
 import { sql } from "./postgres-server.ts";
 
-/** A connection that has begun a transaction. Disposing it rolls back what is uncommitted. */
+/** Opens a connection and begins a transaction. Disposing it rolls back uncommitted work. */
 export async function begun({ url }: { readonly url: string }): Promise<Client & AsyncDisposable> {
   const client = new Client(url).on("error", () => {});
   await client.connect();
@@ -22,7 +22,7 @@ export async function committed<T>(
   return result;
 }
 
-/** Waits until the inbox has so many rows that meet the condition. */
+/** Waits until the inbox has `count` rows that match the condition. */
 export async function untilRows(
   { url, schema }: Log,
   count: number,

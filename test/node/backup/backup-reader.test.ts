@@ -32,7 +32,7 @@ function read(...chunks: Buffer[]) {
   return { items, summary: reader.end() };
 }
 
-/** Unpacks it. Fails the test if any path outside the target is opened or made. */
+/** Unpacks the backup. Fails the test if any path outside the target is opened or created. */
 async function unpack(backup: Buffer): Promise<void> {
   const environment = environmentOf();
   const { files } = environment;
@@ -57,8 +57,8 @@ function withHeader(backup: Buffer, fields: object): Buffer {
   });
 }
 
-suite("the reader of backups", () => {
-  test("finds the same items however the bytes are split", async () => {
+suite("the backup reader", () => {
+  test("reads the same backup items however the bytes are split", async () => {
     const backup = await sample();
     const whole = read(backup);
     assert.deepEqual([whole.summary.partitions, whole.summary.documents], [2, 2]);
@@ -66,7 +66,7 @@ suite("the reader of backups", () => {
     assert.deepEqual(read(forged(backup, () => {})), whole);
   });
 
-  test("refuses a cut at every byte, and bytes after the end", async () => {
+  test("rejects a backup that is truncated at any byte or has trailing bytes", async () => {
     const backup = await sample();
     for (let end = 0; end < backup.length; end++)
       assert.throws(() => read(backup.subarray(0, end)), /is (truncated|empty)/);
@@ -74,7 +74,7 @@ suite("the reader of backups", () => {
       assert.throws(() => read(backup, more), /follow its end/);
   });
 
-  test("refuses a flipped bit in every byte", async () => {
+  test("rejects a backup with a flipped bit in any byte", async () => {
     const backup = await sample();
     for (let at = 0; at < backup.length; at++) {
       const flipped = Buffer.from(backup);
@@ -83,14 +83,14 @@ suite("the reader of backups", () => {
     }
   });
 
-  test("refuses a missing record by the SHA-256, although all checksums hold", async () => {
+  test("detects a missing record by the SHA-256, although all record checksums match", async () => {
     const backup = await sample();
     const at = backup.lastIndexOf("order-1") + "order-1".length;
     const end = at + 9 + backup.readUInt32LE(at);
     assert.throws(() => read(backup.subarray(0, at), backup.subarray(end)), /SHA-256/);
   });
 
-  test("names a newer format or feature level, and other files", async () => {
+  test("rejects a newer format or feature level, a bad header, and a file that is not a backup", async () => {
     const backup = await sample();
     const code = "DATAVERSION";
     assert.throws(() => read(withHeader(backup, { level: 3 })), {
@@ -105,7 +105,7 @@ suite("the reader of backups", () => {
     assert.throws(() => read(Buffer.from("-- PostgreSQL database dump")), /not a Truba backup/);
   });
 
-  test("lets no name lead outside the target", async () => {
+  test("rejects names in a backup that would lead outside the target directory", async () => {
     const backup = await sample();
     const places = [
       [recordKinds.file, ".run"],
@@ -143,13 +143,13 @@ suite("the reader of backups", () => {
   });
 
   const seeds = byRound({ short: 60, long: 600 });
-  test(`restores nothing wrong from ${seeds} random changes whose checksums were made to fit`, async () => {
+  test("restores no wrong data from randomly changed backups with matching checksums", async () => {
     const backup = await sample();
     await unpack(backup);
     for (let seed = 1; seed <= seeds; seed++) {
       const random = new SeededRandom(seed);
       const bad = forged(backup, (records) => {
-        // Not the header, which may be changed into another valid one.
+        // Skips the header, because a changed header may still be valid.
         const at = 1 + randomBelow(random, records.length - 1);
         const record = must(records[at]);
         const place = randomBelow(random, record.body.length);
@@ -165,7 +165,7 @@ suite("the reader of backups", () => {
       });
       const outcome = await unpack(bad).catch((error: unknown) => error);
       if (outcome === undefined) {
-        // Bytes after the recorded end of a document's file do not count, as after a crash.
+        // Bytes after the recorded end of a document's file are ignored, as after a crash.
         await using copy = await restored(bad);
         await assertFilled(copy);
       } else {

@@ -38,7 +38,7 @@ export async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer
 export const add = (path: string, value: unknown): string =>
   JSON.stringify([{ op: "add", path, value }]);
 
-/** A node with a record, two tasks and two documents; some of it is only in the log. */
+/** Opens a node with a record, two tasks and two documents. Some data is only in the log. */
 export async function filledWorld(setup: NodeSetup = {}): Promise<RequestsWorld> {
   const world = await RequestsWorld.open({ partitions: 2, name: "old", ...setup });
   await world.call("queue.create", { queue: "q", maxDeliveries: 1 });
@@ -61,7 +61,7 @@ export async function assertFilled(world: RequestsWorld): Promise<void> {
   assert.equal((await world.node.documents.read("other")).text, '{"c":3}');
 }
 
-/** Restores into the folder `data` of an empty disk, and starts a node there. */
+/** Restores into the directory `data` of an empty disk, and starts a node there. */
 export async function restored(
   backup: Buffer,
   { bump, withoutDocuments, ...setup }: NodeSetup & Partial<RestoreOptions> = {},
@@ -81,7 +81,7 @@ export interface PlainRecord {
   body: Buffer;
 }
 
-/** The backup with changed records, and with checksums and trailer that fit them. */
+/** Returns the backup with changed records, and with checksums and a trailer that match them. */
 export function forged(backup: Buffer, change: (records: PlainRecord[]) => void): Buffer {
   const records: PlainRecord[] = [];
   for (let at = startBytes; at < backup.length;) {

@@ -23,7 +23,7 @@ function flip({ files }: RequestsWorld, path: string, at: number): void {
   file.closeSync();
 }
 
-/** Overwrites until a merge has replaced the partition's runs. */
+/** Overwrites a record until a merge has replaced the partition's runs. */
 async function churn(world: RequestsWorld): Promise<void> {
   for (let round = 0; round < 6; round++) {
     await set(world, "x".repeat(limits.valueMaxBytes));
@@ -32,7 +32,7 @@ async function churn(world: RequestsWorld): Promise<void> {
 }
 
 suite("a backup of a running node", () => {
-  test("holds a write that was acknowledged while a checkpoint was under way", async () => {
+  test("an online backup includes a write that was acknowledged during a checkpoint", async () => {
     await using world = await filledWorld();
     const { files } = world;
     const rename = files.rename.bind(files);
@@ -53,7 +53,7 @@ suite("a backup of a running node", () => {
     assert.equal((await copy.node.documents.read("notes")).text, '{"a":1,"b":2,"late":true}');
   });
 
-  test("keeps its files through merges, and frees them at its end", async () => {
+  test("an online backup pins its files across merges and releases them when it ends", async () => {
     await using world = await filledWorld();
     const stream = world.node.backups.stream();
     const first = (await stream.next()).value as Buffer;
@@ -66,7 +66,7 @@ suite("a backup of a running node", () => {
     assert.equal(world.node.backups.completedAtMs, world.clock.wallMs());
   });
 
-  test("keeps the files of a document whose order is written anew meanwhile", async () => {
+  test("an online backup pins the files of a document whose order is rewritten meanwhile", async () => {
     await using world = await filledWorld();
     const { documents, backups } = world.node;
     const chunks: Buffer[] = [];
@@ -85,7 +85,7 @@ suite("a backup of a running node", () => {
     assert.equal(world.files.existsSync("data/documents/nzxxizlt/order-1"), false);
   });
 
-  test("runs alone, and is cancelled when it is not read for a minute", async () => {
+  test("only one backup runs at a time, and it is cancelled if not read for a minute", async () => {
     await using world = await filledWorld();
     const { backups } = world.node;
     const stalled = backups.stream();
@@ -96,7 +96,7 @@ suite("a backup of a running node", () => {
     await assert.rejects(bytesOf(stalled), { code: "STOPPED", message: /not read for 60 s/ });
   });
 
-  test("fails at any point at which the node stops", async () => {
+  test("an online backup fails with STOPPED whenever the node stops", async () => {
     for (const chunks of [0, 1, 5, 12]) {
       const world = await filledWorld();
       const stream = world.node.backups.stream();
@@ -107,14 +107,14 @@ suite("a backup of a running node", () => {
     }
   });
 
-  test("replaces a run that has rotted on disk from memory", async () => {
+  test("an online backup rewrites a corrupted run from memory", async () => {
     await using world = await filledWorld();
     for (const run of runs(world)) flip(world, `data/partitions/${run}`, 70);
     await using copy = await restored(await bytesOf(world.node.backups.stream()));
     assert.equal(await get(copy), "second");
   });
 
-  test("fails for a document with damaged history, but not for a damaged order", async () => {
+  test("an online backup fails on a document's damaged history, but not on its damaged order file", async () => {
     await using world = await filledWorld();
     flip(world, "data/documents/nzxxizlt/order-1", 50);
     await using copy = await restored(await bytesOf(world.node.backups.stream()));

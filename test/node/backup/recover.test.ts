@@ -1,4 +1,4 @@
-/** A new cluster from the survivors of one that has lost its majority. */
+/** Creates a new cluster from the survivors of a cluster that has lost its majority. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -13,7 +13,7 @@ import { add, bytesOf, environmentOf } from "./backup-world.ts";
 
 const path = "/srv/data";
 const directory = "/srv/new";
-/** Enough to reach both partitions. */
+/** Enough keys to reach both partitions. */
 const keys = Array.from({ length: 8 }, (_, n) => `key-${n}`);
 
 function partsOf({ files }: Machine, { time: clock }: Machines) {
@@ -26,7 +26,7 @@ function backupOf(world: Machines, stopped: Machine): Promise<Buffer> {
   return world.time.drive(bytesOf(backUpFolder(environment, folder)));
 }
 
-/** Puts backups on the machine's disk. */
+/** Writes backups to the machine's disk and returns their paths. */
 function copyTo({ files }: Machine, ...backups: Buffer[]): string[] {
   return backups.map((bytes, at) => {
     const file = files.openSync(`/srv/${at}.backup`, "create");
@@ -41,7 +41,7 @@ function dryRun(world: Machines, left: Machine, backups: string[] = []): Promise
   return world.time.drive(recoverCluster(environment, { folder, backups }));
 }
 
-/** Recovers, and starts the machine on the new folder. */
+/** Recovers the cluster, and starts the machine on the new data directory. */
 async function recover(world: Machines, left: Machine, backups: string[] = []): Promise<Recovery> {
   const { environment, folder } = partsOf(left, world);
   left.files.makeDirectorySync(directory);
@@ -70,8 +70,8 @@ function damage({ files }: Machine, file: RegExp): void {
   files.flipBit(name, files.contents(name).length >> 1, 0);
 }
 
-suite("a recovery", () => {
-  test("keeps an acknowledged write above the survivor's commit index", async () => {
+suite("cluster recovery", () => {
+  test("recovery keeps an acknowledged write above the survivor's commit index", async () => {
     const { world, a, b, c } = await threeNodes();
     c.kill();
     await a.set("key", "acknowledged");
@@ -89,7 +89,7 @@ suite("a recovery", () => {
     assert.deepEqual(oldFiles(b), before);
   });
 
-  test("founds a cluster that empty nodes join, and that an old node cannot", async () => {
+  test("recovery creates a cluster that empty nodes can join and old nodes cannot", async () => {
     const { world, a, b, c } = await threeNodes();
     const old = a.node.identity.clusterId;
     for (const machine of [a, b, c]) machine.kill();
@@ -103,7 +103,7 @@ suite("a recovery", () => {
     for (const machine of joined) assert.equal(await machine.get("key"), "first");
   });
 
-  test("works on a folder that never had other members, and on a learner's", async () => {
+  test("recovery works from the data directory of a single node or of a learner", async () => {
     for (const isLearner of [false, true]) {
       const world = new Machines();
       const a = await world.machine("a").start();
@@ -118,7 +118,7 @@ suite("a recovery", () => {
     }
   });
 
-  test("without a directory writes nothing, and reports what it would do", async () => {
+  test("a dry run of a recovery writes nothing and reports what it would do", async () => {
     const { world, a, b, c } = await threeNodes();
     const beganMs = world.time.wallMs();
     await setAll(a, "value");
@@ -132,7 +132,7 @@ suite("a recovery", () => {
     assert.deepEqual(await recover(world, a, backups), planned);
   });
 
-  test("takes each partition from the survivor with the longest log", async () => {
+  test("recovery takes each partition from the survivor with the longest log", async () => {
     const { world, a, b, c } = await threeNodes();
     b.kill();
     await setAll(a, "older");
@@ -145,7 +145,7 @@ suite("a recovery", () => {
     await assertAll(b, "latest");
   });
 
-  test("prefers a later term, which has overwritten the end of a deposed leader's log", async () => {
+  test("recovery prefers a log with a later term to the log of a deposed leader", async () => {
     const { world, a, b, c } = await threeNodes();
     for (const host of ["b", "c"]) world.network.partition("a", host);
     const { requests } = a.node;
@@ -163,7 +163,7 @@ suite("a recovery", () => {
     assert.equal(await a.get("key"), "first");
   });
 
-  test("needs another source for a damaged partition, and only for that", async () => {
+  test("recovery needs a second source only for the damaged partition", async () => {
     const { world, a, b, c } = await threeNodes();
     await setAll(a, "value");
     await world.time.drive(a.node.checkpoint());
@@ -180,7 +180,7 @@ suite("a recovery", () => {
     await assertAll(a, "value");
   });
 
-  test("does not use a partition whose log is damaged", async () => {
+  test("recovery does not use a replica whose log is damaged", async () => {
     const { world, a, b, c } = await threeNodes();
     await a.set("key", "a value to be damaged");
     await setAll(a, "value");
@@ -195,7 +195,7 @@ suite("a recovery", () => {
     assert.equal(await a.get("key"), "a value to be damaged");
   });
 
-  test("refuses a backup of another cluster, and a truncated one, by their names", async () => {
+  test("recovery rejects a foreign or truncated backup and names the file", async () => {
     const { world, a, b, c } = await threeNodes();
     const stranger = await world.machine("x").start();
     for (const machine of [a, b, c, stranger]) machine.kill();
@@ -212,7 +212,7 @@ suite("a recovery", () => {
     assert.deepEqual(a.files.listSync(directory), []);
   });
 
-  test("that a power loss cuts off leaves the old folder whole, and is repeated", async () => {
+  test("a recovery interrupted by a power loss leaves the old directory intact and can be repeated", async () => {
     const { world, a, b, c } = await threeNodes();
     for (const machine of [a, b, c]) machine.kill();
     const before = oldFiles(a);
@@ -234,7 +234,7 @@ suite("a recovery", () => {
   });
 });
 
-/** The nodes have no document links, so each holds only what it wrote or is given. */
+/** The nodes have no document links, so each holds only what it wrote or was given. */
 async function writers() {
   const { world, a, b, c } = await threeNodes();
   const { time } = world;
@@ -247,10 +247,10 @@ async function writers() {
   return { world, a, b, c, patch, read };
 }
 
-suite("the documents of a recovery", () => {
+suite("documents in a cluster recovery", () => {
   for (const knowEachOther of [true, false]) {
     const title = knowEachOther ? "tentative" : "final on their nodes";
-    test(`hold the changes of all survivors in one order, if those were ${title}`, async () => {
+    test(`recovery merges the document changes of all survivors (changes were ${title})`, async () => {
       const { world, a, b, c, patch, read } = await writers();
       const sources = [a, b, c].map(({ node }) => node.documents.source);
       if (knowEachOther) for (const { node } of [a, b, c]) node.documents.knows(sources);
@@ -276,7 +276,7 @@ suite("the documents of a recovery", () => {
     });
   }
 
-  test("lack a damaged one, with a warning, unless another survivor has it", async () => {
+  test("recovery skips a damaged document with a warning, unless another survivor has it", async () => {
     const { world, a, b, c, patch, read } = await writers();
     for (const name of ["damaged", "sound"]) await patch(a, name, "a", 1);
     await world.time.drive(a.node.checkpoint());

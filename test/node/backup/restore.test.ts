@@ -1,4 +1,4 @@
-/** What a restored node holds, and what it has forgotten. */
+/** What a restored node keeps from its backup, and what it discards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
@@ -38,7 +38,7 @@ const push = ({ node }: RequestsWorld, requestId: string) =>
   );
 
 suite("a restored node", () => {
-  test("has the data under new ids, and takes its name at the first start only", async () => {
+  test("a restored node has the data under a new cluster id, and its first start sets its name", async () => {
     await using world = await filledWorld({ clusterName: "Shop" });
     await using copy = await restored(await backupOf(world), { name: "new" });
     await assertFilled(copy);
@@ -54,7 +54,7 @@ suite("a restored node", () => {
     await assertFilled(copy);
   });
 
-  test("accepts no old lease or epoch, and counts no attempt for them", async () => {
+  test("a restored node rejects old leases and epochs, and does not count them as attempts", async () => {
     await using world = await filledWorld();
     const held = [world.owner(), detached];
     const tasks = [];
@@ -79,7 +79,7 @@ suite("a restored node", () => {
     assert.deepEqual([await take(), await take()], [1, 1]);
   });
 
-  test("remembers request ids, before and after its numbers were raised", async () => {
+  test("a restored node remembers request ids from before and after the number bump", async () => {
     await using world = await filledWorld();
     const first = await push(world, "before");
     await using copy = await restored(await backupOf(world), { bump: 2 ** 47 - 1_000 });
@@ -90,7 +90,7 @@ suite("a restored node", () => {
     await assert.rejects(restored(await backupOf(copy)), { code: "BADVALUE", message: /bump is/ });
   });
 
-  test("closes a kind that its configuration no longer has", async () => {
+  test("a restored node closes a session kind that its configuration lacks", async () => {
     await using world = await filledWorld();
     await using copy = await restored(await backupOf(world), { kinds: kinds.slice(0, 1) });
     assert.equal(await codeOf(copy.call("session.new", { kind: "job" })), "done");
@@ -98,7 +98,7 @@ suite("a restored node", () => {
   });
 
   for (const name of ["old", "new"]) {
-    test(`named ${name} writes final changes to documents, which survive a crash`, async () => {
+    test(`a restored node named "${name}" makes final document changes that survive a crash`, async () => {
       await using world = await filledWorld();
       world.node.documents.knows(["absent"]);
       assert.equal((await world.node.documents.patch("notes", add("/b", 2))).final, false);
@@ -114,13 +114,13 @@ suite("a restored node", () => {
     });
   }
 
-  test("has no documents if they were left out", async () => {
+  test("a restored node has no documents if the restore excluded them", async () => {
     await using world = await filledWorld();
     await using copy = await restored(await backupOf(world), { withoutDocuments: true });
     assert.deepEqual(copy.node.documents.stored, []);
   });
 
-  test("founds a cluster that empty nodes join, and that the old nodes cannot", async () => {
+  test("a restored node founds a cluster that empty nodes can join and old nodes cannot", async () => {
     const { world, a, b, c } = await threeNodes();
     const chunks = [await world.time.drive(bytesOf(c.node.backups.stream()))];
     for (const machine of [a, b, c]) machine.kill();
@@ -137,7 +137,7 @@ suite("a restored node", () => {
     for (const machine of joined) assert.equal(await machine.get("key"), "first");
   });
 
-  test("a power loss at any operation leaves a whole target or a refused one", async () => {
+  test("a power loss during a restore leaves a directory that is either complete or rejected", async () => {
     await using world = await filledWorld();
     const options = { chunks: [await backupOf(world)], directory: "/data" };
     const outcomes = new Set<string>();
@@ -177,15 +177,15 @@ suite("a restored node", () => {
   });
 });
 
-suite("a backup of a stopped folder", () => {
-  test("holds what is only in the log of a killed node", async () => {
+suite("an offline backup", () => {
+  test("an offline backup includes data that is only in a killed node's log", async () => {
     const world = await filledWorld();
     await world.die();
     await using copy = await restored(await folderBackup(world, "data"));
     await assertFilled(copy);
   });
 
-  test("of a follower holds a write above its commit index, and writes nothing", async () => {
+  test("an offline backup of a follower includes a write above its commit index and writes nothing", async () => {
     const { world, a, b } = await threeNodes();
     await a.set("key", "acknowledged");
     await world.within(100, () =>
@@ -204,7 +204,7 @@ suite("a backup of a stopped folder", () => {
     );
   });
 
-  test("is refused if the log is lost", async () => {
+  test("an offline backup fails if the log is missing", async () => {
     const world = await filledWorld();
     await world.die();
     for (const name of world.files.listSync("data/wal")) world.files.unlinkSync(`data/wal/${name}`);

@@ -1,4 +1,4 @@
-/** A restore into the own log pushes the rows of the backup's inbox. */
+/** A restore into Truba's own log pushes the inbox rows that the backup contains. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ function row(target: string, payload: string, options: object = {}): InboxPush {
   return { id, verb: "queue.push", target, ...content };
 }
 
-/** Of two partitions with the queues {@link keys}. Each list of rows is a page. */
+/** Returns a backup of two partitions with the queues {@link keys}. Each list of rows is a page. */
 async function backupWith(pages: readonly InboxPush[][], setup: NodeSetup = {}): Promise<Buffer> {
   await using world = await RequestsWorld.open({ partitions: 2, ...setup });
   for (const queue of keys) await world.call("queue.create", { queue });
@@ -53,9 +53,9 @@ const codesIn = (files: FileSystem): string[] =>
 
 const twoForEach = ["one", "two"].map((text) => keys.map((queue) => row(queue, text)));
 
-suite("the inbox in a restore into the own log", () => {
+suite("restoring inbox rows into Truba's own log", () => {
   for (const partitions of [2, 8])
-    test(`rows reach their queues in order, in ${partitions} partitions`, async () => {
+    test(`restored inbox rows reach their queues in order (${partitions} partitions)`, async () => {
       await using world = await restored(await backupWith(twoForEach), { partitions });
       for (const queue of keys) assert.deepEqual(await textsOf(world, queue), ["one", "two"]);
       const names = world.files.listSync("data");
@@ -65,7 +65,7 @@ suite("the inbox in a restore into the own log", () => {
       );
     });
 
-  test("members push the rows of their own partitions, and all reach the same data", async () => {
+  test("each restored member pushes the inbox rows of its own partitions, and all see the same data", async () => {
     const backup = await backupWith([...twoForEach, [row("missing", "x")]]);
     const world = await restoredCluster(backup, "abc", { partitions: 4 });
     for (const { node } of world.all) {
@@ -84,7 +84,7 @@ suite("the inbox in a restore into the own log", () => {
     assert.deepEqual(refused, [["NOQUEUE", 1]]);
   });
 
-  test("refused and malformed rows go to a file, and stop no other", async () => {
+  test("a restore writes rejected and malformed inbox rows to a file and pushes the rest", async () => {
     const malformed = { ...row("small", "bad"), options: '{"priority":"x"}' };
     const rows = [malformed, row("small", "first"), row("small", "second"), row("missing", "x")];
     await using world = await restored(await backupWith([rows]));
@@ -94,13 +94,13 @@ suite("the inbox in a restore into the own log", () => {
     assert.deepEqual(full, { ...row("small", ""), error: full?.error, payload: btoa("second") });
   });
 
-  test("a backup at feature level 1 gets its rows", async () => {
+  test("a restore pushes the inbox rows of a backup at feature level 1", async () => {
     const rows = [row("small", "grouped", { group: "g" })];
     await using world = await restored(await backupWith([rows], { maxLevel: 1 }), { maxLevel: 1 });
     assert.deepEqual(await textsOf(world, "small"), ["grouped"]);
   });
 
-  test("a row starts its run, unless the backup is at feature level 1", async () => {
+  test("a restored inbox row starts its workflow run, unless the backup is at feature level 1", async () => {
     const rows = [{ ...row("workflow w", "7", { id: "a", create: true }), verb: "workflow.start" }];
     await using world = await restored(await backupWith([rows]), { partitions: 4 });
     assert.equal((await world.call("workflow.get", { workflow: "w", id: "a" })).input, "7");
@@ -108,7 +108,7 @@ suite("the inbox in a restore into the own log", () => {
     assert.deepEqual(codesIn(old.files), ["NOTSUPPORTED"]);
   });
 
-  test("a push has the time of the backup, not that of its partition's last write", async () => {
+  test("a restored push is stamped with the backup's time, not the partition's last write time", async () => {
     let pushedAtMs = 0;
     const later = forged(await backupWith([[row("small", "x")]]), ([header]) => {
       const fields = JSON.parse(String(header?.body));
@@ -121,7 +121,7 @@ suite("the inbox in a restore into the own log", () => {
     assert.equal((await world.call("queue.stats", { queue: "small" })).nextPushedAtMs, pushedAtMs);
   });
 
-  test("a malformed or misplaced page is damage", async () => {
+  test("rejects a malformed or misplaced inbox page with DATADAMAGED", async () => {
     const backup = await backupWith([[row("small", "x")]]);
     for (const body of ["{}", "[null]", String(encodePage([{ ...row("q", ""), id: "x" }]))]) {
       const changed = forged(backup, ([, page]) => (must(page).body = Buffer.from(body)));
@@ -131,7 +131,7 @@ suite("the inbox in a restore into the own log", () => {
     await assert.rejects(restored(moved), { code: "DATADAMAGED", message: /kind 7/ });
   });
 
-  test("the stored sample of version 0.5.0 has a row of each verb, and a refused one", async () => {
+  test("restores the stored 0.5.0 backup, with an inbox row of each verb and a rejected one", async () => {
     const path = join(import.meta.dirname, "../../stored/0.5.0-backup/inbox.br");
     await using world = await restored(brotliDecompressSync(readFileSync(path)));
     assert.deepEqual(await textsOf(world, "jobs"), ["in the log", "one", "two", "three", "sql"]);

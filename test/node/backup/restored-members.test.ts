@@ -24,14 +24,14 @@ suite("a restore onto members", () => {
     ["abcde", 12],
     ["abcdefg", 6],
   ] as const) {
-    test(`writes each of ${partitions} partitions on one of ${hosts.length} nodes`, async () => {
+    test(`a restore writes each of ${partitions} partitions to exactly one of ${hosts.length} nodes`, async () => {
       const chunks = [await firstBackup()];
       const world = new Machines();
       const shares: number[][] = [];
       const clusters = new Set<string>();
       for (const [at, host] of hosts.split("").entries()) {
         const machine = world.machine(host);
-        // Each has the list in another order.
+        // Each node gets the member list in a different order.
         const members = membersOf(hosts.slice(at) + hosts.slice(0, at), host);
         const { identity, kept } = await restoreOn(world, machine, { chunks, partitions, members });
         clusters.add(JSON.stringify([identity.clusterId, identity.membership]));
@@ -50,12 +50,12 @@ suite("a restore onto members", () => {
     });
   }
 
-  test("serves everything at every node, and gains its replicas", async () => {
+  test("a cluster restored onto members serves all data at every node and rebuilds its replicas", async () => {
     const backup = await firstBackup({ replicationFactor: 3 });
     await using world = await restoredCluster(backup, "abcd", { partitions: 12 });
     for (let id = 0; id < 12; id++) assert.equal(holdersOf(world, id).length, 3);
     for (const machine of world.all) {
-      // They started seconds apart.
+      // The balance is approximate, because the nodes started seconds apart.
       const held = machine.node.replicas.length;
       assert.ok(Math.abs(held - 9) <= 1, `${machine.address.host} has ${held} replicas`);
       await assertAll(machine, "old");
@@ -72,7 +72,7 @@ suite("a restore onto members", () => {
     await assertAll(b, "new");
   });
 
-  test("gives nodes with any other input another cluster id", async () => {
+  test("restores with any different input get different cluster ids", async () => {
     const chunks = [await firstBackup()];
     const members = membersOf("ab", "a");
     const moved = members.list.map(({ name }) => ({ name, address: { host: name, port: 2 } }));
@@ -95,7 +95,7 @@ suite("a restore onto members", () => {
     assert.equal(ids.size, variants.length);
   });
 
-  test("accepts no write on nodes that were given different backups of one cluster", async () => {
+  test("nodes restored from different backups of one cluster accept no writes", async () => {
     await using old = await restored(await firstBackup());
     await using world = new Machines();
     for (const host of "ab") {
@@ -112,7 +112,7 @@ suite("a restore onto members", () => {
     }
   });
 
-  test("refuses a list that cannot form a cluster", () => {
+  test("rejects a member list that cannot form a cluster", () => {
     const { list, ...rest } = membersOf("ab", "a");
     const third = (name: string, host: string) => [...list, { name, address: { host, port: 1 } }];
     for (const [members, message] of [

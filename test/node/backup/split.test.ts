@@ -17,9 +17,9 @@ import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts
 import { byRound } from "../../round.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
-/** Request ids of three forms, kinds, the feature level, and workflows. */
+/** The tables of request ids (three forms), session kinds, the feature level and workflows. */
 const copiedTables = [2, 9, 10, 11, 12, 31, 36];
-/** The outcomes of version 0.3.0, and what a restore clears: the roster and the inbox refusals. */
+/** The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors. */
 const emptyTables = [2, 30, 32];
 const queueCounter = "3 00 ";
 
@@ -53,7 +53,7 @@ class Sample {
     return randomHex(this.#random, 4);
   }
 
-  /** With a request id: the library's, or any other. */
+  /** Writes with a request id, alternating between the library's form and a custom one. */
   async #write<V extends Verb>(verb: V, request: RequestOf<V>): Promise<ResponseOf<V>> {
     const count = this.repeats.length + 1;
     const requestId = count % 2 === 0 ? `id-${count}` : `~0123456789abcdef~${count}~${count - 1}`;
@@ -111,7 +111,7 @@ class Sample {
     this.sessions.push(session, must(fired.session ?? undefined));
   }
 
-  /** A run with a child that is done, an unused signal and a receipt. */
+  /** Creates a run with a finished child, an unused signal and a receipt. */
   async #run(next: "waiting" | "failed" | "done" | "hold"): Promise<void> {
     const parent = { workflow: "w", id: this.#name() };
     const child = { workflow: "w", id: `{${parent.id}}child` };
@@ -133,7 +133,7 @@ class Sample {
     this.receipts.push(receipt);
   }
 
-  /** All that clients can read. */
+  /** Returns everything that clients can read. */
   async contents(world: RequestsWorld): Promise<unknown[]> {
     const all: unknown[] = [await world.call("session.kinds", {})];
     const { schedules } = await world.call("schedule.list", {});
@@ -150,7 +150,7 @@ class Sample {
     all.push(await world.call("workflow.definitions", {}));
     for (const run of this.runs) all.push(await world.call("workflow.get", run));
     for (const queue of this.queues) {
-      // The others keep no events.
+      // The other queues keep no events.
       if (!queue.startsWith("{")) all.push(await world.call("queue.events", { queue, after: 0 }));
       for (const state of ["waiting", "delayed", "dead"] as const)
         all.push(await world.call("queue.peek", { queue, state }));
@@ -158,7 +158,9 @@ class Sample {
     return all;
   }
 
-  /** Works all queues, sessions and runs off. Returns what happened, without new numbers. */
+  /**
+   * Drains all queues, sessions and runs. Returns what happened, without newly assigned numbers.
+   */
   async work(world: RequestsWorld): Promise<unknown[]> {
     const all: unknown[] = [];
     for (const queue of this.queues.toReversed()) {
@@ -188,7 +190,7 @@ class Sample {
   }
 }
 
-/** "table key body", in hexadecimal. */
+/** Returns each row as "table key body", with key and body in hexadecimal. */
 function rowsOf({ state }: Partition): string[] {
   const rows: string[] = [];
   for (const table of tableIds.flatMap((id) => state.table(id) ?? [])) {
@@ -209,7 +211,7 @@ const isCopied = (row: string): boolean =>
   copiedTables.includes(tableOf(row)) || row.startsWith(queueCounter);
 
 suite("a restore into more partitions", () => {
-  test("knows the slots of every table", () => {
+  test("every table declares how its rows map to slots", () => {
     const { state, stack } = new BaseReplica(1);
     const classified = stack.rowSlots().map(({ table }) => table.id);
     assert.deepEqual(
@@ -218,7 +220,7 @@ suite("a restore into more partitions", () => {
     );
   });
 
-  test("gives the slots of each partition to its children, and to no other", () => {
+  test("a split assigns each partition's slots to its children only", () => {
     for (let from = 1; from <= 64; from++) {
       for (let to = from; to <= 1_024; to += from) {
         for (let parent = 0; parent < from; parent++) {
@@ -238,7 +240,7 @@ suite("a restore into more partitions", () => {
       [3, 4, 16],
     ] as const
   ).slice(0, byRound({ short: 1, long: 3 }))) {
-    test(`${from} to ${to}, seed ${seed}: keeps each row once, and serves as before`, async () => {
+    test(`a split from ${from} to ${to} partitions keeps each row once and serves the same data`, async () => {
       await using world = await RequestsWorld.open({ partitions: from });
       const sample = new Sample(world, seed);
       await sample.fill();
@@ -274,7 +276,7 @@ suite("a restore into more partitions", () => {
     });
   }
 
-  test("gives out no id, version or queue number of the parent again", async () => {
+  test("a split partition reuses no id, version or queue number of its parent", async () => {
     await using world = await filledWorld({ partitions: 1 });
     const { number } = must(world.node.partitions[0]);
     const backup = await bytesOf(world.node.backups.stream());
@@ -289,7 +291,7 @@ suite("a restore into more partitions", () => {
     assert.equal((await split.node.documents.read("other")).text, '{"c":3}');
   });
 
-  test("keeps a group atomic only if its keys share a tag", async () => {
+  test("after a split, an atomic group is accepted only if its keys share a tag", async () => {
     await using world = await filledWorld({ partitions: 1 });
     const backup = await bytesOf(world.node.backups.stream());
     await using split = await restored(backup, { partitions: 2 });
@@ -298,7 +300,7 @@ suite("a restore into more partitions", () => {
     assert.deepEqual([await group("a", "b"), await group("{t}a", "{t}b")], ["CROSSSLOT", "done"]);
   });
 
-  test("refuses any other count before it writes", async () => {
+  test("rejects a partition count that is not a multiple of the backup's before writing anything", async () => {
     await using world = await filledWorld({ partitions: 4 });
     const chunks = [await bytesOf(world.node.backups.stream())];
     const files = new MemoryFileSystem();

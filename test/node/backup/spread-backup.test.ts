@@ -37,7 +37,7 @@ async function assertComplete(backup: Buffer): Promise<void> {
     assert.equal(textOf(must((await copy.call("record.get", { key })).value)), "new", key);
 }
 
-/** A backup that has yielded its header, so all partitions are cut. */
+/** Starts a backup and reads its header, so the cut of every partition is fixed. */
 async function begun(world: Machines, { node }: Machine) {
   const stream = node.backups.stream();
   const chunks: Buffer[] = [];
@@ -55,18 +55,18 @@ const runsOf = ({ files }: Machine): number =>
   files.paths().filter((path) => path.endsWith(".run")).length;
 
 suite("a backup of a spread cluster", () => {
-  test("is complete at any node, also at one without replicas", async () => {
+  test("a backup of a spread cluster is complete at any node, even one without replicas", async () => {
     await using world = await spreadCluster("abcdefg", 1);
     const last = must(world.all.at(-1));
     assert.ok(last.node.partitions.every(({ isAbsent }) => isAbsent));
-    // Its partition has several pieces.
+    // Makes one partition large enough to need several pieces.
     for (let n = 0; n < 15; n++) await last.set(`{large}${n}`, "x".repeat(20_000));
-    // At once: each host serves several backups.
+    // The backups run concurrently, so each host serves several.
     const backups = world.all.slice(-3).map(({ node }) => bytesOf(node.backups.stream()));
     for (const backup of await world.time.drive(Promise.all(backups))) await assertComplete(backup);
   });
 
-  test("takes a partition from another replica if its host is lost before its turn", async () => {
+  test("a backup reads a partition from another replica if its host is lost beforehand", async () => {
     await using world = await spreadCluster("abcd", 3);
     const a = must(world.all[0]);
     for (const how of ["kill", "powerOff"] as const) {
@@ -81,7 +81,7 @@ suite("a backup of a spread cluster", () => {
     }
   });
 
-  test("follows partitions that move before their turn", async () => {
+  test("a backup follows partitions that move before they are read", async () => {
     await using world = await spreadCluster("abc", 1);
     const [a, b] = [must(world.all[0]), must(world.all[1])];
     const backup = await begun(world, a);
@@ -91,7 +91,7 @@ suite("a backup of a spread cluster", () => {
     await assertComplete(await backup.rest());
   });
 
-  test("fails if a host is lost while its partition is read, or if no replica is left", async () => {
+  test("a backup fails if a host is lost while its partition is read, or if no replica is left", async () => {
     await using world = await spreadCluster("ab", 1);
     const [a, b] = [must(world.all[0]), must(world.all[1])];
     const backup = await begun(world, a);
@@ -109,11 +109,11 @@ suite("a backup of a spread cluster", () => {
     await assertComplete(await world.time.drive(bytesOf(a.node.backups.stream())));
   });
 
-  test("pins a host's files until it is cancelled, and lets the host stop", async () => {
+  test("a backup pins a host's files until it is cancelled, but does not block the host's stop", async () => {
     await using world = await spreadCluster("ab", 1);
     const [a, b] = [must(world.all[0]), must(world.all[1])];
     const backup = await begun(world, a);
-    // So many checkpoints are merged. The key is in partition 1.
+    // Enough checkpoints to cause a merge. The key is in partition 1.
     for (let round = 0; round < 40; round++) {
       await b.set("b", String(round));
       await world.time.drive(b.node.checkpoint());
@@ -128,7 +128,7 @@ suite("a backup of a spread cluster", () => {
   });
 });
 
-/** Kills all nodes, and copies the folders of these hosts to `/srv/HOST` of another machine. */
+/** Kills all nodes, and copies these hosts' data directories to `/srv/HOST` on another machine. */
 function copyFolders(old: Machines, hosts: string, { files }: Machine) {
   const environment = environmentOf({ clock: old.time, files });
   for (const machine of old.all) machine.kill();
@@ -147,7 +147,7 @@ function copyFolders(old: Machines, hosts: string, { files }: Machine) {
   return { environment, folders };
 }
 
-/** Recovers from the folders of `hosts` into the data directory of a machine of `world`. */
+/** Recovers from the data directories of `hosts` onto a machine of `world`. */
 function recoverOn(
   { old, world }: Record<"old" | "world", Machines>,
   { host, hosts }: Record<"host" | "hosts", string>,
@@ -163,12 +163,12 @@ function recoverOn(
   );
 }
 
-suite("the stopped folders of a spread cluster", () => {
-  /** Each of its partitions has one replica. */
+suite("the data directories of a stopped spread cluster", () => {
+  /** A cluster with one replica of each partition. */
   let old: Machines;
   before(async () => (old = await spreadCluster("abc", 1)));
 
-  test("are not backed up one by one", async () => {
+  test("rejects an offline backup of a directory that holds only some partitions", async () => {
     const { environment, folders } = copyFolders(old, "b", old.machine("disk"));
     await assert.rejects(bytesOf(backUpFolder(environment, must(folders[0]))), {
       code: "BADCONFIG",
@@ -176,7 +176,7 @@ suite("the stopped folders of a spread cluster", () => {
     });
   });
 
-  test("recover into one node, although some partitions have lost their majority", async () => {
+  test("recovers a spread cluster into one node, although some partitions lost their majority", async () => {
     const replicated = await spreadCluster("abcd", 3);
     await replicated.pass(100);
     await using world = new Machines();
@@ -187,7 +187,7 @@ suite("the stopped folders of a spread cluster", () => {
     assert.equal(machine.node.cluster.placement, "spread");
   });
 
-  test("recover onto members with more partitions, in any order of the folders", async () => {
+  test("recovers a spread cluster onto members with more partitions, in any directory order", async () => {
     await using world = new Machines();
     for (const [host, hosts] of [
       ["x", "abc"],
@@ -202,7 +202,7 @@ suite("the stopped folders of a spread cluster", () => {
     for (const machine of world.all) await assertAll(machine, "new");
   });
 
-  test("name the partitions that none of them holds, and nothing is written", async () => {
+  test("recovery names the partitions that no directory holds, and writes nothing", async () => {
     const world = new Machines();
     await assert.rejects(recoverOn({ old, world }, { host: "x", hosts: "ac" }), {
       code: "DATADAMAGED",
@@ -211,7 +211,7 @@ suite("the stopped folders of a spread cluster", () => {
     assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
   });
 
-  test("are not mixed with a folder of another cluster", async () => {
+  test("recovery rejects a data directory of another cluster", async () => {
     const other = await spreadCluster("cd", 1);
     const disk = old.machine("disk");
     const { environment, folders } = copyFolders(old, "a", disk);

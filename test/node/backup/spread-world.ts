@@ -11,20 +11,20 @@ import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts
 import type { NodeSetup } from "../../node-builder.ts";
 import { bytesOf, environmentOf, filledWorld } from "./backup-world.ts";
 
-/** Enough to reach each of 12 partitions. */
+/** Enough keys to reach each of 12 partitions. */
 export const keys = Array.from({ length: 30 }, (_, n) => `${n * 37}k`);
 
-/** The options of a restored node: its folder has the count of partitions, and nothing moves. */
+/** Options for a restored node: the partition count comes from disk, and replicas do not move. */
 export const restoredOptions = { partitions: undefined, cluster: { rebalanceAfterMs: 3_600_000 } };
 
-/** Of a lone node with 6 partitions, whose records {@link keys} have the value "old". */
+/** Returns a backup of a single node with 6 partitions, whose records {@link keys} are "old". */
 export async function firstBackup(setup: NodeSetup = {}): Promise<Buffer> {
   await using world = await filledWorld({ partitions: 6, ...setup });
   for (const key of keys) await world.call("record.set", { key, value: Buffer.from("old") });
   return await bytesOf(world.node.backups.stream());
 }
 
-/** `hosts`: one letter for each. */
+/** Builds a member list. `hosts` has one letter for each member. */
 export function membersOf(hosts: string, name: string, clusterId = "new"): NewMembers {
   const list = hosts.split("").map((host) => ({ name: host, address: { host, port: 1 } }));
   return { list, name, clusterId };
@@ -70,7 +70,7 @@ export async function assertAll(machine: Machine, value: string): Promise<void> 
   for (const key of keys) assert.equal(await machine.get(key), value, key);
 }
 
-/** The machines that have a replica of the partition. */
+/** Returns the machines that have a replica of the partition. */
 export function holdersOf(world: Machines, partition: number): Machine[] {
   return world.all.filter((machine) => machine.isUp && !machine.partition(partition).isAbsent);
 }

@@ -12,7 +12,7 @@ const valueOf = (key: string): Buffer => Buffer.alloc(1_000_000, key);
 const isAnswered = (answers: Outcome[]) => () => answers.every(({ kind }) => kind !== "done");
 
 describe("a node without a replica", () => {
-  it("forwards writes, groups and reads", async () => {
+  it("a gateway forwards writes, groups and reads to its host", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     await world.at("b").set("key", "one");
     assert.equal(await world.at("a").get("key"), "one");
@@ -28,7 +28,7 @@ describe("a node without a replica", () => {
     assert.equal(await world.at("b").get("key"), "two");
   });
 
-  it("carries more than a window of writes, and an answer larger than a frame", async () => {
+  it("a gateway forwards more writes than its window, and a response larger than a frame", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const { requests, load } = world.at("b").node;
     const keys = Array.from({ length: 11 }, (_, at) => `key${at}`);
@@ -44,7 +44,7 @@ describe("a node without a replica", () => {
     assert.ok(keys.every((key, at) => valueOf(key).equals(Reflect.get(must(read[at]), "value"))));
   });
 
-  it("does writes once and in order while the leader changes", async () => {
+  it("forwarded writes are applied once and in order while the leader changes", async () => {
     await using world = await GatewayWorld.open({ hosts: 3 });
     const answers: Outcome[] = [];
     for (const machine of world.all) machine.syncMs = 30;
@@ -62,7 +62,7 @@ describe("a node without a replica", () => {
   });
 
   for (const hosts of [1, 3] as const)
-    it(`loses no answer when one of ${hosts} hosts restarts in order`, async () => {
+    it(`a gateway loses no response when one of ${hosts} hosts restarts gracefully`, async () => {
       await using world = await GatewayWorld.open({ hosts });
       const host = await world.leader();
       const answers: Outcome[] = [];
@@ -79,7 +79,7 @@ describe("a node without a replica", () => {
       assert.deepEqual(answers, counted(500));
     });
 
-  it("reports UNKNOWNOUTCOME when the link breaks, and does not send the write again", async () => {
+  it("a gateway reports UNKNOWNOUTCOME when its link breaks, and does not resend the write", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const answers: Outcome[] = [];
     world.at("a").syncMs = 50;
@@ -93,7 +93,7 @@ describe("a node without a replica", () => {
     assert.equal(await world.at("b").get("n"), "1");
   });
 
-  it("answers NOQUORUM without a host, never an empty result, and recovers", async () => {
+  it("a gateway without a host returns NOQUORUM, never an empty result, and then recovers", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 }, { kinds });
     await world.at("b").set("key", "value");
     await world.call("b", "queue.create", { queue: "q" });
@@ -118,7 +118,7 @@ describe("a node without a replica", () => {
     assert.equal(await world.at("b").get("key"), "value");
   });
 
-  it("purges more tasks than one operation may, and none that came later", async () => {
+  it("a forwarded purge drops more tasks than one operation can, but none pushed after it", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     await world.call("b", "queue.create", { queue: "q" });
     const payloads = Array.from({ length: 1_000 }, () => Buffer.from("old"));
@@ -134,7 +134,7 @@ describe("a node without a replica", () => {
     );
   });
 
-  it("goes on waiting for an event at another host", async () => {
+  it("a gateway keeps waiting for an event at another host when its host dies", async () => {
     await using world = await GatewayWorld.open({ hosts: 3 });
     await world.call("d", "queue.create", { queue: "q", keepMs: 60_000 });
     const { task } = await world.call("d", "queue.push", { queue: "q", payload: Buffer.from("x") });

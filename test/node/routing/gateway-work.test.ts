@@ -26,7 +26,7 @@ function subscribe(world: GatewayWorld, host: string, credit: number) {
   return Object.assign(seen, { owner, subscription });
 }
 
-/** A worker on the gateway `host` holds the only task. */
+/** Makes a worker on the gateway `host` lease the only task. */
 async function holdTask(world: GatewayWorld, host: string) {
   await world.call("a", "queue.create", { queue });
   const worker = subscribe(world, host, 1);
@@ -40,7 +40,7 @@ async function leasedCount(world: GatewayWorld, host = "a"): Promise<number> {
 }
 
 describe("workers on a node without a replica", () => {
-  it("get tasks as they are pushed, within their credit", async () => {
+  it("a worker on a gateway receives tasks as they are pushed, within its credit", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     await world.call("a", "queue.create", { queue });
     const worker = subscribe(world, "b", 2);
@@ -56,7 +56,7 @@ describe("workers on a node without a replica", () => {
     assert.equal(world.at("a").partition().position, position, "an idle worker writes nothing");
   });
 
-  it("share the tasks with workers on the host and on another gateway", async () => {
+  it("a worker on a gateway shares tasks with workers on the host and on another gateway", async () => {
     await using world = await GatewayWorld.open({ hosts: 1, gateways: 2 });
     await world.call("a", "queue.create", { queue });
     const workers = ["a", "b", "c"].map((host) => subscribe(world, host, 1_000));
@@ -68,7 +68,7 @@ describe("workers on a node without a replica", () => {
     assert.ok(Math.min(...counts) >= 25, counts.join(" "));
   });
 
-  it("learn of a missing queue, and find it once it has been created", async () => {
+  it("a worker on a gateway gets NOQUEUE for a missing queue, and finds it once it is created", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const pop = () => world.call("b", "queue.pop", { queue, waitMs: 1_000 });
     assert.equal((await refusal(pop())).code, "NOQUEUE");
@@ -80,7 +80,7 @@ describe("workers on a node without a replica", () => {
     await world.within(100, () => worker.ended === "NOQUEUE");
   });
 
-  it("take a due session without waiting, by the kinds that their node has set", async () => {
+  it("a worker on a gateway takes a due session of a kind configured there without waiting", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 }, { kinds });
     const owner = world.at("b").node.requests.openOwner();
     const take = (kind: string) => world.call("b", "session.take", { kinds: [kind] }, owner);
@@ -90,7 +90,7 @@ describe("workers on a node without a replica", () => {
     assert.equal((await refusal(take("none"))).code, "NOKIND");
   });
 
-  it("are told when their task is cancelled", async () => {
+  it("a worker on a gateway is notified when its task is cancelled", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const worker = await holdTask(world, "b");
     await world.call("a", "queue.cancel", { queue, task: must(worker.tasks[0]).task });
@@ -101,7 +101,7 @@ describe("workers on a node without a replica", () => {
     );
   });
 
-  it("keep their leases and subscriptions when the host dies", async () => {
+  it("a worker on a gateway keeps its lease and subscription when the host dies", async () => {
     await using world = await GatewayWorld.open({ hosts: 3 });
     const worker = await holdTask(world, "d");
     worker.subscription.credit(1);
@@ -131,13 +131,13 @@ describe("workers on a node without a replica", () => {
     },
   };
   for (const [when, end] of Object.entries(ends))
-    it(`lose their leases when ${when}`, async () => {
+    it(`workers on a gateway lose their leases when ${when}`, async () => {
       await using world = await GatewayWorld.open({ hosts: 1 });
       await end(world, (await holdTask(world, "b")).owner);
       assert.equal(await leasedCount(world), 0);
     });
 
-  it("get the grace of a stop to finish, but no more when the host is gone", async () => {
+  it("a stopping gateway gives its workers exactly the grace period, even if the host is dead", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     await holdTask(world, "b");
     const graceOf = async (graceMs: number): Promise<number> => {
@@ -150,7 +150,7 @@ describe("workers on a node without a replica", () => {
     assert.equal(await graceOf(500), 500);
   });
 
-  it("are cut off when their node goes on after a pause beyond dead-after", async () => {
+  it("a gateway disconnects its workers when it resumes from a pause beyond dead-after", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const worker = await holdTask(world, "b");
     world.at("b").clock.pause();
@@ -160,7 +160,7 @@ describe("workers on a node without a replica", () => {
     await world.within(200, () => worker.cutOffs === 1);
   });
 
-  it("are cut off before the leader gives their tasks to others", async () => {
+  it("an isolated gateway disconnects its workers before the leader redelivers their tasks", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const worker = await holdTask(world, "b");
     world.at("b").cutOff = true;
@@ -170,7 +170,7 @@ describe("workers on a node without a replica", () => {
 });
 
 describe("a partition without a leader in a spread cluster", () => {
-  it("ends the connection of an idle worker at a replica that is cut off from the others", async () => {
+  it("an isolated replica disconnects its idle worker", async () => {
     await using world = await GatewayWorld.open({ hosts: 3 });
     await world.call("c", "queue.create", { queue });
     const worker = subscribe(world, "c", 1);
@@ -178,7 +178,7 @@ describe("a partition without a leader in a spread cluster", () => {
     await world.within(10_000, () => worker.cutOffs === 1);
   });
 
-  it("lets a worker subscribe to the sessions of the other partitions", async () => {
+  it("a worker can subscribe to sessions while one partition has no leader", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 }, { kinds, partitions: 2 }, 3_000);
     const { requests, replicas: before, routes } = world.at("a").node;
     await world.within(20_000, () => world.at("a").node.replicas.length < before.length);
@@ -202,12 +202,12 @@ describe("a partition without a leader in a spread cluster", () => {
   });
 });
 
-describe("a move of a replica", () => {
-  it("keeps leases, waiters and closed kinds, and ends the old writer", async () => {
+describe("moving a replica", () => {
+  it("moving a replica keeps leases, waiters and closed kinds, and removes the old writer", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 }, { kinds, partitions: 2 }, 5_000);
     const [a, b] = [world.at("a").node, world.at("b").node];
     await world.call("a", "session.closekind", { kind: "job" });
-    // On both partitions, and on both nodes: whichever moves, one worker's replica leaves.
+    // Workers use both partitions on both nodes, so any move takes away some worker's replica.
     const queues = ["a", "b", "c", "d"];
     const held: { host: string; name: string; got: DeliveredTask[] }[] = [];
     for (const name of queues) await world.call("a", "queue.create", { queue: name });

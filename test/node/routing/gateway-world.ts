@@ -18,7 +18,7 @@ export class GatewayWorld extends Machines {
     latencyMs: { min: 0.5, max: 0.5 },
   });
 
-  /** Nodes a, b, …: `hosts` of them with a replica, then `gateways` without. */
+  /** Starts nodes a, b, …: first `hosts` nodes with a replica, then `gateways` nodes without. */
   static async open(
     { hosts, gateways = 1 }: { hosts: 1 | 3; gateways?: number },
     own: Partial<Omit<NodeOptions, "cluster">> = {},
@@ -52,7 +52,7 @@ export class GatewayWorld extends Machines {
     return this.time.drive(this.at(host).node.requests.call(verb, request, { owner }));
   }
 
-  /** Adds one to the record `n`, without a request id, and lets no time pass. */
+  /** Increments the record `n` without a request id and without advancing the clock. */
   increment(host: string, answers: Outcome[]): void {
     const operation = new RecordOperation().at(Buffer.from("n")).increment(1n);
     const at = answers.push({ kind: "done" }) - 1;
@@ -61,7 +61,7 @@ export class GatewayWorld extends Machines {
   }
 }
 
-/** What the increments of a counter from 0 answer if each is done once, in order. */
+/** Returns the outcomes of `count` increments from 0, each applied once and in order. */
 export function counted(count: number): Outcome[] {
   return Array.from({ length: count }, (_, at) => ({ kind: "integer", value: BigInt(at + 1) }));
 }

@@ -33,31 +33,31 @@ const { value: anyValue } = fc.letrec((tie) => ({
   ),
 }));
 
-describe("values between a gateway and a host", () => {
-  it("reads back every plain value", () => {
+describe("the value codec between a gateway and a host", () => {
+  it("the value codec round-trips every plain value", () => {
     const property = fc.property(anyValue, (value) =>
       assert.deepEqual(decode(encode(value)), value),
     );
     fc.assert(property, { seed: 25, numRuns: byRound({ short: 50, long: 300 }) });
   });
 
-  it("has fixed bytes", () => {
+  it("the value codec has a fixed byte layout", () => {
     const bytes = encode({ a: [null, 1, Buffer.of(255)] }).toString("hex");
     assert.equal(bytes, "090100000006010000006108030000000104000000000000f03f0701000000ff");
   });
 
-  it("keeps a field named __proto__ as data", () => {
+  it("the value codec keeps a field named __proto__ as data", () => {
     const read = decode(encode(JSON.parse('{"__proto__":{"x":1}}'))) as object;
     assert.equal(Object.getPrototypeOf(read), Object.prototype);
     assert.deepEqual(Object.keys(read), ["__proto__"]);
   });
 
-  it("refuses an unknown tag, and a length beyond the message", () => {
+  it("the value codec rejects an unknown tag and a length beyond the message", () => {
     assert.throws(() => decode(Buffer.from("6300000000", "hex")), { code: "DATADAMAGED" });
     assert.throws(() => decode(Buffer.from("08ffffffff", "hex")), { code: "DATADAMAGED" });
   });
 
-  it("orders ids across their wrap-around", () => {
+  it("message ids compare correctly across their wrap-around", () => {
     const last = 2 ** 32 - 1;
     assert.equal(nextId(last), 0);
     assert.deepEqual(

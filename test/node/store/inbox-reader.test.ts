@@ -1,4 +1,4 @@
-/** When a node reads the inbox: one reader on a virtual clock, with a partition that is steered. */
+/** The timing of inbox reads, with one reader on a virtual clock and a stub partition. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
@@ -68,7 +68,7 @@ async function started({ isOldest = true, notifies = true } = {}) {
     exchange,
     pass: (ms: number) => clock.advanceSettled(ms),
     rowsCount: () => table.content.rows.length,
-    /** Returns the commit. */
+    /** Inserts rows in a transaction, and returns the function that commits it. */
     insert(count = 1) {
       const push = { verb: "queue.push", target: "jobs", options: "{}", payload: Buffer.of(1) };
       const { lastNumber } = table.content;
@@ -79,8 +79,8 @@ async function started({ isOldest = true, notifies = true } = {}) {
   };
 }
 
-suite("the reader of the inbox", () => {
-  test("the oldest node moves a row with three round trips, and then asks for none", async () => {
+suite("the inbox reader", () => {
+  test("the oldest node moves an inbox row in three round trips, and then sends no requests", async () => {
     const it = await started();
     it.insert()();
     await it.pass(2);
@@ -89,7 +89,7 @@ suite("the reader of the inbox", () => {
     assert.deepEqual([it.rowsCount(), it.world.requests], [0, 3]);
   });
 
-  test("under steady load rows gather, and a backlog is read without a pause", async () => {
+  test("the inbox reader batches rows under steady load, and reads a backlog without pausing", async () => {
     const it = await started();
     for (let ms = 0; ms < 1_000; ms++) {
       it.insert(3)();
@@ -103,7 +103,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.world.end - end, 10);
   });
 
-  test("another node takes over only when the same row stays first", async () => {
+  test("a younger node takes over the inbox only when its first row stays the same", async () => {
     const it = await started({ isOldest: false });
     for (let n = 0; n < 20; n++) {
       it.table.delete(() => true);
@@ -119,7 +119,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.world.end, 1, "the takeover has ended");
   });
 
-  test("it polls while pushes send no notifications, and then ever less often", async () => {
+  test("the inbox reader polls while pushes send no notifications, and then backs off", async () => {
     const it = await started();
     it.insert(2)();
     await it.pass(5);
@@ -138,7 +138,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.world.requests, requests);
   });
 
-  test("without notifications it reads with the node's own polls", async () => {
+  test("without notifications the inbox is read during the node's regular polls", async () => {
     const it = await started({ notifies: false });
     it.insert()();
     it.exchange();
@@ -146,7 +146,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("a commit from beyond the look-back is found by the next summary", async () => {
+  test("the next summary finds a row that commits outside the look-back window", async () => {
     const it = await started();
     const commit = it.insert();
     it.table.skipNumbers(limits.inboxLookBackCount);
@@ -159,7 +159,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("a claim is not settled before it is applied, nor by a state that is being replaced", async () => {
+  test("an inbox claim is not settled before it is applied, or while the state is being replaced", async () => {
     const it = await started();
     it.world.applies = false;
     it.insert()();
@@ -172,7 +172,7 @@ suite("the reader of the inbox", () => {
     assert.deepEqual([it.world.end, it.rowsCount()], [1, 0]);
   });
 
-  test("claims that a failover takes before they are applied do not stop it", async () => {
+  test("the inbox reader continues after a failover loses claims that were not yet applied", async () => {
     const it = await started();
     it.world.applies = false;
     for (let n = 0; n < 2; n++) {
@@ -186,7 +186,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("another node retries refused rows when the oldest does not", async () => {
+  test("a younger node retries rejected inbox rows when the oldest node does not", async () => {
     const it = await started({ isOldest: false });
     it.insert()();
     const invalid = [{ number: 1, id: "0", error: "NOQUEUE missing" }];
@@ -198,10 +198,10 @@ suite("the reader of the inbox", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("a locked row that every read returns causes no busy loop", async () => {
+  test("a locked inbox row that every read returns causes no busy loop", async () => {
     const it = await started();
     const read = it.table.read.bind(it.table);
-    // An open UPDATE keeps a claim from the row, and does not hide it from the read.
+    // An open UPDATE prevents a claim of the row, but does not hide the row from reads.
     it.table.read = (asked, positions) => ({ ...read(asked, []), positions });
     it.table.locked.add(1);
     it.insert(2)();
@@ -212,7 +212,7 @@ suite("the reader of the inbox", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("slow summaries become rare, but one slow summary delays no other", async () => {
+  test("inbox summaries back off when they are slow, but not after a single slow one", async () => {
     const it = await started();
     const during = async (ms: number, summaryMs: number): Promise<number> => {
       Object.assign(it.world, { summaryMs, summaries: 0 });

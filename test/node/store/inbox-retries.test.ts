@@ -1,4 +1,4 @@
-/** Which refused rows of the inbox are tried again, and when. */
+/** Which rejected inbox rows are retried, and when. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
@@ -14,13 +14,13 @@ function made() {
   return {
     retries,
     warnings,
-    /** A second passes, and a summary finds these targets. */
+    /** Advances one second, and reports a summary with these targets. */
     probe(...targets: string[]) {
       clock.advance(1_000);
       retries.probe(targets.map((target) => ({ target, count: 900, error: "QUEUEFULL full" })));
       return retries.take();
     },
-    /** Tries so many rows of `jobs`. Returns the retries that follow. */
+    /** Attempts `count` rows of the queue `jobs`. Returns the retries that follow. */
     attempt(count: number, { refusedCount = 0, bytes = 1, wasRefused = true } = {}) {
       const numbers = Array.from({ length: count }, (_, index) => index + 1);
       const push = { id: "", verb: "", target: "jobs", options: "", payload: Buffer.alloc(bytes) };
@@ -32,8 +32,8 @@ function made() {
   };
 }
 
-suite("the retries of the inbox", () => {
-  test("a target gets one probe for each summary, and one warning while it has refused rows", () => {
+suite("inbox retries", () => {
+  test("a target with rejected rows gets one probe per summary and only one warning", () => {
     const it = made();
     for (let n = 0; n < 3; n++) assert.deepEqual(it.probe("jobs"), [["jobs", 1]]);
     assert.deepEqual([it.retries.isDue, it.warnings.length], [false, 1]);
@@ -42,7 +42,7 @@ suite("the retries of the inbox", () => {
     assert.match(it.warnings[1] ?? "", /push to jobs was refused.*QUEUEFULL full/);
   });
 
-  test("each accepted retry releases two more, up to one read", () => {
+  test("each accepted retry releases two more, up to the size of one read", () => {
     const it = made();
     assert.deepEqual(it.attempt(1, { refusedCount: 1 }), []);
     assert.deepEqual(it.attempt(3, { wasRefused: false }), []);
@@ -50,7 +50,7 @@ suite("the retries of the inbox", () => {
     assert.deepEqual(it.attempt(400), [["jobs", limits.inboxReadMaxCount]]);
   });
 
-  test("after a large row was refused its target waits longer", () => {
+  test("a target waits longer for its next probe after a large row was rejected", () => {
     const it = made();
     it.probe("jobs");
     it.attempt(1, { refusedCount: 1, bytes: 48_000 });
@@ -60,7 +60,7 @@ suite("the retries of the inbox", () => {
     );
   });
 
-  test("many targets take turns", () => {
+  test("probes rotate through the targets when there are too many for one round", () => {
     const it = made();
     const targets = Array.from({ length: 250 }, (_, index) => `queue${index}`);
     const rounds = [1, 2, 3].map(() => it.probe(...targets));

@@ -1,4 +1,4 @@
-/** A push as a row of the inbox, and back. */
+/** Converts pushes to inbox rows and back. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -78,12 +78,12 @@ function sameOperation(asked: AnyRequest): void {
   assert.equal(encoded(operationOfPush(inboxPushOf(asked, id))), encoded(direct));
 }
 
-suite("a row of the inbox", () => {
-  test("gives the same operation as its request", () => {
+suite("inbox rows", () => {
+  test("an inbox row encodes to the same operation as its original request", () => {
     fc.assert(fc.property(requests, sameOperation), { numRuns: byRound({ short: 50, long: 300 }) });
   });
 
-  test("that is malformed is refused with its reason, and the others are claimed", () => {
+  test("a malformed inbox row is rejected with a reason, and the other rows are claimed", () => {
     for (const [part, reason] of malformed) {
       const { claims, invalid } = claimed([plain, { ...plain, ...part }, plain]);
       assert.match(invalid[0]?.error ?? JSON.stringify(part), reason);
@@ -94,7 +94,7 @@ suite("a row of the inbox", () => {
     }
   });
 
-  test("with options of any type is refused or encoded, and never throws", () => {
+  test("an inbox row with arbitrary options is rejected or encoded, and never throws", () => {
     const names = [
       ...Object.keys(options),
       "atMs",
