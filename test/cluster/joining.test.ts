@@ -30,12 +30,12 @@ suite("cluster: joining", () => {
     const cluster = { admits: (secret: string) => secret !== "wrong" };
     const a = await world.machine("a").start({ name: "first", replicationFactor: 2, cluster });
     for (const [options, message] of [
-      [{ replicationFactor: 3 }, /factor of the cluster is 2, and this node names 3/],
-      [{ partitions: 8 }, /partitions is 2 .* names 8/],
-      [{ clusterName: "Other" }, /clusterName is Truba .* names Other/],
+      [{ replicationFactor: 3 }, /factor of the cluster is 2, but this node is configured with 3/],
+      [{ partitions: 8 }, /partitions is 2 .* configured with 8/],
+      [{ clusterName: "Other" }, /clusterName is Truba .* configured with Other/],
       [{ name: "first" }, /has a member named first/],
       [{ maxLevel: 1 }, /feature level 2, .* install version 1.0/],
-      [{ cluster: { secret: "wrong" } }, /another one was shown/],
+      [{ cluster: { secret: "wrong" } }, /this node sent a different one/],
     ] as const)
       await assert.rejects(world.join("b", options), { code: "BADCONFIG", message });
     const stranger = await world.machine("c").start();

@@ -34,7 +34,7 @@ suite("cluster: one configuration for all nodes", () => {
     const hosts = [0, 1].map((at) => world.launch(at, [0, 1, 2]));
     await world.pass(15_000);
     assert.deepEqual(world.host(0).files.paths(), []);
-    assert.match(world.host(1).warnings.join(), /empty too; the node that advertises h0:8765/);
+    assert.match(world.host(1).warnings.join(), /also empty; the node that advertises h0:8765/);
     hosts.push(world.launch(2, [0, 1, 2]));
     await world.until(() => hosts.every(({ isReady }) => isReady));
     assert.equal(membersOf(world.host(2)), "h0* h1* h2*");
@@ -63,18 +63,18 @@ suite("cluster: one configuration for all nodes", () => {
     const [a, b] = [world.launch(0, [0, 1]), world.launch(1, [1, 0])];
     await world.pass(3_000);
     assert.deepEqual([a.node, b.node], [undefined, undefined]);
-    assert.match(a.warnings.join(), /another --join list: h1:8765,h0:8765/);
+    assert.match(a.warnings.join(), /different --join list: h1:8765,h0:8765/);
     b.end("kill");
     world.launch(1, [0, 1], { cluster: { admits: (secret) => secret === "right" } });
     await world.until(() => a.refusal !== undefined);
-    assert.match(must(a.refusal), /wants the secret/);
+    assert.match(must(a.refusal), /requires the cluster secret/);
   });
 
   test("rejects a --join list that names only the node itself", async () => {
     const world = new World(1);
     const a = world.launch(0, [0, 0]);
     await world.until(() => !a.isRunning);
-    assert.match(must(a.refusal), /--join names only this node/);
+    assert.match(must(a.refusal), /--join lists only this node/);
   });
 
   for (const [protocol, request, refusal] of [
@@ -129,7 +129,7 @@ suite("cluster: a wiped node", () => {
     assert.deepEqual([a, b, d].map(why), [
       "ready",
       "ready",
-      "the node is waiting for the votes that are due to it",
+      "the node is waiting for its promotion to voter",
     ]);
     await world.until(() => d.isReady);
     assert.equal(membersOf(d), "h0* h1* h2 h3*");
@@ -194,7 +194,7 @@ suite("cluster: a wiped node", () => {
     await world.set(a, "astray");
     world.network.healAll();
     await world.until(() => !a.isRunning);
-    const advice = /former cluster \w+ still runs at (h[12]:8765).*--join \1.*truba recover/;
+    const advice = /former cluster \w+ is still running at (h[12]:8765).*--join \1.*truba recover/;
     assert.match(must(a.refusal), advice);
     for (const other of ["h1", "h2"]) world.network.partition("h0", other);
     a.start();
@@ -333,7 +333,7 @@ suite("cluster: rosters and addresses", () => {
     for (const host of [a, b, c]) host.end("kill");
     b.start();
     await world.until(() => !b.isRunning);
-    assert.match(must(b.refusal), /"Other".*keep this directory/);
+    assert.match(must(b.refusal), /"Other".*do not delete this directory/);
     assert.ok(stranger.isReady);
   });
 });

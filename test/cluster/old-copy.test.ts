@@ -63,7 +63,8 @@ async function twoNodes(copied: "stopped" | "running" | "before the join") {
 
 /** Asserts that the follower stops, names both remedies, and leaves its log unchanged. */
 async function assertFollowerStops(world: Machines, follower: Machine, end: readonly number[]) {
-  const choices = /only voter has lost .* `truba recover --data DIR --to NEW` .* folder aside/;
+  const choices =
+    /only voter has lost .* `truba recover --data DIR --to NEW` .* data directory aside/;
   assertRefused(await failureOf(world, follower), choices);
   assert.deepEqual(endOf(follower), end);
 }
@@ -141,7 +142,7 @@ suite("cluster: the sole voter restarts from an old copy of its data directory",
     const third = await world.join("c", options);
     await world.within(3_000, () => third.voters === "abc");
     await restore();
-    assertRefused(await failureOf(world, voter), /folder is probably an old copy/);
+    assertRefused(await failureOf(world, voter), /data directory is probably an old copy/);
     for (const machine of [follower, third]) assert.equal(await machine.get("key"), "acknowledged");
     await third.set("key", "later");
   });

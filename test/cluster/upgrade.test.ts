@@ -73,7 +73,7 @@ suite("feature levels", () => {
     await assert.rejects(finish("c"), /c is running/);
     await assert.rejects(finish("d"), {
       code: "BADVALUE",
-      message: /"d"; the members are a, b, c/,
+      message: /"d": no member has that name; the members are a, b, c/,
     });
     const { nodeId } = c.node.identity;
     // Node c appears dead to a, but keeps its link to b.

@@ -121,7 +121,7 @@ suite("P7: damage at rest", () => {
       for (const path of filesOf(copy, /\/wal\//)) copy.files.loseFile(path);
     });
     assert.equal(error?.code, "DATADAMAGED");
-    assert.match(must(error).message, /holds no segment, although .*node\.json is there/);
+    assert.match(must(error).message, /has no segments, although .*node\.json exists/);
   });
 
   test("rejects an identity file of a later format with DATAVERSION", async () => {

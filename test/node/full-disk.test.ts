@@ -42,7 +42,7 @@ suite("a full disk (P8)", () => {
     await world.call("queue.purge", { queue }, owner);
 
     world.node.setDiskSpace({ ...short, freeBytes: 3 });
-    const message = /^3 bytes are free .* a quota is used up, or there are too many files/;
+    const message = /^3 bytes are free .* a quota is exceeded or no inodes are left/;
     await assert.rejects(world.push(queue, "more", owner), { code: "DISKFULL", message });
 
     world.node.setDiskSpace(none);

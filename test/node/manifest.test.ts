@@ -112,7 +112,7 @@ suite("the manifest's state", () => {
     change(simulation, (state) => ({ ...state, position: Number(state["position"]) + 1_000 }));
     await assert.rejects(openDirectly(simulation), {
       code: "DATADAMAGED",
-      message: /the log of partition 0 ends at entry \d+, its checkpoint at \d+/,
+      message: /the log of partition 0 ends at entry \d+, but its checkpoint ends at \d+/,
     });
     change(simulation, (state) => ({ ...state, installed: 1 }));
     const node = await openDirectly(simulation);

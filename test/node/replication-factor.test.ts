@@ -36,7 +36,7 @@ suite("the replication factor", () => {
     assert.equal(laterReplicationFactor(named, 2), named);
     assert.throws(() => laterReplicationFactor(named, 4), {
       code: "BADCONFIG",
-      message: /replicationFactor is 2 .* cannot become 4; .*truba set replication-factor 4/,
+      message: /replicationFactor is 2 .* cannot change it to 4; .*truba set replication-factor 4/,
     });
   });
 

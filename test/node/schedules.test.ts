@@ -296,9 +296,9 @@ suite("schedules", () => {
         }),
         { code: "BADJSON", message },
       );
-    await refused("day 1", /^payload, the input of the runs, is not JSON/);
+    await refused("day 1", /^payload \(the workflow's input\) is not JSON/);
     await refused('"1\xff"', /^payload is not UTF-8/);
-    await refused("[1]", /^payload with a time in place of the placeholder is not JSON/);
+    await refused("[1]", /^payload with its placeholder replaced by a time is not JSON/);
   });
 
   test("a stored input that is not JSON makes its schedule fail with BADJSON", async () => {

@@ -129,7 +129,7 @@ scenario(
     await world.until(() => world.orphans.length > 0);
     await first.close();
     assert.equal(world.storedPosition, position);
-    assert.match(world.warnings.join(), /the stop has cut off the upload/);
+    assert.match(world.warnings.join(), /shutdown interrupted a checkpoint upload/);
     await (await world.start()).close();
     assert.notEqual(world.storedPosition, position);
     assert.match(world.warnings.join(), /deleted the pieces/);
@@ -190,7 +190,7 @@ scenario("a stop with a time limit aborts even the first checkpoint upload", asy
   await node.push(30);
   await node.close();
   assert.equal(world.storedPosition, 0);
-  assert.match(world.warnings.join(), /the stop has cut off the upload/);
+  assert.match(world.warnings.join(), /shutdown interrupted a checkpoint upload/);
 });
 
 scenario("an upload waits only for nodes that still need the stored checkpoint", async (world) => {

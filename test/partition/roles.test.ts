@@ -95,7 +95,7 @@ suite("a follower", () => {
     world.log.commit();
     await assert.rejects(world.run(), {
       code: "DATADAMAGED",
-      message: /operation 1 has digest 0; the log of this node says 12345/,
+      message: /operation 1 has digest 0; this node logged 12345 earlier/,
     });
   });
 

@@ -110,7 +110,7 @@ suite("connecting to PostgreSQL", { skip: noPostgres }, () => {
     const password = () => new Promise(() => void (isAsked = true));
     const refused = assert.rejects(newClient(address("app"), { password }, virtual), {
       code: "NOQUORUM",
-      message: /log.password failed: it gave no answer within 10000 ms/,
+      message: /log.password failed: timed out after 10000 ms/,
     });
     await eventually(() => isAsked);
     await virtual.advance("10s");
@@ -176,7 +176,7 @@ suite(
         ],
         [{ connectionString: url, ssl: { ...ssl, servername: "other" } }, /certificate lists/],
         [{ host: "127.0.0.1", port, ssl: true }, /ssl: true, false, or \{ ca/],
-        [{ connectionString: `${url}?sslmode=require`, ssl }, /replace the whole option ssl/],
+        [{ connectionString: `${url}?sslmode=require`, ssl }, /override the entire ssl option/],
       ];
       for (const [log, message] of refusals)
         await assert.rejects(reached(log), { code: "BADCONFIG", message });

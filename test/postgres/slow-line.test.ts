@@ -14,7 +14,7 @@ import { listenLocally } from "../resources.ts";
 import { PostgresServer, noPostgres } from "./postgres-server.ts";
 
 const large = 2_000_000;
-const silence = { message: /gave no answer within 10000 ms/ };
+const silence = { message: /did not respond within 10000 ms/ };
 
 /** Opens a session over a link with the given bandwidth. `isCut` drops what the session sends. */
 async function behindLine(t: TestContext, server: PostgresServer, bytesPerMs: number) {

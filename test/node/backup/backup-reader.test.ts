@@ -71,7 +71,7 @@ suite("the backup reader", () => {
     for (let end = 0; end < backup.length; end++)
       assert.throws(() => read(backup.subarray(0, end)), /is (truncated|empty)/);
     for (const more of [Buffer.of(0), backup])
-      assert.throws(() => read(backup, more), /follow its end/);
+      assert.throws(() => read(backup, more), /unexpected data after the trailer/);
   });
 
   test("rejects a backup with a flipped bit in any byte", async () => {
@@ -126,7 +126,7 @@ suite("the backup reader", () => {
           backup,
           (records) => (firstOf(records, kind, text).body = Buffer.from(name)),
         );
-        assert.match((await refusal(unpack(bad))).message, /named .* is not expected/s);
+        assert.match((await refusal(unpack(bad))).message, /unexpected (file|document) name /);
       }
     const inCheckpoint = forged(backup, (records) => {
       const record = firstOf(records, recordKinds.piece, '"history":[{"file":1');
@@ -139,7 +139,7 @@ suite("the backup reader", () => {
       body.writeUInt32LE(checksum(body.subarray(0, 32)), 32);
       record.body = Buffer.concat([body.subarray(0, 36), head, body.subarray(headEnd)]);
     });
-    assert.match((await refusal(unpack(inCheckpoint))).message, /files that are not its own/);
+    assert.match((await refusal(unpack(inCheckpoint))).message, /files that do not belong to it/);
   });
 
   const seeds = byRound({ short: 60, long: 600 });

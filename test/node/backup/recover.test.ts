@@ -171,12 +171,12 @@ suite("cluster recovery", () => {
     damage(a, /partitions\/0001\/\d+\.run$/);
     await assert.rejects(dryRun(world, a), {
       code: "DATADAMAGED",
-      message: /^partition 1 has no sound replica: .*\.run.*--with/,
+      message: /^partition 1 has no intact replica: .*\.run.*--with/,
     });
     const backups = copyTo(a, await backupOf(world, b));
     const { partitions, warnings } = await recover(world, a, backups);
     assert.deepEqual(pluck(partitions, "source"), [path, backups[0]]);
-    assert.match(warnings.join("\n"), /^partition 1 of \/srv\/data is not used: [^\n]*$/);
+    assert.match(warnings.join("\n"), /^partition 1 of \/srv\/data was skipped: [^\n]*$/);
     await assertAll(a, "value");
   });
 
@@ -188,7 +188,7 @@ suite("cluster recovery", () => {
     const at = (name: string) => Buffer.from(a.files.contents(name)).indexOf("to be damaged");
     const segment = must(a.files.paths().find((name) => at(name) >= 0));
     a.files.flipBit(segment, at(segment), 0);
-    await assert.rejects(dryRun(world, a), { message: /has no sound replica/ });
+    await assert.rejects(dryRun(world, a), { message: /has no intact replica/ });
     const backups = copyTo(a, await backupOf(world, b));
     const { partitions } = await recover(world, a, backups);
     assert.deepEqual(pluck(partitions, "source").toSorted(), [backups[0], path]);
@@ -203,7 +203,7 @@ suite("cluster recovery", () => {
     const [foreign = "", truncated = ""] = copyTo(a, await backupOf(world, stranger), cut);
     await assert.rejects(recover(world, a, [foreign]), {
       code: "BADCONFIG",
-      message: /^\/srv\/0\.backup is a backup of the cluster "Truba" \(\w+\), and \/srv\/data/,
+      message: /^\/srv\/0\.backup is a backup of the cluster "Truba" \(\w+\), but \/srv\/data/,
     });
     await assert.rejects(recover(world, a, [truncated]), {
       code: "DATADAMAGED",
@@ -285,7 +285,7 @@ suite("documents in a cluster recovery", () => {
     damage(a, new RegExp(`${directoryOf("damaged")}/history-1$`));
     const { documents, warnings } = await dryRun(world, a);
     assert.equal(documents, 1);
-    assert.match(warnings.join("\n"), /^document damaged of \/srv\/data is not used: [^\n]*$/);
+    assert.match(warnings.join("\n"), /^document damaged of \/srv\/data was skipped: [^\n]*$/);
     await recover(world, a, copyTo(a, backup));
     for (const name of ["damaged", "sound"]) assert.equal(await read(a, name), '{"a":1}');
   });

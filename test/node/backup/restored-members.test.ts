@@ -116,10 +116,10 @@ suite("a restore onto members", () => {
     const { list, ...rest } = membersOf("ab", "a");
     const third = (name: string, host: string) => [...list, { name, address: { host, port: 1 } }];
     for (const [members, message] of [
-      [membersOf("a", "a"), /members has a length of 1; it must be 2 to \d+/],
+      [membersOf("a", "a"), /members has 1 entries; it must have 2 to \d+/],
       [membersOf("ab", "c"), /name is "c"; it must be one of the members: a, b/],
-      [{ ...rest, list: third("b", "c") }, /members has "b" twice/],
-      [{ ...rest, list: third("c", "b") }, /members has "b:1" twice/],
+      [{ ...rest, list: third("b", "c") }, /members lists "b" twice/],
+      [{ ...rest, list: third("c", "b") }, /members lists "b:1" twice/],
       [{ ...rest, list: third("c", "0.0.0.0") }, /0\.0\.0\.0:1, which other nodes cannot reach/],
     ] as const)
       assert.throws(() => checkMembers(members), { code: "BADVALUE", message });

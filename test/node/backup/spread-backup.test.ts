@@ -99,7 +99,7 @@ suite("a backup of a spread cluster", () => {
     b.kill();
     await assert.rejects(backup.rest(), {
       code: "STOPPED",
-      message: /^partition 1 has moved or its node has gone .* repeat the backup .* to b has ended/,
+      message: /^partition 1 moved or its node disconnected .* retry the backup .* to b was closed/,
     });
     await assert.rejects(world.time.drive(bytesOf(a.node.backups.stream())), {
       code: "NOQUORUM",
@@ -206,7 +206,8 @@ suite("the data directories of a stopped spread cluster", () => {
     const world = new Machines();
     await assert.rejects(recoverOn({ old, world }, { host: "x", hosts: "ac" }), {
       code: "DATADAMAGED",
-      message: /^partition 1 has no sound replica: its replicas were on b; .* none either: 4; add/,
+      message:
+        /^partition 1 has no intact replica: its replicas were on b; .* without an intact replica: 4; use --with/,
     });
     assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
   });
@@ -218,7 +219,7 @@ suite("the data directories of a stopped spread cluster", () => {
     const options = { folder: must(folders[0]), folders: copyFolders(other, "d", disk).folders };
     await assert.rejects(recoverCluster(environment, options), {
       code: "BADCONFIG",
-      message: /^\/srv\/d is a folder of the cluster/,
+      message: /^\/srv\/d is a data directory of the cluster/,
     });
   });
 });
