@@ -62,7 +62,7 @@ suite("a node whose memory is full", () => {
     await using world = await open();
     const pushed = await fill(() => push(world));
     assert.ok(Math.abs(pushed * payload.length - 0.7 * memory.maxBytes) < mib);
-    const message = /memory of one is full: 11.\d MiB of data.*max-memory.*16.0 MiB/;
+    const message = /memory of one is full: it holds 11.\d MiB of data.*max-memory.*16.0 MiB/;
     await assert.rejects(push(world), { code: "MEMORYFULL", message, retryAfterMs: 1_000 });
     for (const refused of [
       world.call("record.set", { key: "k", value: payload }),

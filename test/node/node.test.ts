@@ -170,7 +170,7 @@ suite("the data directory's lock and identity", () => {
     ] as const) {
       await assert.rejects(openDirectly(simulation, { [option]: value }), {
         code: "BADCONFIG",
-        message: new RegExp(`${option} is .* cannot be changed to ${value}`),
+        message: new RegExp(`${option} is .* cannot (be changed|change it) to ${value}`),
       });
     }
     const node = await openDirectly(simulation, { partitions: 2, replicationFactor: 1 });

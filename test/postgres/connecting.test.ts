@@ -169,7 +169,7 @@ suite(
       const refusals: [OpenOptions["log"], RegExp][] = [
         [`${url}?sslmode=disable`, /no encryption; .*add sslmode=verify-full/],
         [`${url}?sslmode=require`, /certificate.*sslrootcert=FILE.*sslmode=no-verify/],
-        [`${url}?sslrootcert=missing.pem`, /\(sslrootcert=missing.pem\) cannot be read/],
+        [`${url}?sslrootcert=missing.pem`, /cannot read .*\(sslrootcert=missing.pem\)/],
         [
           `${checkedUrl}&sslcert=${client.certificateFile}&sslkey=${own.keyFile}`,
           /sslcert and sslkey/,

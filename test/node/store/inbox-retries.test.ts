@@ -39,7 +39,7 @@ suite("inbox retries", () => {
     assert.deepEqual([it.retries.isDue, it.warnings.length], [false, 1]);
     assert.deepEqual(it.probe(), []);
     it.probe("jobs");
-    assert.match(it.warnings[1] ?? "", /push to jobs was refused.*QUEUEFULL full/);
+    assert.match(it.warnings[1] ?? "", /push to jobs was rejected.*QUEUEFULL full/);
   });
 
   test("each accepted retry releases two more, up to the size of one read", () => {
