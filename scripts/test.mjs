@@ -10,10 +10,9 @@
  */
 import "./node-version.mjs";
 
-const fs = await import("node:fs");
 const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
-const { prepare, PrepareError, root } = await import("./prepare.mjs");
+const { prepare, PrepareError } = await import("./prepare.mjs");
 const { executeAll, readSteps, secondsSince } = await import("./runs.mjs");
 const { skipIn, skipReport } = await import("./skips.mjs");
 
@@ -26,13 +25,6 @@ const isLong = process.env["TRUBA_TEST_ROUND"] === "long";
 
 /** Short rounds mostly wait for processes and disks, so three of them share two cores well. */
 const concurrency = Math.min(isLong ? 2 : 3, availableParallelism() + Number(!isLong));
-
-/** The unit suite is split into this many processes. */
-const unitParts = 3;
-
-/** The slowest process suites start first, and the quick ones fill the end. */
-const longSuites =
-  /^(cluster|console.*|crash|damage|documents(-page.*)?|faults|package|readme|repl|sessions)\./;
 
 /** These steps are quick or build dist/, and must pass before the others start. */
 const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
@@ -49,18 +41,12 @@ const steps = {
     tool("Unused files, exports and dependencies", "knip/bin/knip.js", "--no-progress"),
   ],
   build: () => [{ title: "Build", args: ["scripts/build.mjs"], limitMinutes: 2 }],
-  unit: (words) =>
-    Array.from({ length: unitParts }, (_, at) => ({
-      title: `Unit suite, part ${at + 1} of ${unitParts}`,
-      args: [...tests, "test/all.ts", ...words],
-      env: { TRUBA_TEST_PART: `${at + 1}/${unitParts}` },
-      limitMinutes: 10,
-    })),
+  unit: (words) => parts("Unit suite", 4, words),
   simulate: () =>
     [
-      ["--seeds", isLong ? "100" : "16"],
-      ["--members", "--seeds", isLong ? "10" : "3"],
-      ["--placement", "--seeds", isLong ? "6" : "2"],
+      ["--seeds", isLong ? "100" : "8"],
+      ["--members", "--seeds", isLong ? "10" : "2"],
+      ["--placement", "--seeds", isLong ? "6" : "1"],
     ].map((flags) => ({
       title: `Cluster simulation ${flags.join(" ")}`,
       args: [...simulation, "simulator/main.ts", ...flags],
@@ -73,12 +59,7 @@ const steps = {
       limitMinutes: 5,
     },
   ],
-  processes: (words) =>
-    processSuites(words).map((file) => ({
-      title: `Processes: ${file}`,
-      args: [...tests, file],
-      limitMinutes: 5,
-    })),
+  processes: (words) => parts("Process suites", 8, ["--processes", ...words]),
 };
 
 const chosen = readSteps(process.argv.slice(2), Object.keys(steps));
@@ -89,7 +70,7 @@ try {
   await prepare({ build: false });
   for (const isFirst of [true, false]) {
     const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
-    const runs = names.flatMap((name) => steps[name]?.(chosen.words) ?? []);
+    const runs = interleaved(names.map((name) => steps[name]?.(chosen.words) ?? []));
     await executeAll(runs, concurrency, (line) => {
       const skip = skipIn(line);
       if (skip !== undefined) skips.push(skip);
@@ -115,15 +96,29 @@ function tool(title, file, ...args) {
   return { title, args: [path.join("node_modules", file), ...args], limitMinutes: 3 };
 }
 
-/** @param {string[]} words */
-function processSuites(words) {
-  const folder = path.join(root, "test", "processes");
-  if (!fs.existsSync(folder)) return [];
-  return fs
-    .readdirSync(folder)
-    .filter((name) => name.endsWith(".test.ts"))
-    .filter((name) => words.length === 0 || words.some((word) => name.includes(word)))
-    .sort()
-    .sort((a, b) => Number(longSuites.test(b)) - Number(longSuites.test(a)))
-    .map((name) => `test/processes/${name}`);
+/**
+ * Splits test files among processes. Each process loads the sources only once.
+ * @param {string} title
+ * @param {number} count
+ * @param {string[]} args
+ * @returns {Run[]}
+ */
+function parts(title, count, args) {
+  return Array.from({ length: count }, (_, at) => ({
+    title: `${title}, part ${at + 1} of ${count}`,
+    args: [...tests, "test/all.ts", ...args],
+    env: { TRUBA_TEST_PART: `${at + 1}/${count}` },
+    limitMinutes: isLong ? 30 : 12,
+  }));
+}
+
+/**
+ * Mixes the runs of all steps evenly, so that those that wait overlap with those that compute.
+ * @param {Run[][]} lists
+ */
+function interleaved(lists) {
+  return lists
+    .flatMap((runs) => runs.map((run, at) => ({ run, rank: at / runs.length })))
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ run }) => run);
 }

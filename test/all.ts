@@ -2,6 +2,7 @@
  * Runs every test file below test/ in this one process, except those in test/processes/.
  *
  *   node --import tsx test/all.ts                            all
+ *   node --import tsx test/all.ts --processes                those in test/processes/ instead
  *   node --import tsx test/all.ts wal cli/                   files whose path has one of the words
  *   node --import tsx --test-name-pattern=P7 test/all.ts     tests whose title matches
  *   TRUBA_TEST_PART=2/4 node --import tsx test/all.ts        every fourth file, from the second on
@@ -17,12 +18,14 @@ import fc from "fast-check";
 fc.configureGlobal({ seed: 1 });
 
 const folder = dirname(fileURLToPath(import.meta.url));
-const words = process.argv.slice(2);
+const withProcesses = process.argv.includes("--processes");
+const words = process.argv.slice(2).filter((word) => word !== "--processes");
 const [part = 1, parts = 1] = (process.env["TRUBA_TEST_PART"] ?? "1/1").split("/").map(Number);
 
 const named = readdirSync(folder, { recursive: true, encoding: "utf8" })
   .map((file) => file.split(sep).join("/"))
-  .filter((file) => file.endsWith(".test.ts") && !file.startsWith("processes/"))
+  .filter((file) => file.endsWith(".test.ts") && !file.startsWith("processes/long/"))
+  .filter((file) => file.startsWith("processes/") === withProcesses)
   .filter((file) => words.length === 0 || words.some((word) => file.includes(word)))
   .sort();
 const files = named.filter((_, index) => index % parts === part - 1);

@@ -235,9 +235,8 @@ export class RaftLog implements SharedLog, GroupReplica {
   }
 
   /**
-   * Reports the arrival of the checkpoint in `message`, or the later `checkpoint`. If it returns
-   * true, the replica pauses until {@link resetTo}, which must follow. Throws as
-   * `Raft.agreesWithLeader`.
+   * Offers the checkpoint in `message`, or the later `checkpoint`. If it returns true, the replica
+   * pauses until {@link resetTo}, which must follow. Throws like `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
