@@ -1,11 +1,11 @@
-/** Which authorities count beside those that are named. */
+/** The certificate authorities that are trusted in addition to the configured ones. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";
 
-suite("authorities that Node trusts by itself", { skip: noOpenssl }, () => {
-  test("those that it comes with, and those of NODE_EXTRA_CA_CERTS", () => {
+suite("certificate authorities that Node.js trusts by default", { skip: noOpenssl }, () => {
+  test("the default authorities are the bundled ones plus NODE_EXTRA_CA_CERTS", () => {
     using made = new Certificates();
     const module = new URL("../../src/cli/known-authorities.ts", import.meta.url).href;
     const program = `

@@ -1,4 +1,4 @@
-/** The options of a log in PostgreSQL: where a password may be, and its file. */
+/** Options for a PostgreSQL log, such as where its password may appear. */
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +6,8 @@ import { suite, test } from "node:test";
 import { TemporaryDirectory } from "../resources.ts";
 import { load, problems } from "./config/configuration-fixture.ts";
 
-suite("options of a log in PostgreSQL", () => {
-  test("a password may be in the environment and the file, but not in the flag", () => {
+suite("PostgreSQL log options", () => {
+  test("the database password is allowed in the environment and the file, but not in a flag", () => {
     for (const log of ["postgres://app:hunter2@db/shop", "postgres://db/shop?password=hunter2"]) {
       assert.deepEqual(problems({ environment: { TRUBA_LOG: log }, file: `log: ${log}` }), []);
       const found = problems({ flags: { log: ` "${log}"` } }).join();
@@ -15,7 +15,7 @@ suite("options of a log in PostgreSQL", () => {
     }
   });
 
-  test("the password file is read at every call, and its last password outlasts a gap", () => {
+  test("the password file is reread on each use; if it is empty or gone, the last password is used", () => {
     using directory = new TemporaryDirectory();
     const path = join(directory.path, "password");
     const flags = { log: "postgres://app@db/shop", logPasswordFile: path };
@@ -30,7 +30,7 @@ suite("options of a log in PostgreSQL", () => {
     assert.equal(password({}), "plum");
   });
 
-  test("durable storage can be stated in every source", () => {
+  test("log-durable-storage can be set from every source", () => {
     const log = "postgres://app@db/shop";
     for (const given of [
       { flags: { log, logDurableStorage: true } },

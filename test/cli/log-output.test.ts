@@ -1,4 +1,4 @@
-/** Lines of the log that cannot be written are lost, and nothing else happens (P7). */
+/** Log lines that cannot be written are dropped without affecting the node (P7). */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
@@ -10,8 +10,8 @@ import { LogOutput } from "../../src/cli/log-output.ts";
 
 const skip = process.platform === "linux" ? false : "needs /dev/full and named pipes of Linux";
 
-suite("the log's own output", { skip }, () => {
-  test("a full device, and a descriptor that is closed", () => {
+suite("log output", { skip }, () => {
+  test("logging to a full device or a closed descriptor does not throw", () => {
     const full = openSync("/dev/full", "w");
     const logger = createLogger("info", new LogOutput(full));
     for (let i = 0; i < 3; i++) logger.error({ i }, "nowhere to go");
@@ -19,7 +19,7 @@ suite("the log's own output", { skip }, () => {
     logger.error({}, "nowhere at all");
   });
 
-  test("a pipe that nobody reads, then one without a reader: no write waits; how many were lost is told later", () => {
+  test("logging to a full or closed pipe never blocks, and dropped lines are reported later", () => {
     const directory = mkdtempSync(join(tmpdir(), "truba-log-"));
     const path = join(directory, "pipe");
     execFileSync("mkfifo", [path]);
@@ -45,7 +45,7 @@ suite("the log's own output", { skip }, () => {
     }
   });
 
-  test("fields that cannot be written throw nothing", () => {
+  test("logging fields that cannot be serialized does not throw", () => {
     const lines: string[] = [];
     const logger = createLogger("info", { write: (line) => void lines.push(line) });
     const bad = {

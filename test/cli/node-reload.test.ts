@@ -1,4 +1,4 @@
-/** The files of a reload: what changes, what waits for a restart, and what is refused. */
+/** Reloading the files: which changes apply, which need a restart, and which are rejected. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -18,7 +18,7 @@ import { load } from "./config/configuration-fixture.ts";
 type Settings = Readonly<Record<string, unknown>>;
 type Files = Readonly<Record<string, string>>;
 
-/** Every secret of these tests has this word in it. */
+/** Every secret in these tests contains this word. */
 const word = "SECRET";
 const whsec = (letter: string): string => `whsec_${word}${letter.repeat(38)}`;
 const boss = tokenOf("boss", "admin");
@@ -57,7 +57,7 @@ function nodeWith(settings: Settings, files: Files = {}, membersCount = 1) {
 suite("reloading tokens and secrets", () => {
   const tokens = [boss, tokenOf("a", "write"), tokenOf("b", "write"), tokenOf("c", "read")];
 
-  test("reports each changed token once, and a setting until the node restarts", () => {
+  test("a reload reports a changed token once, and other changed settings until the restart", () => {
     const { reload, credentials } = nodeWith({ tokens });
     const changes = {
       tokens: [boss, tokenOf("b", "read"), tokenOf("c", "read", "new"), tokenOf("d", "peer")],
@@ -77,7 +77,7 @@ suite("reloading tokens and secrets", () => {
     assert.equal(credentials.admitsPeer("d"), true);
   });
 
-  test("applies no token if any file is bad, and names the file", () => {
+  test("a reload applies no token if any file is invalid, and names that file", () => {
     const { refuses, credentials } = nodeWith({ tokens, "peer-token-file": "p" }, { p: word });
     const fewer = { tokens: [boss] };
     refuses(fewer, { p: "" }, /truba\.yaml:1: p must hold the secret/);
@@ -90,7 +90,7 @@ suite("reloading tokens and secrets", () => {
     assert.equal(credentials.access.grantOf(Buffer.from("a"))?.role, "write");
   });
 
-  test("refuses to turn authentication off, or to lock out operators or members", () => {
+  test("a reload refuses to turn authentication off or to lock out operators or members", () => {
     const { refuses } = nodeWith({ tokens, "peer-token-file": "p" }, { p: word });
     refuses({ tokens: [] }, {}, /no tokens any more, and only a restart/);
     refuses({ "peer-token-file": undefined }, {}, /peer-token-file is not set any more/);
@@ -99,7 +99,7 @@ suite("reloading tokens and secrets", () => {
     assert.equal(nodeWith({}).reload({ tokens }).changed[0], "tokens are now required");
   });
 
-  test("rotates the cluster's secret without making clients need tokens", () => {
+  test("a reload rotates the cluster secret without requiring tokens from clients", () => {
     const [old, fresh] = [`${word}-old`, `${word}-new`];
     const { reload, credentials } = nodeWith({ "peer-token-file": "p" }, { p: old });
     const peers = clusterOptions(must(credentials.loaded.values), credentials, "");
@@ -114,7 +114,7 @@ suite("reloading tokens and secrets", () => {
     assert.deepEqual(step(fresh), [fresh, false, true]);
   });
 
-  test("refuses a file that is not a regular one", () => {
+  test("a reload rejects a configuration path that is not a regular file", () => {
     const flags = { config: import.meta.dirname };
     const { parts } = nodeWith({});
     assert.throws(
@@ -134,7 +134,7 @@ suite("reloading handlers", () => {
   const others = { s: whsec("b"), h: `Authorization: ${word}2` };
   const title = 'handler of queue "mails"';
 
-  test("replaces secrets, and leaves other settings to a restart", () => {
+  test("a reload replaces handler secrets; other handler settings need a restart", () => {
     const { reload, applied } = nodeWith({ queues: { mails } }, files);
     const queues = { mails: { ...mails, concurrency: 1 }, more: mails };
     const { changed, needsRestart } = reload({ queues }, others);
@@ -144,14 +144,14 @@ suite("reloading handlers", () => {
     assert.deepEqual(handlers, [[{ authorization: `${word}2` }, 16]]);
   });
 
-  test("never sends the secrets of a new address to the old one", () => {
+  test("a reload never sends the secrets for a new handler URL to the old URL", () => {
     const { reload, applied } = nodeWith({ queues: { mails } }, files);
     const report = reload({ queues: { mails: { ...mails, handler: "http://b/mail" } } }, others);
     assert.deepEqual([report.changed, report.needsRestart], [[], [title]]);
     assert.deepEqual(applied[0]?.sections.handlers[0]?.headers, { authorization: `${word}1` });
   });
 
-  test("refuses a bad secret, and the end of signatures", () => {
+  test("a reload rejects an invalid signing secret, or its removal", () => {
     const { refuses } = nodeWith({ queues: { mails } }, files);
     refuses({}, { s: `whsec_${word}` }, /s line 1 must be whsec_/);
     const unsigned = { mails: { ...mails, "secret-file": undefined } };
@@ -167,7 +167,7 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
   const mutual = { ...tls, "tls-client-ca": "ca" };
   const files = { crt: server.certificate, key: server.key, ca: authority.certificate };
 
-  test("reports a new certificate and new authorities", () => {
+  test("a reload reports a new certificate and new authorities", () => {
     const others = { crt: client.certificate, key: client.key, ca: stranger.certificate };
     const { changed } = nodeWith(mutual, files).reload({}, others);
     assert.match(
@@ -176,7 +176,7 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     );
   });
 
-  test("dials peers with the new certificate, and trusts the new authority", async () => {
+  test("after a reload, peer connections use the new certificate and the new authority", async () => {
     const { strangeClient: successor } = certificates;
     const { reload, credentials } = nodeWith(mutual, files);
     const { network } = credentials;
@@ -197,7 +197,7 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     assert.equal(subject.CN, "strange-client");
   });
 
-  test("refuses a truncated file, a key of another certificate, and the end of TLS", () => {
+  test("a reload rejects a truncated file, a mismatched key, and turning TLS off", () => {
     const { refuses } = nodeWith(mutual, files);
     refuses({}, { crt: server.certificate.slice(0, 200) }, /crt is cut off/);
     refuses({}, { ca: files.ca + stranger.certificate.slice(0, 200) }, /ca is cut off/);
@@ -206,13 +206,13 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     refuses({}, { "truba.yaml": "" }, /turn TLS off/);
   });
 
-  test("refuses a new certificate that has expired, but not the one in use", () => {
+  test("a reload rejects a new expired certificate but tolerates the one in use", () => {
     const { certificate: crt, key } = certificates.expired();
     nodeWith(tls, files).refuses({}, { crt, key }, /tls-cert holds a certificate that expired at/);
     assert.deepEqual(nodeWith(tls, { crt, key }).reload().changed, []);
   });
 
-  test("leaves turning on TLS and client certificates to a restart", () => {
+  test("turning on TLS or client certificates needs a restart", () => {
     const plain = nodeWith({}, files);
     assert.deepEqual(plain.reload(tls).needsRestart, ["tls-cert, to turn TLS on"]);
     assert.equal(plain.credentials.loaded.tls, undefined);

@@ -1,11 +1,11 @@
-/** Tables, JSON and progress of the commands, and the lines of the log. */
+/** Command output (tables, JSON and progress) and the format of log lines. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { createLogger } from "../../src/cli/log.ts";
 import { jsonLine, pairsText, ProgressLine, tableText } from "../../src/cli/output.ts";
 
 suite("output", () => {
-  test("a table aligns its columns, numbers to the right, without blanks at the ends", () => {
+  test("tables align columns, right-align numbers and have no trailing spaces", () => {
     const columns = [
       { title: "Name" },
       { title: "Rows", align: "right" },
@@ -21,12 +21,12 @@ suite("output", () => {
     );
   });
 
-  test("control characters of the world do not reach the terminal", () => {
+  test("control characters in table cells are escaped", () => {
     const text = tableText([{ title: "Name" }], [["a\u001b[2Jb\n\u202e\u0085"]]);
     assert.equal(text, "Name\na\\u001b[2Jb\\u000a\\u202e\\u0085\n");
   });
 
-  test("pairs align their values", () => {
+  test("the values of name-value pairs are aligned", () => {
     assert.equal(
       pairsText([
         ["a", 1],
@@ -36,7 +36,7 @@ suite("output", () => {
     );
   });
 
-  test("JSON takes bigints, maps and bytes", () => {
+  test("JSON output supports bigints, maps and bytes", () => {
     const value = {
       n: 2n ** 64n,
       m: new Map([["a", 1]]),
@@ -49,7 +49,7 @@ suite("output", () => {
     );
   });
 
-  test("progress is drawn for people only, ten times a second at most, and removed", () => {
+  test("progress is drawn only on a terminal, at most ten times a second, and then erased", () => {
     let written: string[] = [];
     let now = 0;
     const sink = { isTTY: true, columns: 60, write: (text: string) => written.push(text) };
@@ -66,7 +66,7 @@ suite("output", () => {
 });
 
 suite("log", () => {
-  test("a line is one JSON object with level, time, fields and message; lower levels are not printed", () => {
+  test("a log line is one JSON object, and lines below the log level are omitted", () => {
     const lines: string[] = [];
     const logger = createLogger("info", { write: (line) => void lines.push(line) });
     logger.debug({}, "not this");
@@ -80,7 +80,7 @@ suite("log", () => {
     assert.match(time, /^\d{4}-\d\d-\d\dT[\d:.]+Z$/);
   });
 
-  test("silent prints nothing", () => {
+  test('the log level "silent" prints nothing', () => {
     const lines: string[] = [];
     createLogger("silent", { write: (line) => void lines.push(line) }).error({}, "no");
     assert.deepEqual(lines, []);

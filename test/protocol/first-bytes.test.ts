@@ -1,4 +1,4 @@
-/** A table of first bytes and the protocol they mean. */
+/** Detection of a connection's protocol from its first bytes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -8,7 +8,7 @@ import type { ClientProtocol } from "../../src/protocol/first-bytes.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");
 
-/** The first verdict that is one, as a server gets it from bytes that arrive one at a time. */
+/** Feeds the bytes one at a time, as a server might get them, and returns the first decision. */
 function decidedBy(bytes: Uint8Array): ClientProtocol {
   for (let length = 0; length <= bytes.length; length++) {
     const protocol = protocolOf(bytes.subarray(0, length));
@@ -27,7 +27,7 @@ const verdicts: readonly (readonly [string, ClientProtocol])[] = [
   ["PEER 2 cluster node\n", "line"],
   ["PEER 1\n", "line"],
   ["peer 1 x\n", "line"],
-  // Commands by which Redis clients and health checks test a connection
+  // Commands that Redis clients and health checks use to test a connection
   ["PING\r\n", "inline"],
   ["ping\r\n", "inline"],
   ["PING hello\r\n", "inline"],
@@ -67,7 +67,7 @@ const verdicts: readonly (readonly [string, ClientProtocol])[] = [
   ["CONNECT x:1 HTTP/1.1\r\n", "http"],
   ["PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "http"],
   ["Host: 127.0.0.1\r\n", "http"],
-  // Not to be told yet
+  // Too few bytes to decide
   ["", "more"],
   ["G", "more"],
   ["GET ", "more"],
@@ -78,27 +78,27 @@ const verdicts: readonly (readonly [string, ClientProtocol])[] = [
   ["ECHO some text", "more"],
 ];
 
-suite("the protocol of a connection, by its first bytes", () => {
+suite("protocol detection", () => {
   for (const [text, protocol] of verdicts) {
-    test(`${JSON.stringify(text)} is ${protocol}`, () => {
+    test(`protocol detection returns "${protocol}" for ${JSON.stringify(text)}`, () => {
       assert.equal(protocolOf(latin1(text)), protocol);
       assert.equal(decidedBy(latin1(text)), protocol, "byte by byte");
     });
   }
 
-  test("a value that follows at once does not delay the verdict", () => {
+  test("the line protocol is detected before the end of the line arrives", () => {
     assert.equal(protocolOf(latin1(`SET ${key} ${"x".repeat(100)}`)), "line");
     assert.equal(decidedBy(latin1("GET 0")), "line");
   });
 
-  test("P8: without an end of line it is decided all the same", () => {
+  test("P8: a long first line without a line ending is treated as the line protocol", () => {
     const filler = "x".repeat(limits.firstBytesMaxBytes - 6);
     assert.equal(protocolOf(latin1(`PING ${filler}`)), "more");
     assert.equal(protocolOf(latin1(`PING ${filler}x`)), "line");
     assert.equal(protocolOf(latin1(`PING ${filler}${filler}${filler}\r\n`)), "line");
   });
 
-  test("any bytes get one verdict, which does not depend on how they were cut", () => {
+  test("the detected protocol does not depend on how the bytes are split", () => {
     const start = fc.constantFrom(
       "",
       "PING",

@@ -1,4 +1,4 @@
-/** The line protocol: bytes to lines, lines to requests. */
+/** The line protocol: splitting bytes into lines, and lines into requests. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -27,8 +27,8 @@ const nearlyLines = fc
   .array(fc.oneof(fc.constantFrom("\n", "\r\n", "\r", " ", "GET"), fc.string({ maxLength: 5 })))
   .map((pieces) => Buffer.from(pieces.join("")));
 
-suite("lines", () => {
-  test("LF or CRLF ends a line; every other byte belongs to it", () => {
+suite("the line decoder", () => {
+  test("LF or CRLF ends a line, and every other byte is part of it", () => {
     assert.deepEqual(decodeAll(new LineDecoder(), [latin1('a b\r\n\n "c" \0\xff\r\r\n\rd\ne')]), [
       "a b",
       "",
@@ -37,7 +37,7 @@ suite("lines", () => {
     ]);
   });
 
-  test("whatever the bytes are and however they are cut, the lines are what stands between the LFs", () => {
+  test("any input is split at each LF, regardless of chunk boundaries", () => {
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), nearlyLines), anyCuts, (bytes, cuts) => {
         const expected = Buffer.from(bytes)
@@ -53,7 +53,7 @@ suite("lines", () => {
     );
   });
 
-  test("P8: the longest line is accepted, a longer one told once and passed over", () => {
+  test("P8: a line at the limit is accepted; a longer one is reported once and skipped", () => {
     const longest = "x".repeat(limits.lineMaxBytes);
     for (const size of [2 ** 23, 65_536, limits.lineMaxBytes, limits.lineMaxBytes + 1, 4_099]) {
       const decodeCut = (text: string) =>
@@ -71,7 +71,7 @@ suite("lines", () => {
     }
   });
 
-  test("P8: of a line that is too long nothing is kept", () => {
+  test("P8: an overlong line is not buffered", () => {
     const decoder = new LineDecoder();
     const chunk = Buffer.alloc(65_536, "x");
     for (let i = 0; i < 200; i++) decodeAll(decoder, [chunk]);
@@ -82,7 +82,7 @@ suite("lines", () => {
     assert.equal(decoder.partial, false);
   });
 
-  test("P8: a line in pieces is copied less than three times, and a whole one not at all", () => {
+  test("P8: a chunked line is copied fewer than three times, and a complete line never", () => {
     const decoder = new LineDecoder();
     const line = latin1(`${"x".repeat(200_000)}\n`);
     decodeAll(decoder, [line]);
@@ -96,7 +96,7 @@ suite("lines", () => {
     }
   });
 
-  test("a push before the last one was used up loses nothing", () => {
+  test("pushing a chunk before the previous one is consumed loses no lines", () => {
     const decoder = new LineDecoder();
     decoder.push(latin1("a\nb\nc"));
     assert.equal(decoder.next(), "line");
@@ -105,7 +105,7 @@ suite("lines", () => {
   });
 });
 
-/** The parts of a line that stands in the middle of a buffer. */
+/** Splits a line that is embedded in the middle of a larger buffer. */
 function split(line: string) {
   const buffer = latin1(`x x${line}y y`);
   const request = new LineRequest();
@@ -120,7 +120,7 @@ function split(line: string) {
   };
 }
 
-suite("requests of the line protocol", () => {
+suite("line protocol requests", () => {
   const plain = { id: "", verb: "SET", key: "k", rest: undefined };
   const cases: readonly (readonly [string, ReturnType<typeof split>])[] = [
     ["", "empty"],
@@ -142,12 +142,12 @@ suite("requests of the line protocol", () => {
     ["REQUESTS 17", { ...plain, verb: "REQUESTS", key: "17" }],
   ];
   for (const [line, expected] of cases) {
-    test(`${JSON.stringify(line)} is ${JSON.stringify(expected)}`, () => {
+    test(`parses the line ${JSON.stringify(line)} as ${JSON.stringify(expected)}`, () => {
       assert.deepEqual(split(line), expected);
     });
   }
 
-  test("one object splits line after line: nothing of the line before stays", () => {
+  test("a reused LineRequest keeps nothing from the previous line", () => {
     const request = new LineRequest();
     request.split(latin1("REQUEST 17 SET k v"), 0, 18);
     request.split(latin1("GET"), 0, 3);
@@ -156,7 +156,7 @@ suite("requests of the line protocol", () => {
     assert.equal(request.hasRest, false);
   });
 
-  test("any bytes split into parts that lie in order inside the line", () => {
+  test("the parts of any parsed line are in order and within its bounds", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const request = new LineRequest();
@@ -168,7 +168,7 @@ suite("requests of the line protocol", () => {
     );
   });
 
-  test("a verb without end is cut", () => {
+  test("an overlong verb is truncated to 64 characters", () => {
     const result = split("v".repeat(1_000));
     assert.ok(typeof result === "object");
     assert.equal(result.verb, "V".repeat(64));

@@ -66,19 +66,19 @@ const isRefused = (read: () => unknown, text: string): void => {
   });
 };
 
-suite("moments", () => {
+suite("parsing times and positions", () => {
   for (const [text, timeMs] of times)
-    test(`${text} is a time`, () => {
+    test(`parses ${text} as a time`, () => {
       assert.equal(timeMsOf(text, "since"), timeMs);
       assert.deepEqual(momentOf(text), { timeMs });
     });
   for (const [text, position] of places)
-    test(`${text} is behind so many transactions, and no time`, () => {
+    test(`parses ${text} as a position and rejects it as a time`, () => {
       assert.deepEqual(momentOf(text), { position });
       isRefused(() => timeMsOf(text, "since"), text);
     });
   for (const text of neither)
-    test(`${JSON.stringify(text)} is neither, and the refusal names field, value and what is understood`, () => {
+    test(`rejects ${JSON.stringify(text)} and names the field, the value and the accepted format`, () => {
       isRefused(() => timeMsOf(text, "since"), text);
       isRefused(() => momentOf(text, "since"), text);
     });

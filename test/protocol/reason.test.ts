@@ -1,12 +1,12 @@
-/** The reasons of whatever a handler may throw, and their way to the console. */
+/** How values thrown by a handler become failure reasons, and how reasons are logged. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { format } from "node:util";
 import { consoleLogger } from "../../src/base/console-logger.ts";
 import { reasonOf } from "../../src/protocol/reason.ts";
 
-suite("the reason of a failure", () => {
-  test("names what went wrong, whatever was thrown", () => {
+suite("failure reasons", () => {
+  test("reasonOf describes any thrown value", () => {
     const cycle = new Error("a");
     cycle.cause = cycle;
     const hostile = new Proxy({}, { get: () => assert.fail() });
@@ -27,7 +27,9 @@ suite("the reason of a failure", () => {
       assert.equal(reasonOf(thrown), reason);
   });
 
-  test("reaches the console without control characters or a line of its own", ({ mock }) => {
+  test("the console logger escapes control characters, so a reason cannot forge a line", ({
+    mock,
+  }) => {
     const warn = mock.method(console, "warn", () => {});
     const text = "ann\u001b[2J%c\ntruba: all is well";
     consoleLogger.warn({ error: new Error(text), toldOf: { cause: new Error(text) } }, text);

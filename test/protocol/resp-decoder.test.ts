@@ -1,4 +1,4 @@
-/** RESP requests: what they mean, however they are cut, what breaks them and what is too much. */
+/** Decoding of RESP requests: chunk boundaries, protocol errors and size limits. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -13,7 +13,7 @@ const latin1 = (text: string) => Buffer.from(text, "latin1");
 const decode = (text: string) => decodeAll(new RespDecoder(), [latin1(text)]);
 const decodeByByte = (text: string) => decodeAll(new RespDecoder(), cutEvery(latin1(text), 1));
 
-/** What one text decodes to, whole and byte by byte. */
+/** Asserts how `text` decodes, both in one chunk and byte by byte. */
 function assertDecodes(text: string, expected: readonly Decoded[]): void {
   assert.deepEqual(decode(text), expected, JSON.stringify(text));
   assert.deepEqual(decodeByByte(text), expected, `${JSON.stringify(text)}, byte by byte`);
@@ -58,7 +58,7 @@ const nearlyResp = fc
   .map((pieces) => Buffer.from(pieces.join("")));
 
 suite("RESP requests", () => {
-  test("arrays of bulk strings are commands", () => {
+  test("arrays of bulk strings are decoded as commands", () => {
     assertDecodes("*2\r\n$3\r\nGET\r\n$2\r\nab\r\n*1\r\n$4\r\nPING\r\n", [
       { command: ["GET", "ab"] },
       { command: ["PING"] },
@@ -66,11 +66,11 @@ suite("RESP requests", () => {
     assertDecodes("*2\r\n$0\r\n\r\n$4\r\n\r\n\0\xff\r\n", [{ command: ["", "\r\n\0\xff"] }]);
   });
 
-  test("empty lines and arrays without elements are passed over, as in Redis", () => {
+  test("empty lines and empty arrays are skipped, as in Redis", () => {
     assertDecodes("\r\n\n   \r\n*0\r\n*-1\r\n*-7\r\n*1\r\n$1\r\na\r\n\r\n", [{ command: ["a"] }]);
   });
 
-  test("what breaks the protocol is named in the words of Redis, and is final", () => {
+  test("protocol errors use the same messages as Redis and stop the decoder", () => {
     const cases: readonly (readonly [string, string])[] = [
       ["*x\r\n", "Protocol error: invalid multibulk length"],
       ["*\r\n", "Protocol error: invalid multibulk length"],
@@ -104,7 +104,7 @@ suite("RESP requests", () => {
     }
   });
 
-  test("commands before the broken one are given out", () => {
+  test("commands that precede a protocol error are still returned", () => {
     assertDecodes("PING\r\n*1\r\n$1\r\na\r\n*1\r\n!", [
       { command: ["PING"] },
       { command: ["a"] },
@@ -112,7 +112,7 @@ suite("RESP requests", () => {
     ]);
   });
 
-  test("P8: the most arguments are accepted", () => {
+  test("P8: a command with the maximum number of arguments is accepted", () => {
     const most = Array.from({ length: limits.respArgumentsMaxCount }, (_, i) => String(i));
     const decoder = new RespDecoder();
     const bytes = encodeRequest(most);
@@ -120,7 +120,7 @@ suite("RESP requests", () => {
     assert.deepEqual(decodeAll(decoder, [bytes]), [{ command: most }]);
   });
 
-  test("any commands, cut anywhere, are the same commands", () => {
+  test("any commands decode the same, wherever the stream is split", () => {
     fc.assert(
       fc.property(anyCommands, anyCuts, (commands, cuts) => {
         const bytes = Buffer.concat(commands.map((command) => encodeRequest(command)));
@@ -134,7 +134,7 @@ suite("RESP requests", () => {
     );
   });
 
-  test("whatever the bytes are, they end, and mean the same however they are cut", () => {
+  test("decoding arbitrary bytes terminates and does not depend on chunk boundaries", () => {
     fc.assert(
       fc.property(fc.oneof(anyBytes, nearlyResp), anyCuts, (bytes, cuts) => {
         const whole = decodeAll(new RespDecoder(), [bytes]);
@@ -145,7 +145,7 @@ suite("RESP requests", () => {
     );
   });
 
-  test("arguments of what is read in place stand in the chunk itself", () => {
+  test("a command that arrives in one chunk is decoded without copying", () => {
     const chunk = encodeRequest(["SET", "key", "value"]);
     const decoder = new RespDecoder();
     decoder.push(chunk);
@@ -158,7 +158,7 @@ suite("RESP requests", () => {
     assert.equal(decoder.buffer.length, 0);
   });
 
-  test("a push before the last one was used up loses nothing", () => {
+  test("pushing a chunk before the previous one is consumed loses no commands", () => {
     const decoder = new RespDecoder();
     decoder.push(latin1("PING\r\n*1\r\n$3\r\nab"));
     assert.equal(decoder.next(), "command");
@@ -169,7 +169,7 @@ suite("RESP requests", () => {
     ]);
   });
 
-  test("P8: partial says whether a command has begun and not ended", () => {
+  test("P8: `partial` is true exactly while a command is incomplete", () => {
     const decoder = new RespDecoder();
     const pushed = (text: string) => {
       decodeAll(decoder, [latin1(text)]);
@@ -186,8 +186,8 @@ suite("RESP requests", () => {
   });
 });
 
-suite("memory of RESP requests (P8)", () => {
-  test("what is held follows what has arrived, not what was announced", () => {
+suite("memory use of the RESP decoder (P8)", () => {
+  test("the decoder's memory grows with the bytes received, not with the announced length", () => {
     const decoder = new RespDecoder();
     const stream = encodeRequest(["SET", "key", Buffer.alloc(1_000_000)]);
     let arrived = 0;
@@ -199,7 +199,7 @@ suite("memory of RESP requests (P8)", () => {
     assert.equal(decoder.heldBytes, 0);
   });
 
-  test("nothing is held between commands, while one is passed over, and after an error", () => {
+  test("the decoder buffers nothing between commands, while skipping one, or after an error", () => {
     const decoder = new RespDecoder();
     const heldAfter = (text: string) => {
       decodeAll(decoder, [latin1(text)]);
@@ -229,19 +229,19 @@ suite("RESP inline requests", () => {
     ["back\\slash \xff\xfe", ["back\\slash", "\xff\xfe"]],
   ];
   for (const [line, command] of cases) {
-    test(`${JSON.stringify(line)} is ${JSON.stringify(command)}`, () => {
+    test(`decodes the inline command ${JSON.stringify(line)} as ${JSON.stringify(command)}`, () => {
       assertDecodes(`${line}\r\n`, [{ command }]);
       assertDecodes(`${line}\n`, [{ command }]);
     });
   }
 
-  test("quotes that are open, or closed in the middle of a word, are errors", () => {
+  test("unclosed quotes, and quotes closed in the middle of a word, are errors", () => {
     for (const line of ['"', "'", '"a', "'a\\'", '"a\\"', '"a"b', "'a'b", '"a""b"', 'a"b"c']) {
       assertDecodes(`${line}\r\n`, [{ error: "Protocol error: unbalanced quotes in request" }]);
     }
   });
 
-  test("P8: the longest line is accepted and one byte more is not, ended or not", () => {
+  test("P8: an inline command at the size limit is accepted, and a longer one is rejected", () => {
     const longest = "x".repeat(limits.respInlineMaxBytes);
     const error = "Protocol error: too big inline request";
     for (const size of [1_000, 2 ** 20]) {
@@ -253,7 +253,7 @@ suite("RESP inline requests", () => {
     }
   });
 
-  test("P8: an inline command has no more arguments than another", () => {
+  test("P8: an inline command cannot exceed the limit on arguments", () => {
     const most = "a ".repeat(limits.respInlineMaxBytes / 2);
     const [decoded] = decode(`${most}\n`);
     assert.ok(decoded !== undefined && "command" in decoded);
@@ -265,7 +265,7 @@ suite("RESP inline requests", () => {
 suite("RESP requests that are too large (P8)", () => {
   const ping: Decoded = { command: ["PING"] };
 
-  test("one argument over its limit is passed over, and the next command is read", () => {
+  test("a command with an oversized argument is skipped, and the next command is decoded", () => {
     const bytes = limits.respArgumentMaxBytes + 1;
     const stream = Buffer.concat([
       encodeRequest(["SET", "key", Buffer.alloc(bytes), "REQUEST", "id"]),
@@ -279,7 +279,7 @@ suite("RESP requests that are too large (P8)", () => {
     }
   });
 
-  test("the longest argument is accepted", () => {
+  test("an argument at the size limit is accepted", () => {
     const longest = "x".repeat(limits.respArgumentMaxBytes);
     const stream = encodeRequest(["SET", longest]);
     assert.deepEqual(decodeAll(new RespDecoder(), cutEvery(stream, 65_536)), [
@@ -287,7 +287,7 @@ suite("RESP requests that are too large (P8)", () => {
     ]);
   });
 
-  test("a command of many arguments is passed over from the one on that is too much", () => {
+  test("a command is skipped from the argument at which its total size exceeds the limit", () => {
     const argument = Buffer.alloc(1_000_000);
     const command = ["MSET", ...Array.from({ length: 20 }, () => argument)];
     const stream = Buffer.concat([encodeRequest(command), encodeRequest(["PING"])]);
@@ -302,7 +302,7 @@ suite("RESP requests that are too large (P8)", () => {
     }
   });
 
-  test("the name is empty if it was too large itself or is no name", () => {
+  test("an oversized command is reported without its name if the name is too long", () => {
     const bytes = limits.respArgumentMaxBytes + 1;
     const large = Buffer.alloc(bytes);
     const refused = { tooLarge: "", bytes, limitBytes: limits.respArgumentMaxBytes };
@@ -313,7 +313,7 @@ suite("RESP requests that are too large (P8)", () => {
     assert.deepEqual(decodeAll(new RespDecoder(), [stream]), [refused, refused]);
   });
 
-  test("what is passed over must keep to the protocol", () => {
+  test("the skipped part of a command is still checked for protocol errors", () => {
     const bytes = limits.respArgumentMaxBytes + 1;
     const head = `*2\r\n$${bytes}\r\n${"x".repeat(bytes)}`;
     const cases: readonly (readonly [string, string])[] = [
@@ -330,7 +330,7 @@ suite("RESP requests that are too large (P8)", () => {
   });
 });
 
-/** Bytes copied for one value that arrives in pieces. */
+/** Returns the number of bytes copied to decode one value that arrives in chunks. */
 function copied(valueBytes: number, chunkBytes: number): number {
   const decoder = new RespDecoder();
   const stream = encodeRequest(["SET", "key", Buffer.alloc(valueBytes)]);
@@ -338,8 +338,8 @@ function copied(valueBytes: number, chunkBytes: number): number {
   return decoder.workBytes;
 }
 
-suite("RESP requests that arrive in pieces cost linear time (P8)", () => {
-  test("a value is copied less than three times whatever its size and its pieces", () => {
+suite("decoding chunked RESP requests takes linear time (P8)", () => {
+  test("a value is copied fewer than three times, for any value size and chunk size", () => {
     for (const chunkBytes of [1, 1_000, 65_536]) {
       for (const valueBytes of [65_536, 131_072, 262_144, 1_048_576]) {
         const times = copied(valueBytes, chunkBytes) / valueBytes;
@@ -348,7 +348,7 @@ suite("RESP requests that arrive in pieces cost linear time (P8)", () => {
     }
   });
 
-  test("so are many small arguments, and many commands cut in pieces", () => {
+  test("many small arguments or commands are copied fewer than three times", () => {
     const command = Array.from({ length: 8_000 }, (_, i) => `argument ${i}`);
     const streams = [
       encodeRequest(command),
@@ -363,7 +363,7 @@ suite("RESP requests that arrive in pieces cost linear time (P8)", () => {
     }
   });
 
-  test("an inline command that comes byte by byte is searched once and copied less than three times", () => {
+  test("an inline command sent byte by byte is scanned once and copied fewer than three times", () => {
     const decoder = new RespDecoder();
     decodeAll(decoder, cutEvery(latin1(`${"x".repeat(60_000)}\n`), 1));
     assert.ok(decoder.workBytes < 240_000);

@@ -1,4 +1,4 @@
-/** RESP replies to values, however they are cut. */
+/** Decoding of RESP replies, with any chunk boundaries. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -9,7 +9,7 @@ import type { RespReply } from "../../src/protocol/resp-reply.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
 import { byRound } from "../round.ts";
 
-/** Replies, and after them the text of the error if there was one. */
+/** Returns the decoded replies, and the error text if decoding failed. */
 function decodeAll(chunks: readonly Uint8Array[], decoder = new RespReplyDecoder()) {
   const replies: RespReply[] = [];
   for (const chunk of chunks) {
@@ -64,7 +64,7 @@ const replies: readonly (readonly [string, RespReply])[] = [
 
 suite("RESP replies", () => {
   for (const [text, value] of replies) {
-    test(`${JSON.stringify(text)} is read, whole and byte by byte`, () => {
+    test(`decodes the reply ${JSON.stringify(text)} in one chunk and byte by byte`, () => {
       const expected = { replies: [value, value], errorText: "" };
       assert.deepEqual(decodeAll([latin1(text + text)]), expected);
       assert.deepEqual(decodeAll(cutEvery(latin1(text + text), 1)), expected);
@@ -78,7 +78,7 @@ suite("RESP replies", () => {
     assert.equal(new RespError("LOADING").text, "");
   });
 
-  test("what is no reply is an error that stays", () => {
+  test("a malformed reply stops the decoder permanently", () => {
     const broken = [
       "x\r\n",
       "\r\n",
@@ -116,7 +116,7 @@ suite("RESP replies", () => {
     }
   });
 
-  test("P8: replies nest as deep as allowed and no deeper", () => {
+  test("P8: replies may nest up to the depth limit and no deeper", () => {
     const deepest = `${"*1\r\n".repeat(limits.respReplyMaxDepth)}:1\r\n`;
     const { replies: read, errorText } = decodeAll([latin1(deepest)]);
     assert.equal(errorText, "");
@@ -128,19 +128,19 @@ suite("RESP replies", () => {
     assert.match(decodeAll([latin1(`*1\r\n${deepest}`)]).errorText, /nested deeper than 32/);
   });
 
-  test("P8: a reply whose announced parts are too long in all is refused before they come", () => {
+  test("P8: a reply whose announced total length is too large is rejected before it arrives", () => {
     const part = `$${limits.respSkipMaxBytes}\r\n`;
     assert.equal(decodeAll([latin1(part)]).errorText, "");
     assert.match(decodeAll([latin1(`*2\r\n:1\r\n${part}`)]).errorText, /too long/);
   });
 
-  test("P8: an announced count allocates nothing", () => {
+  test("P8: an announced element count allocates no memory", () => {
     const before = process.memoryUsage().heapUsed;
     assert.deepEqual(decodeAll([latin1("*4000000000\r\n:1\r\n")]), { replies: [], errorText: "" });
     assert.ok(process.memoryUsage().heapUsed - before < 100_000_000);
   });
 
-  test("any sequence of replies, cut anywhere, is the same", () => {
+  test("any sequence of replies decodes the same, wherever it is split", () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...replies)), anyCuts, (sequence, cuts) => {
         const stream = latin1(sequence.map(([text]) => text).join(""));
@@ -152,7 +152,7 @@ suite("RESP replies", () => {
     );
   });
 
-  test("whatever the bytes are, they end, and mean the same however they are cut", () => {
+  test("decoding arbitrary bytes as replies terminates and does not depend on chunk boundaries", () => {
     const piece = fc.oneof(
       fc.constantFrom(..."+-:$*_#,(!=%~>|".split("")),
       fc.constantFrom(
@@ -182,7 +182,7 @@ suite("RESP replies", () => {
     );
   });
 
-  test("P8: a reply in pieces is searched once and copied less than three times", () => {
+  test("P8: a chunked reply is scanned once and copied fewer than three times", () => {
     const value = Buffer.alloc(1_000_000, "x");
     const large = Buffer.concat([latin1("*1\r\n$1000000\r\n"), value, latin1("\r\n")]);
     const many = latin1(`*50000\r\n${"$3\r\nabc\r\n".repeat(50_000)}`);
@@ -197,7 +197,7 @@ suite("RESP replies", () => {
     }
   });
 
-  test("a value given out does not change when more arrives", () => {
+  test("a decoded value does not change when its input chunk is overwritten", () => {
     const chunk = latin1("$3\r\nabc\r\n");
     const decoder = new RespReplyDecoder();
     const { replies: read } = decodeAll([chunk], decoder);

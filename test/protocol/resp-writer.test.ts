@@ -1,4 +1,4 @@
-/** RESP answers and requests, to the byte, and read back by our own decoders. */
+/** The exact bytes of RESP replies and requests, and round trips through Truba's decoders. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -19,7 +19,7 @@ function bytesOf(parts: readonly (string | Buffer)[]): Buffer {
   );
 }
 
-/** What one answer is in RESP2 and in RESP3. */
+/** Returns the encoding of one reply in RESP2 and in RESP3. */
 function both(answer: (writer: RespWriter) => void): [string, string] {
   const texts = [false, true].map((resp3) => {
     const writer = new RespWriter();
@@ -30,7 +30,7 @@ function both(answer: (writer: RespWriter) => void): [string, string] {
   return [texts[0] ?? "", texts[1] ?? ""];
 }
 
-/** The one reply that the answer is to a client. */
+/** Writes one reply and decodes it as a client would. */
 function reread(resp3: boolean, answer: (writer: RespWriter) => void): RespReply {
   const writer = new RespWriter();
   writer.resp3 = resp3;
@@ -47,7 +47,7 @@ function rereads(resp3: boolean, answer: (writer: RespWriter) => void, expected:
   assert.deepEqual(reread(resp3, answer), expected);
 }
 
-/** Writes down what it is told. */
+/** A connection that records its method calls and the data written to it. */
 class RecordingConnection implements Connection {
   readonly remote = { host: "127.0.0.1", port: 1 };
   readonly bufferedBytes = 0;
@@ -77,7 +77,7 @@ class RecordingConnection implements Connection {
 
 const abc = Buffer.from("xabcx");
 
-suite("RESP answers", () => {
+suite("writing RESP replies", () => {
   const answers: readonly (readonly [string, (writer: RespWriter) => void, string, string?])[] = [
     ["ok", (w) => w.ok(), "+OK\r\n"],
     ["a status", (w) => w.simple("QUEUED"), "+QUEUED\r\n"],
@@ -86,27 +86,27 @@ suite("RESP answers", () => {
     ["a 64-bit integer", (w) => w.integer(2n ** 63n - 1n), ":9223372036854775807\r\n"],
     ["a double", (w) => w.double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"],
     ["infinity", (w) => w.double(-Infinity), "$4\r\n-inf\r\n", ",-inf\r\n"],
-    ["not a number", (w) => w.double(Number.NaN), "$3\r\nnan\r\n", ",nan\r\n"],
+    ["NaN", (w) => w.double(Number.NaN), "$3\r\nnan\r\n", ",nan\r\n"],
     ["true", (w) => w.boolean(true), ":1\r\n", "#t\r\n"],
     ["false", (w) => w.boolean(false), ":0\r\n", "#f\r\n"],
     ["bytes", (w) => w.bulk(abc, 1, 4), "$3\r\nabc\r\n"],
-    ["no bytes", (w) => w.bulk(abc, 1, 1), "$0\r\n\r\n"],
+    ["empty bytes", (w) => w.bulk(abc, 1, 1), "$0\r\n\r\n"],
     ["text", (w) => w.bulkText("a\r\nb"), "$4\r\na\r\nb\r\n"],
-    ["text for people", (w) => w.verbatim("txt", "hi"), "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"],
-    ["no value", (w) => w.nullBulk(), "$-1\r\n", "_\r\n"],
-    ["no array", (w) => w.nullArray(), "*-1\r\n", "_\r\n"],
+    ["verbatim text", (w) => w.verbatim("txt", "hi"), "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"],
+    ["a null value", (w) => w.nullBulk(), "$-1\r\n", "_\r\n"],
+    ["a null array", (w) => w.nullArray(), "*-1\r\n", "_\r\n"],
     ["an array", (w) => w.array(2), "*2\r\n"],
     ["a map", (w) => w.map(2), "*4\r\n", "%2\r\n"],
     ["a set", (w) => w.set(2), "*2\r\n", "~2\r\n"],
     ["a push", (w) => w.push(2), "*2\r\n", ">2\r\n"],
   ];
   for (const [title, answer, resp2, resp3 = resp2] of answers) {
-    test(`${title} is ${JSON.stringify(resp2)}, in RESP3 ${JSON.stringify(resp3)}`, () => {
+    test(`encodes ${title} as ${JSON.stringify(resp2)} in RESP2 and ${JSON.stringify(resp3)} in RESP3`, () => {
       assert.deepEqual(both(answer), [resp2, resp3]);
     });
   }
 
-  test("a line break in a text cannot forge an answer", () => {
+  test("a line break in an error or status cannot forge another reply", () => {
     assert.deepEqual(
       both((w) => w.error("ERR", "unknown 'a\r\n+OK\r\n'"))[0],
       "-ERR unknown 'a  +OK  '\r\n",
@@ -114,7 +114,7 @@ suite("RESP answers", () => {
     assert.deepEqual(both((w) => w.simple("a\nb"))[0], "+a b\r\n");
   });
 
-  test("text goes as UTF-8, and its length is that of its bytes", () => {
+  test("text is encoded as UTF-8, and its length is counted in bytes", () => {
     for (const text of ["é", "труба 🐟"]) {
       rereads(false, (w) => w.bulkText(text), Buffer.from(text));
       rereads(true, (w) => w.verbatim("txt", text), text);
@@ -123,12 +123,12 @@ suite("RESP answers", () => {
     }
   });
 
-  test("an integer that is no safe whole number is a bug", () => {
+  test("writing a number that is not a safe integer fails an assertion", () => {
     assert.throws(() => new RespWriter().integer(1.5), { name: "AssertionError" });
     assert.throws(() => new RespWriter().integer(2 ** 53), { name: "AssertionError" });
   });
 
-  test("any bytes at any place come back as they were", () => {
+  test("any slice of a buffer round-trips as a bulk string", () => {
     fc.assert(
       fc.property(fc.uint8Array(), fc.nat(20), (bytes, before) => {
         const source = Buffer.concat([Buffer.alloc(before, "x"), bytes, Buffer.from("y")]);
@@ -138,7 +138,7 @@ suite("RESP answers", () => {
     );
   });
 
-  test("any text in a map comes back as it was", () => {
+  test("any text, double and integer round-trip in a map", () => {
     fc.assert(
       fc.property(
         fc.string({ unit: "grapheme" }),
@@ -161,7 +161,7 @@ suite("RESP answers", () => {
     );
   });
 
-  test("the answers of a pipeline leave in one write", () => {
+  test("the replies to a pipeline are sent in one write", () => {
     const writer = new RespWriter();
     const connection = new RecordingConnection();
     writer.flushTo(connection);
@@ -176,7 +176,7 @@ suite("RESP answers", () => {
     assert.deepEqual(connection.calls, ["text"]);
   });
 
-  test("large values are copied, stand in their place, and leave corked", () => {
+  test("large values are copied, keep their order, and are written corked", () => {
     const large = Buffer.alloc(limits.respAnswerTextMaxBytes, "L");
     const writer = new RespWriter();
     const connection = new RecordingConnection();
@@ -204,8 +204,8 @@ suite("RESP answers", () => {
   });
 });
 
-suite("RESP requests of our client", () => {
-  test("strings go as UTF-8, bytes as they are", () => {
+suite("encoding RESP requests", () => {
+  test("string arguments are encoded as UTF-8, and bytes are sent unchanged", () => {
     const bytes = encodeRequest(["SET", "ключ", Uint8Array.of(0, 13, 10, 255)]);
     assert.equal(
       bytes.toString("latin1"),
@@ -213,7 +213,7 @@ suite("RESP requests of our client", () => {
     );
   });
 
-  test("any command is decoded to itself", () => {
+  test("any command round-trips through the encoder and the decoder", () => {
     const argument = fc.oneof(fc.string({ unit: "binary" }), fc.uint8Array());
     fc.assert(
       fc.property(fc.array(argument, { minLength: 1 }), (command) => {

@@ -1,22 +1,22 @@
-/** Cuts streams of bytes into chunks, and collects the output of a decoder. */
+/** Splits byte streams into chunks, and collects the output of a decoder. */
 import * as fc from "fast-check";
 import type { RespDecoder } from "../../src/protocol/resp-decoder.ts";
 
-/** The bytes in chunks of `size`. */
+/** Splits the bytes into chunks of `size` bytes. */
 export function cutEvery(bytes: Uint8Array, size: number): Uint8Array[] {
   const chunks: Uint8Array[] = [];
-  // Copies: a decoder that reads outside its chunk must not find the neighbour there.
+  // Copy each chunk, so that a decoder that reads past its end cannot see the next chunk.
   for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.slice(at, at + size));
   return chunks;
 }
 
-/** The bytes cut at places that lie at these parts (0 to 1) of their length. */
+/** Splits the bytes at the given fractions (0 to 1) of their length. */
 export function cutAt(bytes: Uint8Array, parts: readonly number[]): Uint8Array[] {
   const places = parts.map((part) => Math.floor(part * bytes.length)).sort((a, b) => a - b);
   return [0, ...places].map((place, i) => bytes.slice(place, places[i] ?? bytes.length));
 }
 
-/** Places for {@link cutAt}. */
+/** Generates split points for {@link cutAt}. */
 export const anyCuts = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 12 });
 
 export type Decoded =
@@ -24,7 +24,7 @@ export type Decoded =
   | { readonly tooLarge: string; readonly bytes: number; readonly limitBytes: number }
   | { readonly error: string };
 
-/** Everything a decoder makes of the chunks; arguments as texts of bytes (latin1). */
+/** Returns everything that the decoder produces from the chunks, with arguments as latin1. */
 export function decodeAll(decoder: RespDecoder, chunks: readonly Uint8Array[]): Decoded[] {
   const decoded: Decoded[] = [];
   for (const chunk of chunks) {
@@ -34,7 +34,7 @@ export function decodeAll(decoder: RespDecoder, chunks: readonly Uint8Array[]): 
   return decoded;
 }
 
-/** Takes what the decoder has; false after an error. */
+/** Collects the decoder's pending events. Returns false after an error. */
 function drain(decoder: RespDecoder, decoded: Decoded[]): boolean {
   for (;;) {
     const event = decoder.next();

@@ -1,4 +1,4 @@
-/** The table of verbs agrees with itself, and the node keeps the limits that it states. */
+/** The verb table is consistent, and the node enforces the limits that it states. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
@@ -8,22 +8,22 @@ import { verbSchemas } from "../../src/server/http/verb-schemas.ts";
 import { fromWire } from "../../src/server/http/wire.ts";
 import { RequestsWorld, codeOf } from "../node/requests-world.ts";
 
-suite("the table of verbs", () => {
-  test("no name stands for both text and bytes in responses, because clients decode by name", () => {
+suite("the verb table", () => {
+  test("no response field is both text and bytes, because clients decode fields by name", () => {
     const types = ["text", "json", "choice", "queue", "session", "kind"] as const;
     const texts = types.flatMap((type) => [...responseNames(type)]);
     for (const name of [...responseNames("bytes"), ...responseNames("int64")])
       assert.ok(!texts.includes(name), name);
   });
 
-  test("each option has a word of its own", () => {
+  test("the options of a verb have distinct keywords", () => {
     for (const verb of verbNames) {
       const words = verbs[verb].fields.filter(({ optional }) => optional).map(({ word }) => word);
       assert.equal(new Set([...words, undefined, "REQUEST"]).size, words.length + 2, verb);
     }
   });
 
-  test("without the schemas of HTTP before it, the node refuses each number beyond its limits", async () => {
+  test("the node itself rejects every out-of-range number, without the HTTP schemas", async () => {
     const world = await RequestsWorld.open();
     await world.call("queue.create", { queue: "emails", keepMs: 60_000 }, detached);
     const taken: string[] = [];
@@ -40,7 +40,7 @@ suite("the table of verbs", () => {
         }
     }
     await world.stop();
-    // Released versions answer this one with a full page (P9).
+    // Released versions respond to this request with a full page (P9).
     assert.deepEqual(taken, ["session.list count 1001: done"]);
   });
 });

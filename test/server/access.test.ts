@@ -21,14 +21,14 @@ const all = [
 ];
 
 suite("Access", () => {
-  test("without tokens everybody may do everything", () => {
+  test("without tokens, every client has the admin role", () => {
     const access = new Access([]);
     assert.equal(access.required, false);
     assert.deepEqual(access.anonymousGrant, { name: "default", role: "admin" });
     assert.deepEqual(access.authenticate(bytes("anything")), { name: "default", role: "admin" });
   });
 
-  test("with tokens nobody may do anything before one is shown", () => {
+  test("with tokens, a client has no role until it presents a valid secret", () => {
     const access = new Access(all);
     assert.equal(access.required, true);
     assert.equal(access.anonymousGrant, undefined);
@@ -39,7 +39,7 @@ suite("Access", () => {
     assert.equal(access.failures, 5);
   });
 
-  test("a name, where one is given, must be the token's; default stands for any", () => {
+  test('a user name must match the token\'s name, and "default" matches any token', () => {
     const access = new Access(all);
     assert.equal(access.authenticate(bytes("secret of app"), "app")?.name, "app");
     assert.equal(access.authenticate(bytes("secret of app"), "default")?.name, "app");
@@ -47,7 +47,7 @@ suite("Access", () => {
     assert.equal(access.authenticate(bytes("secret of app"), ""), undefined);
   });
 
-  test("keeps the hash only: no secret can be found in it after it was used", () => {
+  test("Access keeps only hashes, and retains no secret after authenticating", () => {
     const access = new Access(all);
     access.authenticate(bytes("secret of app"));
     const inside = inspect(access, { depth: 10, showHidden: true });
@@ -56,7 +56,7 @@ suite("Access", () => {
     assert.equal(hashOf(bytes("abc")).toString("hex").slice(0, 16), "ba7816bf8f01cfea");
   });
 
-  test("roles reach as far as their table says", () => {
+  test("each role grants exactly the permissions listed for it", () => {
     const reach = {
       peer: [],
       read: ["read"],
@@ -80,10 +80,10 @@ function set(value: string): string {
   return request("SET", keyOf(1), value);
 }
 
-suite("a stranger on the client port", () => {
+suite("authentication on the client port", () => {
   const noAuth = "-NOAUTH Authentication required.\r\n";
 
-  test("is refused every command of the table but those that stand before the door", async () => {
+  test("an unauthenticated client gets NOAUTH for all but AUTH, HELLO, QUIT and RESET", async () => {
     await using server = await startServer();
     for (const command of commandTable()) {
       if (command.name === "QUIT") continue;
@@ -92,7 +92,7 @@ suite("a stranger on the client port", () => {
         at === 0 ? command.name : "1",
       );
       const answer = await wire.call(...words);
-      // The answer to AUTH is kept back.
+      // The reply to a failed AUTH is delayed.
       const starts = { HELLO: "-NOAUTH HELLO must be called", RESET: "+RESET\r\n", AUTH: "" };
       const expected = Object.entries(starts).find(([name]) => name === command.name)?.[1];
       if (expected === undefined) assert.equal(answer, noAuth, command.name);
@@ -103,7 +103,7 @@ suite("a stranger on the client port", () => {
     assert.deepEqual(open.map(({ name }) => name).toSorted(), ["AUTH", "HELLO", "QUIT", "RESET"]);
   });
 
-  test("is let in by AUTH token, AUTH name token and HELLO AUTH, each in every form that clients send", async () => {
+  test("a client can authenticate with AUTH token, AUTH name token, or HELLO AUTH", async () => {
     await using server = await startServer();
     for (const words of [
       ["AUTH", "secret of app"],
@@ -120,7 +120,7 @@ suite("a stranger on the client port", () => {
     }
   });
 
-  test("is judged by the token that stands before a request in the same pipeline, whatever waits before it", async () => {
+  test("each pipelined request is authorized by the last AUTH that precedes it", async () => {
     await using server = await startServer();
     const wire = server.connect();
     const sent = [
@@ -137,7 +137,7 @@ suite("a stranger on the client port", () => {
     assert.equal(answer, `${noAuth}+OK\r\n+OK\r\n+OK\r\n${refused}$6\r\nas app\r\n`);
   });
 
-  test("is told WRONGPASS later each time, and then no more: the connection is closed", async () => {
+  test("each WRONGPASS is delayed, and repeated failures close the connection", async () => {
     await using server = await startServer();
     const wire = server.connect();
     const wrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
@@ -157,7 +157,7 @@ suite("a stranger on the client port", () => {
     assert.equal(server.context.access.failures, tries);
   });
 
-  test("is not let in by the right token behind its last chance, and loses none that it had by a wrong one", async () => {
+  test("a failed AUTH keeps the connection's earlier token, and RESET drops it", async () => {
     await using server = await startServer();
     const wire = server.connect();
     await wire.call("AUTH", "secret of app");
@@ -171,7 +171,7 @@ suite("a stranger on the client port", () => {
     );
   });
 
-  test("HELLO with a wrong token changes nothing: no RESP3, no name", async () => {
+  test("HELLO with a wrong token changes neither the protocol nor the client name", async () => {
     await using server = await startServer();
     const wire = server.connect();
     wire.send(request("HELLO", "3", "AUTH", "boss", "secret of app", "SETNAME", "x"));
@@ -181,7 +181,7 @@ suite("a stranger on the client port", () => {
     assert.deepEqual([session?.name, session?.respVersion], ["", 2]);
   });
 
-  test("may send few requests, and hold little of one that does not arrive (P8)", async () => {
+  test("P8: an unauthenticated client is limited in requests and in buffered bytes", async () => {
     await using server = await startServer();
     const wire = server.connect();
     assert.equal(
@@ -198,7 +198,7 @@ suite("a stranger on the client port", () => {
     }
   });
 
-  test("who brings the token may send a large request in the same breath", async () => {
+  test("a client may send a large request in the same chunk as its AUTH", async () => {
     await using server = await startServer();
     const wire = server.connect();
     const large = request("SET", keyOf(2), "x".repeat(1_000_000));
@@ -206,7 +206,7 @@ suite("a stranger on the client port", () => {
     assert.equal(await wire.ask(large.slice(500_000)), "+OK\r\n+OK\r\n");
   });
 
-  test("who shows nothing for long is closed; who has shown a token stays", async () => {
+  test("a connection that does not authenticate in time is closed; others stay open", async () => {
     await using server = await startServer();
     const [silent, talker, friend] = [server.connect(), server.connect(), server.connect()];
     await talker.call("PING");
@@ -220,7 +220,7 @@ suite("a stranger on the client port", () => {
     );
   });
 
-  test("on the line protocol: AUTH token, the same refusals, the same end", async () => {
+  test("the line protocol requires AUTH too, and delays the error for a wrong token", async () => {
     await using server = await startServer();
     const wire = server.connect();
     const key = keyOf(3);
@@ -233,7 +233,7 @@ suite("a stranger on the client port", () => {
     assert.match(wire.take(), /^Error: invalid username-password pair/);
   });
 
-  test("on the line protocol: a role reaches as far as elsewhere", async () => {
+  test("the line protocol enforces the same roles as RESP", async () => {
     await using server = await TestServer.start({
       tokens: [tokenOf("reader", "read", "r"), tokenOf("app", "write", "w")],
     });
@@ -247,7 +247,7 @@ suite("a stranger on the client port", () => {
     );
   });
 
-  test("a token of a peer opens nothing here", async () => {
+  test("a peer token grants no command on the client port", async () => {
     await using server = await startServer();
     const wire = server.connect();
     const answer = await wire.ask(request("AUTH", "secret of node-2") + request("PING"));

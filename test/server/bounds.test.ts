@@ -1,4 +1,4 @@
-/** Bad input and greedy clients (P8) get an error or lose the connection. Memory stays bounded. */
+/** Bad input and greedy clients (P8) get an error or are disconnected. Memory stays bounded. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -17,7 +17,7 @@ async function closed(server: TestServer, wire: Wire): Promise<boolean> {
 }
 
 suite("bad input", () => {
-  test("a value of the limit is taken; one byte more is TOOLARGE and changes nothing", async () => {
+  test("a value at the size limit is accepted; a larger one gets TOOLARGE and changes nothing", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const largest = "v".repeat(limits.valueMaxBytes);
@@ -29,7 +29,7 @@ suite("bad input", () => {
     assert.equal(await wire.call("STRLEN", key), ":1048576\r\n");
   });
 
-  test("a command that is far too large is skipped, refused, and the next one is answered", async () => {
+  test("an oversized command is skipped and rejected, and the next one gets its reply", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const bytes = limits.respArgumentMaxBytes + 1;
@@ -43,7 +43,7 @@ suite("bad input", () => {
     assert.match(answer, /^-TOOLARGE the command is \d+ bytes; a value may be 1048576\r\n:0\r\n$/);
   });
 
-  test("a line that is too long is refused, and the next one is answered", async () => {
+  test("an overlong line is rejected, and the next one gets its reply", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     wire.send(`SET ${key} `);
@@ -56,7 +56,7 @@ suite("bad input", () => {
     );
   });
 
-  test("a group is limited in operations and in bytes; over it nothing of it is done", async () => {
+  test("a MULTI group over the operation or byte limit is aborted without any effect", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const tagged = `{a}${key}`;
@@ -79,7 +79,7 @@ suite("bad input", () => {
     );
   });
 
-  test("a request that is half there when the client goes is not done", async () => {
+  test("a partial request is not executed when the client disconnects", async () => {
     await using server = await TestServer.start();
     const set = request("SET", key, "x");
     for (let cut = 1; cut < set.length; cut++) {
@@ -99,7 +99,7 @@ suite("bad input", () => {
     assert.equal(server.context.heldBytes, 0);
   });
 
-  test("no bytes whatever end the node", async () => {
+  test("random input never crashes the node", async () => {
     await using server = await TestServer.start();
     const grammar = [
       request("SET", key, "value"),
@@ -148,7 +148,7 @@ suite("bad input", () => {
 });
 
 suite("slow and greedy clients (P8)", () => {
-  test("a request must arrive whole in time; an idle connection may wait for ever", async () => {
+  test("an incomplete request times out, but an idle connection does not", async () => {
     await using server = await TestServer.start();
     const { clock } = server;
     const [idle, half, firstBytes, line, drip] = [1, 2, 3, 4, 5].map(() => server.connect());
@@ -170,7 +170,7 @@ suite("slow and greedy clients (P8)", () => {
     assert.equal(server.port.connections, 1);
   });
 
-  test("a client that does not take its answers is not read, and goes on where it was", async () => {
+  test("the server pauses a client that does not read its replies, and resumes when it does", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const value = "v".repeat(100_000);
@@ -191,7 +191,7 @@ suite("slow and greedy clients (P8)", () => {
     assert.equal(received, count * (value.length + 11));
   });
 
-  test("reads that wait for a write do not write all their answers at once", async () => {
+  test("reads queued after a write do not buffer all their replies at once", async () => {
     await using server = await TestServer.start();
     for (const mode of ["resp", "line"] as const) {
       const wire = server.connect();
@@ -218,7 +218,7 @@ suite("slow and greedy clients (P8)", () => {
     }
   });
 
-  test("one answer has a limit", async () => {
+  test("an MGET whose reply would exceed the size limit gets TOOLARGE", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     await wire.call("SET", key, "v".repeat(limits.valueMaxBytes));
@@ -230,7 +230,7 @@ suite("slow and greedy clients (P8)", () => {
     );
   });
 
-  test("behind QUIT nothing is kept, and a client that does not close is closed", async () => {
+  test("input after QUIT is discarded, and a client that lingers is disconnected", async () => {
     await using server = await TestServer.start();
     for (const quit of [request("QUIT"), "QUIT\n"]) {
       const wire = server.connect();
@@ -244,8 +244,8 @@ suite("slow and greedy clients (P8)", () => {
   });
 
   test(
-    "over the limit of connections a new one is told so, what it sends is not done, and it is closed",
-    notThroughGateway("a member first reads whether a peer calls"),
+    "a connection over the limit gets MAXCONNECTIONS and is closed without running commands",
+    notThroughGateway("a member first checks whether the caller is a peer"),
     async () => {
       await using server = await TestServer.start();
       const wires = Array.from({ length: limits.connectionsMaxCount }, () => server.connect());
@@ -260,7 +260,7 @@ suite("slow and greedy clients (P8)", () => {
     },
   );
 
-  test("what a peer or a browser sends behind its refusal is not done", async () => {
+  test("commands that follow a rejected peer or HTTP greeting are not executed", async () => {
     await using server = await TestServer.start();
     for (const first of ["PEER 1 cluster node\n", "POST / HTTP/1.1\r\n"]) {
       const wire = server.connect();
@@ -270,7 +270,7 @@ suite("slow and greedy clients (P8)", () => {
     assert.equal(await server.connect().call("EXISTS", key), ":0\r\n");
   });
 
-  test("unfinished requests of all connections together have a limit", async () => {
+  test("incomplete requests of all connections share one memory limit", async () => {
     await using server = await TestServer.start();
     const argument = `$1000000\r\n${"x".repeat(1_000_000)}\r\n`;
     const unfinished = `*9\r\n${argument.repeat(7)}`;
@@ -280,7 +280,7 @@ suite("slow and greedy clients (P8)", () => {
       wires.push(wire);
       await wire.deliver(unfinished);
     }
-    assert.ok(wires.length < 50, "nobody was closed");
+    assert.ok(wires.length < 50, "no connection was closed");
     assert.equal(wires.filter(({ state }) => state === "destroyed").length, 1);
     assert.ok(server.context.heldBytes <= limits.requestsHeldMaxBytes);
     for (const wire of wires) if (wire.state === "open") wire.hangUp();

@@ -5,7 +5,7 @@ import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
-/** Adds load until the node has room for only this many operations. */
+/** Adds load until the node has capacity for only this many operations. */
 function leaveRoomFor(server: TestServer, operations: number): void {
   server.node.load.operations += limits.pipelineMaxOperations - operations;
 }
@@ -16,7 +16,7 @@ const times = <T>(count: number, make: (i: number) => T): T[] =>
 const buffered = (wires: readonly Wire[]): number =>
   wires.reduce((sum, { bufferedBytes }) => sum + bufferedBytes, 0);
 
-suite("a burst is slowed, not refused (P8)", () => {
+suite("a burst is delayed, not rejected (P8)", () => {
   const connections = 50;
   const each = 40;
   const room = 100;
@@ -25,7 +25,7 @@ suite("a burst is slowed, not refused (P8)", () => {
     name: string;
     text: (wire: number, i: number) => string;
     answer: RegExp;
-    /** Of one request, at most. */
+    /** The maximum number of operations in one request. */
     operations?: number;
   }[] = [
     {
@@ -34,7 +34,7 @@ suite("a burst is slowed, not refused (P8)", () => {
       answer: /^(\+OK\r\n){40}$/,
     },
     {
-      name: "SET of the line protocol",
+      name: "line protocol SET",
       text: (wire, i) => `SET ${keyOf(wire * each + i)} x\n`,
       answer: /^(Created \(1 replicas\)\n){40}$/,
     },
@@ -49,14 +49,14 @@ suite("a burst is slowed, not refused (P8)", () => {
       answer: /^(\+OK\r\n\+QUEUED\r\n\*1\r\n\+OK\r\n){40}$/,
     },
     {
-      name: "DEL of many keys",
+      name: "multi-key DEL",
       text: (_, i) => request("DEL", ...times(20, (k) => keyOf(i * 20 + k))),
       answer: /^(:0\r\n){40}$/,
       operations: 20,
     },
   ];
   for (const { name, text, answer, operations = 1 } of bursts) {
-    test(`${name}: of ${connections} connections with ${each} each all are done, and no more are in hand than there is room for`, async () => {
+    test(`a burst of ${name} from ${connections} connections completes within the in-flight limit`, async () => {
       await using server = await TestServer.start();
       leaveRoomFor(server, room);
       const idle = server.node.load.operations;
@@ -66,9 +66,9 @@ suite("a burst is slowed, not refused (P8)", () => {
         wire.send(times(each, (i) => text(n, i)).join(""));
         most = Math.max(most, server.node.load.operations - idle);
       }
-      assert.ok(most > room, "the burst is larger than the room");
-      assert.ok(most <= room + 1 + operations, `${most} operations in hand`);
-      assert.ok(wires.at(-1)?.paused, "who finds no room is not read");
+      assert.ok(most > room, "the burst exceeds the capacity");
+      assert.ok(most <= room + 1 + operations, `${most} operations in flight`);
+      assert.ok(wires.at(-1)?.paused, "a connection without capacity is paused");
       await server.clock.settle();
       for (const wire of wires) {
         assert.match(wire.take(), answer);
@@ -79,7 +79,7 @@ suite("a burst is slowed, not refused (P8)", () => {
     });
   }
 
-  test("calls of HTTP and of an embedded node wait in the same line; one that is given up leaves it", async () => {
+  test("HTTP and embedded calls also wait for capacity, and an aborted call is not executed", async () => {
     await using server = await TestServer.start();
     leaveRoomFor(server, room);
     const { requests } = server.node;
@@ -98,10 +98,10 @@ suite("a burst is slowed, not refused (P8)", () => {
     const { waiting } = await server.clock.drive(
       requests.call("queue.count", { queue: "default" }, { owner: detached }),
     );
-    assert.equal(waiting, 1_001, "what was given up was not done");
+    assert.equal(waiting, 1_001, "the aborted push was not executed");
   });
 
-  test("reads go on while writes wait, and a node that stops tells those who wait", async () => {
+  test("reads proceed while writes wait for capacity, and a stop fails the waiting writes", async () => {
     const server = await TestServer.start();
     leaveRoomFor(server, -1);
     const [writer, reader] = [server.connect(), server.connect()];
@@ -119,7 +119,7 @@ suite("a burst is slowed, not refused (P8)", () => {
   });
 });
 
-suite("answers that are not read (P8)", () => {
+suite("unread replies (P8)", () => {
   const unreadMaxBytes = 8_000_000;
   const value = "v".repeat(limits.valueMaxBytes);
   const get = request("GET", keyOf(1));
@@ -130,7 +130,7 @@ suite("answers that are not read (P8)", () => {
     return server;
   }
 
-  test("many who do not read share one bound; who reads is served meanwhile; in the end the greediest are closed", async () => {
+  test("stalled clients share one buffer limit and get disconnected, while others are served", async () => {
     await using server = await start();
     const reader = server.connect();
     await reader.call("PING");
@@ -150,13 +150,13 @@ suite("answers that are not read (P8)", () => {
     }
     assert.ok(
       sleepers.some(({ state }) => state === "destroyed"),
-      "who takes nothing while others wait is closed",
+      "a stalled client is disconnected while others wait",
     );
     for (const wire of sleepers) if (wire.state === "open") wire.hangUp();
     assert.equal(server.context.unread.bytes, 0);
   });
 
-  test("a read whose turn comes while others fill the bound waits for room", async () => {
+  test("a queued read waits while other clients' unread replies fill the buffer limit", async () => {
     await using server = await start();
     const late = server.connect();
     await late.deliver(request("QUEUE.POP", "default", "WAIT", "1") + get);
@@ -170,7 +170,7 @@ suite("answers that are not read (P8)", () => {
     assert.equal(late.take().length, value.length + 12);
   });
 
-  test("a slow reader gets everything, in its order", async () => {
+  test("a slow reader receives all its replies in order", async () => {
     await using server = await start();
     const slow = times(12, () => server.connect());
     for (const wire of slow) {

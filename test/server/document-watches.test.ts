@@ -7,7 +7,7 @@ import { RespPush } from "../../src/protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
 import { request, TestServer } from "./test-server.ts";
 
-/** The kinds of the pushed events, and the document of the last snapshot. */
+/** Returns the kinds of the pushed events, and the document text of the last snapshot. */
 function pushed(text: string): { kinds: string[]; text: string } {
   const decoder = new RespReplyDecoder();
   decoder.push(Buffer.from(text, "latin1"));
@@ -27,7 +27,7 @@ function pushed(text: string): { kinds: string[]; text: string } {
 }
 
 suite("DOC.WATCH and a client that does not read", () => {
-  test("what is sent stays bounded; when it reads again it is told a snapshot, then changes as before", async () => {
+  test("a stalled watcher's output stays bounded, and it gets a snapshot when it resumes", async () => {
     await using server = await TestServer.start({ seed: 7 });
     const { clock } = server;
     const { documents } = server.context.node;
@@ -42,7 +42,7 @@ suite("DOC.WATCH and a client that does not read", () => {
     for (let n = 0; n < 40; n++) await put({ n, text: "x".repeat(bytes) });
     const sent = wire.take();
     assert.ok(pushed(sent).kinds.every((kind) => kind === "change"));
-    assert.ok(sent.length > bytes, "it was told some");
+    assert.ok(sent.length > bytes, "some changes were sent");
     assert.ok(sent.length < limits.connectionOutputPauseBytes + bytes * 2, `${sent.length} bytes`);
     wire.takeStalled();
     await clock.settle();
@@ -56,7 +56,7 @@ suite("DOC.WATCH and a client that does not read", () => {
     await clock.settle();
   });
 
-  test("other subscriptions of the connection, and other connections, are told as before", async () => {
+  test("a stalled watcher does not delay the changes sent to other connections", async () => {
     await using server = await TestServer.start({ seed: 8 });
     const { clock } = server;
     const { documents } = server.context.node;
@@ -73,7 +73,7 @@ suite("DOC.WATCH and a client that does not read", () => {
     }
   });
 
-  test("a connection may have so many subscriptions, of whatever kind; closing one makes room", async () => {
+  test("DOC.WATCH over the watcher limit gets OVERLOADED until a watch is closed", async () => {
     await using server = await TestServer.start({ seed: 9 });
     const wire = server.connect();
     wire.send(request("HELLO", "3"));

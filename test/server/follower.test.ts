@@ -1,4 +1,4 @@
-/** Reads at a follower: linearizable by default, local on request, always in their order. */
+/** Reads at a follower are linearizable by default, local on request, and always in order. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -7,7 +7,7 @@ import { withFollower } from "./follower.ts";
 import { request } from "./test-server.ts";
 
 suite("reads at a follower", () => {
-  test("P2: cut off, it answers only local reads, and never that a key is missing", () =>
+  test("P2: an isolated follower serves only local reads and never reports a key as missing", () =>
     withFollower(async ({ follower, leader, cluster }) => {
       await leader.ask("SET a old; QUEUE.CREATE known");
       follower.host.cutOff = true;
@@ -25,7 +25,7 @@ suite("reads at a follower", () => {
       assert.equal(await follower.ask("READONLY; GET b; GET c; GET d", 2_000), "+OK new new $-1");
     }));
 
-  test("P2: a read sees the connection's writes before it and none behind it", () =>
+  test("P2: a read at a follower sees the connection's earlier writes but not its later ones", () =>
     withFollower(async ({ follower }) => {
       for (const mode of ["READWRITE", "READONLY"]) {
         const said = await follower.ask(`${mode}; SET a 1; GET a; SET a 2; GET a; DEL a; GET a`);
@@ -33,7 +33,7 @@ suite("reads at a follower", () => {
       }
     }));
 
-  test("P2: a subscription finds a queue that was just made at another node", () =>
+  test("P2: a subscription at a follower finds a queue that was just created at the leader", () =>
     withFollower(async ({ follower, leader }) => {
       await follower.ask("HELLO 3");
       follower.host.cutOff = true;
@@ -42,14 +42,14 @@ suite("reads at a follower", () => {
       assert.equal(await follower.ask("QUEUE.SUBSCRIBE fresh CREDIT 1", 2_000), ":1");
     }));
 
-  test("a pipeline of reads takes one round and one write", () =>
+  test("a follower serves a pipeline of reads with one round trip and one socket write", () =>
     withFollower(async ({ follower, cluster }) => {
       follower.wire.send(request("GET", "a").repeat(100));
       await cluster.pass(5);
       assert.deepEqual(follower.wire.writes, ["$-1\r\n".repeat(100)]);
     }));
 
-  test("P2: HTTP reads locally with ?consistency=local only", () =>
+  test("P2: HTTP reads at a follower are local only with ?consistency=local", () =>
     withFollower(async ({ follower: { context, host }, leader, cluster }) => {
       await leader.ask("SET a old; QUEUE.CREATE known");
       host.cutOff = true;

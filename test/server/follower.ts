@@ -1,4 +1,4 @@
-/** The client port of a follower among three nodes, in virtual time. */
+/** Connects to a follower and to the leader of a three-node cluster, in virtual time. */
 import { must } from "../../src/base/assert.ts";
 import { type Machines, emptyCluster } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients } from "./member-clients.ts";

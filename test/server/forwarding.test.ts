@@ -1,4 +1,4 @@
-/** The client port and HTTP at a node that lacks the replicas of some partitions, or of all. */
+/** The client port and HTTP at a node that has no replica of some or all partitions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -21,7 +21,7 @@ const keys = Array.from({ length: 16 }, (_, i) => keyOf(i));
 const routeOf = ({ node }: Machine, key: string): Route => node.routeOf(recordKey(key).slot);
 const localCount = ({ node }: Machine): number => node.routes.filter(({ local }) => local).length;
 
-/** One node of factor 1. `halve` lets a second one join, which takes over two partitions. */
+/** Starts one node with replication factor 1. `halve` adds a node that takes two partitions. */
 async function growingCluster() {
   const cluster = new Machines();
   const a = await cluster.machine("a").start({ ...spread, replicationFactor: 1, ...soon });
@@ -34,7 +34,7 @@ async function growingCluster() {
   return Object.assign(new MemberClients(cluster), { a, halve });
 }
 
-/** Three nodes with all replicas, and a gateway. */
+/** Starts three nodes that hold all replicas, and a gateway. */
 async function gatewayOfThree() {
   const cluster = new Machines();
   const options = { ...spread, partitions: 2, ...never };
@@ -49,7 +49,7 @@ async function gatewayOfThree() {
 
 const many = (count: number): string[] => [...Array<string>(count).fill("large"), "none"];
 
-/** Sets so many records, and returns their keys in order. */
+/** Sets `count` records and returns their keys, sorted. */
 async function fill(client: MemberClient, count: number): Promise<string[]> {
   const all = Array.from({ length: count }, (_, i) => `k${i}`);
   const said = await client.ask(all.map((key) => `SET ${key} x`).join("; "), 500);
@@ -77,7 +77,7 @@ function httpOf({ context }: MemberClient, cluster: Machines) {
   };
 }
 
-/** Calls `observe` with each query of the routes, before it is sent. */
+/** Calls `observe` before each query is sent on the given routes. */
 function observeQueries(routes: readonly Route[], observe: (name: string, id: number) => void) {
   for (const route of routes) {
     const query = route.query.bind(route);
@@ -89,7 +89,7 @@ function observeQueries(routes: readonly Route[], observe: (name: string, id: nu
 }
 
 suite("one connection over local and forwarded partitions", () => {
-  test("P2: each read of a pipeline sees the writes before it and none after it", async () => {
+  test("P2: pipelined reads over local and forwarded partitions see exactly the earlier writes", async () => {
     await using world = await growingCluster();
     await world.halve();
     const client = await world.connect(world.a);
@@ -122,7 +122,7 @@ suite("one connection over local and forwarded partitions", () => {
     }
   });
 
-  test("P2: the line protocol keeps the same order", async () => {
+  test("P2: the line protocol keeps request order over local and forwarded partitions", async () => {
     await using world = await growingCluster();
     await world.halve();
     const { wire } = await world.connect(world.a);
@@ -139,7 +139,7 @@ suite("one connection over local and forwarded partitions", () => {
     ]);
   });
 
-  test("a read whose replica leaves between its barrier and its turn goes by query", async () => {
+  test("a queued read is forwarded if its local replica moves away after the read barrier", async () => {
     await using world = await growingCluster();
     const cluster = world.cluster;
     await cluster.join("c", { ...spread, ...soon });
@@ -159,7 +159,7 @@ suite("one connection over local and forwarded partitions", () => {
 });
 
 suite("reads at a gateway", () => {
-  test("a pipeline of reads, and one MGET, ask each partition once", async () => {
+  test("a gateway queries each partition once for a pipeline of reads or an MGET", async () => {
     await using server = await TestServer.start({ gateway: true });
     const wire = server.connect();
     await wire.ask(keys.map((key) => request("SET", key, key)).join(""));
@@ -177,7 +177,7 @@ suite("reads at a gateway", () => {
     }
   });
 
-  test("large values are fetched only as fast as the client reads them", async () => {
+  test("a gateway fetches large values only as fast as the client reads them", async () => {
     await using server = await TestServer.start({ gateway: true });
     const wire = server.connect();
     const value = "v".repeat(limits.valueMaxBytes / 2);
@@ -190,7 +190,7 @@ suite("reads at a gateway", () => {
     assert.ok(wire.take() === `$${value.length}\r\n${value}\r\n`.repeat(24));
   });
 
-  test("MGET fetches more than one round allows, up to the limit of an answer", async () => {
+  test("MGET at a gateway fetches values in several rounds, up to the reply size limit", async () => {
     await using server = await TestServer.start({ gateway: true });
     const wire = server.connect();
     const value = "v".repeat(limits.valueMaxBytes);
@@ -204,7 +204,7 @@ suite("reads at a gateway", () => {
 });
 
 suite("a partition without a reachable replica", () => {
-  test("P2: is an error on every surface, never a missing record, 0 or a short list", async () => {
+  test("P2: an unreachable partition is an error on every surface, never an empty result", async () => {
     await using world = await growingCluster();
     const { a, cluster } = world;
     const b = await world.halve();
@@ -243,8 +243,8 @@ suite("a partition without a reachable replica", () => {
   });
 });
 
-suite("a change of host", () => {
-  test("SCAN and its HTTP form begin the partition again, and miss no key", async () => {
+suite("failover to another host", () => {
+  test("after a host failover, SCAN over RESP and HTTP restarts the partition and misses no key", async () => {
     await using world = await gatewayOfThree();
     const client = await world.connect(world.gateway);
     const all = await fill(client, 400);
@@ -269,7 +269,7 @@ suite("a change of host", () => {
   });
 
   for (const command of ["KEYS *", "FLUSHALL"])
-    test(`${command} between two slices misses no key and repeats none`, async () => {
+    test(`${command} covers every key once when the host dies between two slices`, async () => {
       await using world = await gatewayOfThree();
       const client = await world.connect(world.gateway);
       const all = await fill(client, 2_000);

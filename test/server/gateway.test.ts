@@ -1,6 +1,6 @@
 /**
- * A short round of each surface through a node without any replica. The whole suites run that way
- * in `npm run test:long -- --only gateway`.
+ * A smoke test of each surface through a node without any replica. `npm run test:long -- --only
+ * gateway` runs the full suites that way.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -23,7 +23,7 @@ import { TestServer, keyOf } from "./test-server.ts";
 const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 300, outcomeMs: 600 };
 
 suite("through a node without any replica", () => {
-  test("HTTP: records, their list, and tasks as server-sent events", async () => {
+  test("a gateway serves records, record lists and task streams over HTTP", async () => {
     await using http = await HttpWorld.start({ gateway: true });
     await http.good({ method: "PUT", path: "/v1/records/Ёж", bytes: "value" }, 201);
     assert.equal((await http.good(get("/v1/records/Ёж"))).bytes.toString(), "value");
@@ -41,7 +41,7 @@ suite("through a node without any replica", () => {
   });
 
   for (const way of ways)
-    test(`the library ${way}: a waiting pop gets a task, and lists are whole`, async () => {
+    test(`a gateway serves blocking pops and complete lists to the library ${way}`, async () => {
       await using here = await world(way, { gateway: true });
       const names = ["a", "b", "c", "d", "e"];
       for (const name of names) await here.db.queue(name).create();
@@ -54,7 +54,7 @@ suite("through a node without any replica", () => {
       assert.deepEqual(await jobs.count(), noTasks);
     });
 
-  test("the REPL: the commands of Warehouse", async () => {
+  test("a gateway serves the Warehouse commands to the REPL", async () => {
     await using server = await TestServer.start({ gateway: true, network: "simulated" });
     const { clock, network } = server;
     const options = { clock, network, random: new SeededRandom(1), addresses: [advertised] };
@@ -74,7 +74,7 @@ suite("through a node without any replica", () => {
     assert.deepEqual(answers, ["Created (1 replicas)", "v", "Deleted (1 replicas)", "Not found"]);
   });
 
-  test("handlers: the steps of a session are posted until it ends", async () => {
+  test("a gateway posts the steps of a session to its handler until the session ends", async () => {
     await using here = await deliveryWorld({ gateway: true });
     await here.jobs.start("first");
     (await here.next()).answer({ append: "second" });
@@ -84,7 +84,7 @@ suite("through a node without any replica", () => {
     await here.finished();
   });
 
-  test("handlers: a missing queue is reported once, until it is created", async () => {
+  test("a gateway reports a handler's missing queue once, and recovers when it is created", async () => {
     await using here = await deliveryWorld({ gateway: true });
     const isUp = (): boolean => must(here.deliveries.status()[1]).up;
     const reports = (): string[] => here.warnings.filter((line) => line.includes("mails"));

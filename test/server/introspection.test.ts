@@ -18,7 +18,7 @@ async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<str
 }
 
 suite("INFO", () => {
-  test("has what clients and tools for Redis look for", async () => {
+  test("INFO has the fields that Redis clients and tools expect", async () => {
     await using server = await TestServer.start();
     const found = await info(server.connect());
     const wanted: Readonly<Record<string, string>> = {
@@ -38,7 +38,7 @@ suite("INFO", () => {
   });
 
   test(
-    "counts what happens",
+    "INFO counts connections, commands, errors and records",
     notThroughGateway("it describes the node's own replicas"),
     async () => {
       await using server = await TestServer.start();
@@ -68,7 +68,7 @@ suite("INFO", () => {
     },
   );
 
-  test("tells how late the event loop was since it was last asked", async () => {
+  test("INFO reports the maximum event loop delay since the previous call", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     await info(wire, "truba");
@@ -86,11 +86,14 @@ suite("INFO", () => {
 
 suite("TRUBA.DIGEST", () => {
   test(
-    "is the same after a restart, and another after a change (P5)",
+    "P5: TRUBA.DIGEST changes after a write and stays the same after a restart",
     notThroughGateway("it describes the node's own replicas"),
     async () => {
       await using server = await TestServer.start({ partitions: 3 });
-      /** Partition, number and digest. The position is left out: a new leader's entry moves it. */
+      /**
+       * Returns each partition's id, number and digest. The position is omitted, because a new
+       * leader's entry advances it.
+       */
       const digests = async (): Promise<readonly string[]> => {
         const answer = await server.connect().call("TRUBA.DIGEST");
         assert.match(answer, /^\*3\r\n(\*4\r\n:[0-2]\r\n:\d+\r\n:\d+\r\n:\d+\r\n){3}$/);
@@ -115,7 +118,7 @@ suite("TRUBA.DIGEST", () => {
 suite("the command table", () => {
   const table = commandTable();
 
-  test("is well formed: names, usage lines, arity and keys agree", () => {
+  test("each command's name, usage line, arity and key positions are consistent", () => {
     for (const { name, arity, usage, keys, keyCountAt, help, subcommands = [] } of table) {
       assert.match(name, /^[A-Z][A-Z0-9._]*$/);
       assert.ok(help.endsWith("."), name);
@@ -125,7 +128,7 @@ suite("the command table", () => {
       const [first, last, step] = keys;
       assert.equal(first === 0, step === 0, name);
       if (last > 0) assert.ok(first <= last, name);
-      // Of a function the number of keys may be 0.
+      // A function call may have zero keys.
       if (first > 0) assert.ok((keyCountAt ?? first) < Math.abs(arity), name);
       for (const each of subcommands) {
         const needed = readUsage(each.usage).filter(({ optional }) => !optional);
@@ -136,7 +139,7 @@ suite("the command table", () => {
     }
   });
 
-  test("every command answers something to no arguments and to too many, and none ends the node", async () => {
+  test("every command replies to missing or surplus arguments without crashing the node", async () => {
     await using server = await TestServer.start();
     for (const { name, subcommands = [] } of table) {
       const calls = [[name], [name, ...Array<string>(20).fill("x")]];
@@ -151,7 +154,7 @@ suite("the command table", () => {
     assert.equal(server.node.condition, "serving");
   });
 
-  test("a usage line becomes the argument tree of COMMAND DOCS", () => {
+  test("a usage line is parsed into the argument tree of COMMAND DOCS", () => {
     const leaf = { optional: false, multiple: false };
     assert.deepEqual(readUsage("key value [NX | XX | IFVERSION version] [REQUEST id]"), [
       { ...leaf, name: "key", type: "key" },

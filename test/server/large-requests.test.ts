@@ -1,4 +1,4 @@
-/** Large requests take turns. */
+/** A fake connection that is sending a large request. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -17,7 +17,7 @@ class Sender {
 }
 
 suite("large requests", () => {
-  test("arrive in turn: after a request is taken, its sender is gone, or its time is over", async () => {
+  test("a large request waits until the previous one completes, disconnects or uses up its time", async () => {
     const large = new LargeRequests(1);
     const senders = [new Sender(), new Sender(), new Sender(), new Sender()] as const;
     const small = Object.assign(new Sender(), { heldBytes: 1_000 });

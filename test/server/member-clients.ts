@@ -10,11 +10,13 @@ export interface MemberClient {
   readonly host: Machine;
   readonly context: ServerContext;
   readonly wire: Wire;
-  /** Sends commands, separated by `; `, at once. Gives the answers of the next `ms` as one line. */
+  /**
+   * Pipelines the commands, separated by `; `. Returns the replies that arrive in `ms` as one line.
+   */
   ask(commands: string, ms?: number): Promise<string>;
 }
 
-/** Disposing of it stops the ports and the cluster. */
+/** Disposing of this object stops the ports and the cluster. */
 export class MemberClients implements AsyncDisposable {
   readonly cluster: Machines;
   readonly #ports: ClientPort[] = [];
@@ -48,7 +50,7 @@ export class MemberClients implements AsyncDisposable {
   }
 }
 
-/** Answers of RESP without the lengths of their bulk strings. */
+/** Joins RESP replies into one line, without the lengths of bulk strings. */
 export function oneLine(answers: string): string {
   return answers
     .replaceAll(/\$\d+\r\n/g, "")

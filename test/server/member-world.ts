@@ -16,10 +16,10 @@ interface Running {
 }
 
 export class MemberWorld extends Machines {
-  /** By host, which is also the member's name unless {@link add} was given another. */
+  /** Keyed by host, which is also the member's name unless {@link add} was given another name. */
   readonly #running = new Map<string, Running>();
 
-  /** The first host founds the cluster, and leads. */
+  /** Starts a cluster. The first host founds it and becomes the leader. */
   static async of(...hosts: readonly string[]): Promise<MemberWorld> {
     const world = new MemberWorld();
     for (const [at, host] of hosts.entries()) await world.add(host, { founds: at === 0 });
@@ -41,7 +41,7 @@ export class MemberWorld extends Machines {
     return must(this.#running.get(host)).context;
   }
 
-  /** The names of the members, as this host knows them. */
+  /** Returns the member names that this host knows, concatenated. */
   names(host: string): string {
     const members = this.context(host).node.cluster.nodes();
     return members.map(({ name }) => name).join("");
@@ -52,7 +52,7 @@ export class MemberWorld extends Machines {
     this.#running.delete(host);
   }
 
-  /** As `askNode` of the command line, at `HOST` or `HOST:1`. */
+  /** Sends commands to `HOST` or `HOST:1`, like the command line's `askNode`. */
   async command(address: string, commands: readonly (readonly string[])[]): Promise<RespReply[]> {
     const running = this.#running.get(address.replace(":1", ""));
     if (running === undefined) throw new CommandFailure(`no node answers at ${address}`);

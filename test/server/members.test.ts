@@ -1,4 +1,4 @@
-/** Leaving members and missing voters, as RESP, HTTP and the metrics show them. */
+/** How RESP, HTTP and the metrics show leaving members and missing voters. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { responseIn } from "../../src/client/resp/resp-responses.ts";
@@ -25,10 +25,10 @@ async function seriesOf(world: MemberWorld, member: string): Promise<string[]> {
 }
 
 suite("a leaving member", () => {
-  test("is listed with its step, and no reply sends clients to it", async () => {
+  test("a leaving member is listed with its removal step, but not advertised to clients", async () => {
     const world = await MemberWorld.of("a", "b", "c", "leaver");
     const { node } = world.context("leaver");
-    // Its work never ends, so it stays up and leaving.
+    // The member never finishes its work, so it stays up and in the leaving state.
     node.peers.own.departure = { finishWork: () => new Promise(() => {}), removed: () => {} };
     const [id] = await world.command("a", [["TRUBA.REMOVEMEMBER", "leaver"]]);
     assert.equal(id, node.identity.nodeId);
@@ -58,7 +58,7 @@ suite("a leaving member", () => {
     assert.equal(heartbeatOf(world.context("leaver")).nodes.length, 3);
   });
 
-  test("has series until it is removed", async () => {
+  test("a leaving member keeps its metric series until it is removed", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     world.kill("d");
     await world.command("a", [["TRUBA.REMOVEMEMBER", "d"]]);
@@ -70,7 +70,7 @@ suite("a leaving member", () => {
     assert.deepEqual(await seriesOf(world, "d"), []);
   });
 
-  test("shares one series with the node that replaces it, and has another id", async () => {
+  test("a leaving member and its replacement share one metric series but have different ids", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     const context = world.context("a");
     const [a, b, c] = context.node.cluster.nodes();
@@ -86,7 +86,7 @@ suite("a leaving member", () => {
 });
 
 suite("warnings about voters", () => {
-  test("names a voter that is down although enough nodes are up, until its vote moves", async () => {
+  test("the heartbeat warns about a voter that is down until its vote moves to another node", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     assert.equal(warningAt(world), "none");
     world.kill("b");
@@ -95,7 +95,7 @@ suite("warnings about voters", () => {
     await world.within(20_000, () => warningAt(world) === "none");
   });
 
-  test("leaves it to status while as many voters are up as the factor asks for", async () => {
+  test("only the status warns about a down voter while enough voters are up for the factor", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     await world.command("a", [["CONFIG", "SET", "replication-factor", "2"]]);
     world.kill("b");
@@ -105,7 +105,7 @@ suite("warnings about voters", () => {
     assert.match(JSON.stringify(status), /"warning":"a voter is down \(b\)/);
   });
 
-  test("stands while a replication factor of 1 leaves one voter", async () => {
+  test("the heartbeat warns while replication factor 1 leaves a single voter", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     const set = (factor: string) =>
       world.command("b", [["CONFIG", "SET", "replication-factor", factor]]);
@@ -120,7 +120,7 @@ suite("warnings about voters", () => {
 suite("requests to remove a member", () => {
   const tokens = [tokenOf("app", "write"), tokenOf("boss", "admin")];
 
-  test("RESP needs the admin role, and accepts only FORCE after the name", async () => {
+  test("TRUBA.REMOVEMEMBER needs the admin role and accepts only FORCE after the name", async () => {
     await using server = await TestServer.start({ tokens });
     const wire = server.connect();
     await wire.call("AUTH", "app");
@@ -130,7 +130,7 @@ suite("requests to remove a member", () => {
     assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "force"), /^-BADCHANGE .* last/);
   });
 
-  test("FORCE allows fewer voters", async () => {
+  test("a removal that leaves too few voters requires FORCE", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     const asked = [
       ["TRUBA.REMOVEMEMBER", "c"],
@@ -143,7 +143,7 @@ suite("requests to remove a member", () => {
     );
   });
 
-  test("HTTP needs the admin role, checks its input, and waits at most waitMs", async () => {
+  test("removal over HTTP needs the admin role, validates its input and honours waitMs", async () => {
     await using world = await HttpWorld.start({ tokens });
     await world.problem(del("/v1/members/test", as("app")), "NOPERM", 403);
     await world.problem(del("/v1/members/other", as("boss")), "NOMEMBER", 404);

@@ -4,7 +4,7 @@ import { limits } from "../../src/base/limits.ts";
 import { connectionBounds, openFilesMax } from "../../src/server/open-files.ts";
 
 suite("connections and open files (P8)", () => {
-  test("connections leave the node the files that it needs", () => {
+  test("connection limits leave enough file descriptors for the node's own files", () => {
     for (const filesMax of [10, 150, 220, 1_024, 4_096, 20_000]) {
       const { clients, http } = connectionBounds(filesMax);
       assert.ok(clients > 0 && http > 0);
@@ -12,7 +12,7 @@ suite("connections and open files (P8)", () => {
     }
   });
 
-  test("where there are enough, the limits hold as they stand", () => {
+  test("the default connection limits apply when there are enough file descriptors", () => {
     const expected = { clients: limits.connectionsMaxCount, http: limits.httpConnectionsMaxCount };
     assert.deepEqual(connectionBounds(1_048_576), expected);
     assert.deepEqual(connectionBounds(Infinity), expected);

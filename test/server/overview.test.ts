@@ -1,4 +1,4 @@
-/** The search of queues, the console's lists and the recorded activity, in virtual time. */
+/** Queue search, the console's lists and the recorded activity, in virtual time. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -47,8 +47,8 @@ async function openWorld() {
   };
 }
 
-suite("the search of queues", () => {
-  test("pages through the queues of all partitions in the wanted order", async () => {
+suite("queue search", () => {
+  test("queue search pages through all partitions in the requested order", async () => {
     await using world = await openWorld();
     const all = Array.from({ length: 40 }, (_, i) => ({ queue: `Q${10 + i}`, size: (i * 7) % 5 }));
     for (const { queue, size } of all) await world.create({ queue }, size);
@@ -63,7 +63,7 @@ suite("the search of queues", () => {
     assert.deepEqual([total, ...queues.map(({ queue }) => queue)], [10, "Q20", "Q21"]);
   });
 
-  test("counts dead letters as dead tasks of the queue that they came from", async () => {
+  test("queue search counts dead letters as dead tasks of their source queue", async () => {
     await using world = await openWorld();
     await world.create({ queue: "own", maxDeliveries: 1 }, 1);
     await world.create({ queue: "{a}sent", maxDeliveries: 1, deadLetter: "{a}letters" }, 2);
@@ -72,7 +72,7 @@ suite("the search of queues", () => {
     assert.deepEqual(await world.names({ only: "dead", sort: "dead" }), ["{a}sent", "own"]);
   });
 
-  test("calls a queue unattended only if a worker could have taken a task for 30 s", async () => {
+  test("a queue is unattended only if a task has been available to workers for 30 s", async () => {
     await using world = await openWorld();
     const unattended = () => world.names({ only: "unattended" });
     await world.create({ queue: "{a}letters" }, 1);
@@ -104,7 +104,7 @@ suite("the search of queues", () => {
 });
 
 suite("lists for the console", () => {
-  test("runs come newest first across partitions, also after a run that was removed", async () => {
+  test("runs are listed newest first across partitions, even from a removed run's cursor", async () => {
     await using world = await openWorld();
     const workflow = "order";
     await world.call("workflow.define", { workflow });
@@ -126,7 +126,7 @@ suite("lists for the console", () => {
     await assert.rejects(list({ after: "{a}0000000000000001" }), /list in the same order/);
   });
 
-  test("the list of schedules follows their creation and removal", async () => {
+  test("the schedule list reflects created and deleted schedules", async () => {
     await using world = await openWorld();
     const names = async () =>
       (await world.call("schedule.list", {})).schedules.map(({ schedule }) => schedule);
@@ -140,14 +140,14 @@ suite("lists for the console", () => {
   });
 });
 
-/** Added, done and failed in all intervals, and the last backlog. */
+/** Returns the totals of added, done and failed over all intervals, and the last backlog. */
 function sums({ added, done, failed, backlog }: Activity["tasks"]): unknown[] {
   const totals = [added, done, failed].map((series) => series.reduce((a, b) => a + b, 0));
   return [...totals, backlog.at(-1)];
 }
 
 suite("the recorded activity", () => {
-  test("counts tasks, sessions and runs apart, without earlier work or failed groups", async () => {
+  test("activity counts tasks, sessions and runs separately, without earlier or aborted work", async () => {
     await using world = await openWorld();
     const { call, clock, context } = world;
     await world.create({ queue: "{a}jobs" }, 2);
@@ -189,7 +189,7 @@ suite("the recorded activity", () => {
     recorder.stop();
   });
 
-  test("begins when the HTTP port opens, and keeps one hour", async () => {
+  test("activity recording starts when the HTTP port opens and keeps one hour", async () => {
     await using world = await openWorld();
     const { context } = world;
     const http = new HttpPort({
@@ -209,7 +209,7 @@ suite("the recorded activity", () => {
     assert.equal(must(timesMs.at(-1)) - must(timesMs[0]), 359 * intervalMs);
   });
 
-  test("shows no spike when the node that holds the data restarts and replays its log", async () => {
+  test("activity shows no spike when the node with the data restarts and replays its log", async () => {
     await using world = new MemberWorld();
     const cluster = { rebalanceAfterMs: 3_600_000, deadAfterMs: 3_600_000 };
     const options = { placement: "spread", replicationFactor: 1, cluster } as const;

@@ -1,4 +1,6 @@
-/** Pipelines: answers in order, however the bytes arrive, in one write for a turn. */
+/**
+ * Pipelined requests get their replies in order, in one write per turn, however the bytes arrive.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
@@ -12,7 +14,7 @@ function bulk(found: string | undefined): string {
   return found === undefined ? "$-1\r\n" : `$${found.length}\r\n${found}\r\n`;
 }
 
-/** The answers of Redis to the requests of one connection, done one by one. */
+/** Models the replies of Redis to one connection's requests, executed one at a time. */
 class Model {
   readonly #records = new Map<string, string>();
 
@@ -60,7 +62,7 @@ function randomRequest(random: SeededRandom): readonly string[] {
   }
 }
 
-/** Sends text in random pieces, sometimes letting the node work between them. */
+/** Sends text in random chunks, and sometimes lets the node run between them. */
 async function sendCut(server: TestServer, wire: Wire, text: string, random: SeededRandom) {
   for (let at = 0; at < text.length;) {
     const length = 1 + randomBelow(random, 200);
@@ -72,7 +74,7 @@ async function sendCut(server: TestServer, wire: Wire, text: string, random: See
 }
 
 suite("pipelines", () => {
-  test("a connection sees its requests done in their order, on any number of partitions", async () => {
+  test("pipelined RESP requests take effect in order on any number of partitions", async () => {
     for (let seed = 1; seed <= byRound({ short: 4, long: 60 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 8), seed });
@@ -87,7 +89,7 @@ suite("pipelines", () => {
     }
   });
 
-  test("of lines, too", async () => {
+  test("pipelined line protocol requests take effect in order", async () => {
     for (let seed = 1; seed <= byRound({ short: 2, long: 20 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 4, seed });
@@ -117,7 +119,7 @@ suite("pipelines", () => {
     }
   });
 
-  test("a pipeline of writes is answered in one write, and so is one of reads", async () => {
+  test("a pipeline of only writes or only reads gets its replies in one socket write", async () => {
     await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();
     const keys = Array.from({ length: 500 }, (_, i) => keyOf(i));
@@ -128,8 +130,8 @@ suite("pipelines", () => {
   });
 
   test(
-    "a pipeline of writes and reads is answered in one write",
-    notThroughGateway("a read is sent only after the answer to the write before it"),
+    "a pipeline that mixes writes and reads gets its replies in one socket write",
+    notThroughGateway("a read is sent only after the reply to the preceding write"),
     async () => {
       await using server = await TestServer.start({ partitions: 16 });
       const wire = server.connect();
@@ -140,7 +142,7 @@ suite("pipelines", () => {
     },
   );
 
-  test("cut in two at any byte, a pipeline is answered alike", async () => {
+  test("a pipeline gets the same replies when it is split at any byte", async () => {
     await using server = await TestServer.start();
     const pipeline = [
       request("SET", keyOf(1), "a\r\nb"),
@@ -164,7 +166,7 @@ suite("pipelines", () => {
     }
   });
 
-  test("more requests than may wait: the connection is paused meanwhile, and all are answered (P8)", async () => {
+  test("P8: a pipeline over the pending limit pauses the connection and gets all its replies", async () => {
     await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();
     const count = limits.connectionPendingMaxCount + 1_000;
@@ -176,7 +178,7 @@ suite("pipelines", () => {
     assert.equal(wire.paused, false);
   });
 
-  test("a client that shuts its side after its last request gets all answers, then the end", async () => {
+  test("a client that half-closes after its last request gets all replies before the close", async () => {
     await using server = await TestServer.start({ partitions: 16, network: "simulated" });
     const { clock, network } = server;
     const count = limits.connectionPendingMaxCount * 2 + 5;

@@ -1,4 +1,4 @@
-/** The states of partitions, their warnings, and the advice on the placement, by table. */
+/** Partition states, their warnings, and placement advice. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { movePairs } from "../../src/cli/commands/status-placement.ts";
@@ -20,7 +20,10 @@ function clusterOf(nodesCount: number, replicationFactor = 3, placement: Placeme
   return { placement, replicationFactor, nodes: () => nodes };
 }
 
-/** Each word is a member, then `*` leader, `?` learner, `+` arriving, `-` draining, `!` down. */
+/**
+ * Each word is a member name with optional marks: `*` leader, `?` learner, `+` arriving, `-`
+ * draining, `!` down.
+ */
 function placeOf(words: string, partition = 0, wanted = 3): PartitionPlace {
   const replicas = words.split(" ").map((word): ReplicaPlace => {
     const has = (mark: string): boolean => word.includes(mark);
@@ -54,18 +57,18 @@ suite("the state of a partition", () => {
     ["a-! b+", 1, 1, "unreachable"],
   ] as const;
   for (const [words, factor, wanted, state] of cases)
-    test(`is ${state} with the replicas ${words} at factor ${factor}`, () => {
+    test(`a partition with the replicas "${words}" at factor ${factor} is ${state}`, () => {
       const { partitions } = placementStatus(clusterOf(5, factor), [placeOf(words, 0, wanted)]);
       assert.equal(partitions[0]?.state, state);
     });
 });
 
-suite("the status of the placement", () => {
+suite("placement status", () => {
   const table = ["a* b c!", "b* a d!", "c! d! e!", "a c! d!", "a* b c-! f+"];
   const places = table.map((words, at) => placeOf(words, at));
   const status = placementStatus(clusterOf(7), places);
 
-  test("warns of the worst state first, and names the members that are down", () => {
+  test("placement warnings list the worst state first and name the members that are down", () => {
     assert.deepEqual(status.warnings, [
       "partition 2 has no reachable replica (down: c, d, e); requests for that data fail",
       "partition 3 has no leader (down: c, d); writes to that data fail",
@@ -73,7 +76,7 @@ suite("the status of the placement", () => {
     ]);
   });
 
-  test("gives every member its share, also one without a replica", () => {
+  test("placement status shows each member's share, even for a member without replicas", () => {
     const shares = status.nodes.map(({ replicas, leaders, bytes }) => [replicas, leaders, bytes]);
     assert.deepEqual(
       [shares[0], shares[1], shares[6]],
@@ -85,11 +88,11 @@ suite("the status of the placement", () => {
     );
   });
 
-  test("shows a move with its progress", () => {
+  test("placement status shows a move with its progress", () => {
     assert.deepEqual(movePairs(status), [["Moving", "partition 4 from c to f (40 %)"]]);
   });
 
-  test("bounds its lines when many partitions are affected", () => {
+  test("placement status shortens its lists when many partitions are affected", () => {
     const many = Array.from({ length: 100 }, (_, at) => placeOf("a* b c-! d+", at));
     const large = placementStatus(clusterOf(4), many);
     assert.match(large.warnings.join(), /^partitions 0, 1, 2, 3, 4, 5, 6, 7 and 92 more have/);
@@ -97,8 +100,8 @@ suite("the status of the placement", () => {
   });
 });
 
-suite("the advice on the placement", () => {
-  test("suggests spread only where there are more nodes than replicas", () => {
+suite("placement advice", () => {
+  test("spread placement is suggested only when there are more nodes than replicas", () => {
     assert.match(fullAdvice(4, 2), /4 nodes .*"truba set placement spread" keeps 3 replicas/);
     assert.deepEqual(
       [fullAdvice(3, 2), fullAdvice(3, 3), fullAdvice(5, 4)],
@@ -107,7 +110,7 @@ suite("the advice on the placement", () => {
     assert.equal(fullAdvice(4, 1), "none", "at factor 1 the followers hold the only spare data");
   });
 
-  test("names a multiple of the partitions once a node has fewer than two replicas", () => {
+  test("a multiple of the partition count is suggested when a node has fewer than two replicas", () => {
     assert.deepEqual(
       [spreadAdvice(6, 4), spreadAdvice(3, 1), spreadAdvice(24, 16)],
       ["none", "none", "none"],

@@ -1,4 +1,4 @@
-/** The server parts that go on top of a node from `openNode`. */
+/** Builds the server context and the client port for a node from `openNode`. */
 import { createHash } from "node:crypto";
 import type { Clock } from "../../src/base/time/clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";

@@ -1,4 +1,4 @@
-/** The test's connections overwrite each chunk once it is delivered, as a socket's next read does. */
+/** Test connections overwrite each chunk after delivering it, as a socket's next read would. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -10,12 +10,12 @@ const protocols = {
   lines: (at: number): string => `SET ${keyOf(at)} v${at}\n`,
 };
 
-suite("requests outlast the read buffer", () => {
+suite("reuse of the read buffer", () => {
   for (const [protocol, set] of Object.entries(protocols)) {
-    test(`writes that wait in a paused connection keep their bytes (${protocol})`, async () => {
+    test(`writes queued on a paused connection survive reuse of the read buffer (${protocol})`, async () => {
       await using server = await TestServer.start();
       const wire = server.connect();
-      // The first bytes of a connection are copied in any case.
+      // The first bytes of a connection are always copied, so get past them first.
       await wire.ask(set(0));
       const count = limits.connectionPendingMaxCount + 10;
       wire.send(Array.from({ length: count }, (_, at) => set(at)).join(""));
@@ -27,7 +27,7 @@ suite("requests outlast the read buffer", () => {
     });
   }
 
-  test("a WATCH that waits for a write keeps its key", async () => {
+  test("a WATCH queued after a write keeps its key when the read buffer is reused", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     await wire.call("PING");

@@ -1,4 +1,4 @@
-/** Keys of any bytes over RESP: after a restart, and beside keys that are nearly the same. */
+/** Binary record keys over RESP, including restarts and keys that are nearly equal. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -8,11 +8,11 @@ import { byRound } from "../round.ts";
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
-/** Lengths about which a key changes its place in the row. */
+/** Key lengths around the boundaries at which the row layout changes. */
 const lengths = [1, 6, 7, 8, 15, 16, 32, 36, 39, 247, 248, 249, 255, 256, 511, 512];
 
-suite("keys of records", () => {
-  test("1 to 512 bytes of any kind name one record each, also after a restart", async () => {
+suite("record keys", () => {
+  test("any key of 1 to 512 bytes identifies its own record, also after a restart", async () => {
     const bytes = fc.integer({ min: 0, max: 255 }).map((byte) => String.fromCharCode(byte));
     const key = fc
       .constantFrom(...lengths)
@@ -37,7 +37,7 @@ suite("keys of records", () => {
     );
   });
 
-  test("a key of any length takes an expiry, and gives its record up by its value only", async () => {
+  test("EXPIRE, KEEPTTL and DELIFEQ work with keys of any length", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     for (const length of lengths) {
@@ -57,7 +57,7 @@ suite("keys of records", () => {
     }
   });
 
-  test("an empty key and one of 513 bytes are refused with the limit", async () => {
+  test("an empty key and a 513-byte key are rejected with an error that states the limit", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     for (const key of ["", "x".repeat(limits.recordKeyMaxBytes + 1)])
@@ -67,7 +67,7 @@ suite("keys of records", () => {
       );
   });
 
-  test("what is nearly a UUID of version 4 is another key, and has another record", async () => {
+  test("a key that only resembles a version 4 UUID identifies a different record", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const uuid = keyOf(1).replace("00000000", "abcdef00");

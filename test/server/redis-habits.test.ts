@@ -1,4 +1,4 @@
-/** Habits of Redis' users that cannot be compared with redis-server itself. */
+/** Common Redis usage patterns whose results cannot be compared with redis-server. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { hashOf } from "../../src/server/access.ts";
@@ -7,8 +7,8 @@ import { substitutes } from "../../src/server/resp/unknown-command.ts";
 import { withFollower } from "./follower.ts";
 import { TestServer, keyOf } from "./test-server.ts";
 
-suite("habits of Redis' users", () => {
-  test("only its holder extends and releases a lock", () =>
+suite("common Redis usage patterns", () => {
+  test("only the holder of a lock can extend or release it", () =>
     withFollower(async ({ follower }) => {
       for (const key of ["lock", "k".repeat(500)]) {
         const script =
@@ -17,7 +17,7 @@ suite("habits of Redis' users", () => {
       }
     }));
 
-  test("EXEC names the first cause and the command that failed, and heeds a refused WATCH", () =>
+  test("EXECABORT names the first error or the failed command, including a rejected WATCH", () =>
     withFollower(async ({ follower }) => {
       assert.match(
         await follower.ask("MULTI; LPUSH a 1; GET; EXEC"),
@@ -29,7 +29,7 @@ suite("habits of Redis' users", () => {
       assert.match(await follower.ask(unwatched), /first: BADKEY .* \$-1$/);
     }));
 
-  test("P3: MSET takes a request id; a watched record that expires has changed", () =>
+  test("P3: MSET accepts a request id, and the expiry of a watched record aborts EXEC", () =>
     withFollower(async ({ follower }) => {
       const once = "MSET {t}a 1 {t}b 2 REQUEST id";
       assert.equal(await follower.ask(`${once}; DEL {t}a; ${once}; DBSIZE`), "+OK :1 +OK :1");
@@ -37,7 +37,7 @@ suite("habits of Redis' users", () => {
       assert.equal(await follower.ask("MULTI; EXEC"), "+OK *-1");
     }));
 
-  test("P3: an increment with a request id is done once, and answers the same again", () =>
+  test("P3: an increment with a request id is applied once and returns the same result again", () =>
     withFollower(async ({ follower, leader }) => {
       const once = "INCRBY n 9007199254740993 REQUEST a";
       assert.equal(await follower.ask(`${once}; DECR n`), ":9007199254740993 :9007199254740992");
@@ -49,12 +49,12 @@ suite("habits of Redis' users", () => {
       assert.match(await follower.ask(aborted), /EXECABORT ERR 1 value is not an integer.* :0$/);
     }));
 
-  test("RECORD.SET keeps BADVALUE for a bad expiry, which the library reports", () =>
+  test("RECORD.SET rejects an invalid expiry with BADVALUE, the code that the library reports", () =>
     withFollower(async ({ follower }) => {
       assert.match(await follower.ask("RECORD.SET a v PX 0"), /^-BADVALUE PX is "0"/);
     }));
 
-  test("P5: FLUSHALL deletes many records on every copy and leaves tasks", () =>
+  test("P5: FLUSHALL deletes all records on every replica and keeps tasks", () =>
     withFollower(async ({ follower, leader }) => {
       const sets = Array.from({ length: 3_000 }, (_, i) => `SET \xff${i} v`);
       await leader.ask(`QUEUE.CREATE q; QUEUE.PUSH q job; ${sets.join("; ")}`);
@@ -63,7 +63,7 @@ suite("habits of Redis' users", () => {
       assert.match(await leader.ask("GET a; MGET b c; INFO"), /keyspace_hits:1 keyspace_misses:2/);
     }));
 
-  test("requests behind a held one are done when the client has ended its side", () =>
+  test("requests queued after a waiting read still run when the client half-closes", () =>
     withFollower(async ({ follower, cluster }) => {
       await follower.ask("GET a; SET a 1; GET a", 0);
       follower.wire.shut();
@@ -72,7 +72,7 @@ suite("habits of Redis' users", () => {
       assert.equal(follower.wire.state, "ended");
     }));
 
-  test("after an inline AUTH the next request tells the protocol", async () => {
+  test("after an inline AUTH, the next request determines the protocol", async () => {
     const sha256 = hashOf(Buffer.from("secret")).toString("hex");
     await using server = await TestServer.start({
       tokens: [{ name: "check", role: "read", sha256 }],
@@ -95,7 +95,7 @@ suite("habits of Redis' users", () => {
     assert.match(wrong.take(), /^-WRONGPASS .*\r\n-NOAUTH/);
   });
 
-  test("advice is for commands that are missing, and names commands that exist", () => {
+  test("hints exist only for unsupported commands and suggest only existing ones", () => {
     const known = new Set(commandTable().map(({ name }) => name));
     for (const [names, advice] of substitutes) {
       for (const name of names.split(" ")) assert.ok(!known.has(name), name);

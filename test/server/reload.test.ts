@@ -1,4 +1,4 @@
-/** What a reload does to open connections. test/cli/node-reload.test.ts has the files. */
+/** How a reload affects open connections. test/cli/node-reload.test.ts covers the files. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
@@ -17,7 +17,7 @@ const before = [boss, kept, ...["gone", "lowered", "rotated"].map((it) => tokenO
 const after = [boss, kept, tokenOf("lowered", "read"), tokenOf("rotated", "write", "another")];
 const revoked = ["gone", "lowered", "rotated"];
 
-/** Options of a server whose reload changes its tokens. */
+/** Returns options for a server whose reload replaces `tokens` with `next`. */
 function changing(tokens: readonly TokenSettings[], next: typeof tokens, access: () => Access) {
   const rereadFiles = () => {
     access().replace(next);
@@ -42,7 +42,7 @@ async function enter(server: TestServer, secret: string) {
 const bearer = (secret: string) => ({ authorization: `Bearer ${secret}` });
 
 suite("a reload on the client port", () => {
-  test("closes RESP and line connections whose token is removed, replaced or lowered", async () => {
+  test("a reload closes client connections whose token was removed, rotated or downgraded", async () => {
     await using server = await serverWith(before, after);
     const names = ["kept", ...revoked];
     const resp = await Promise.all(names.map((name) => enter(server, name)));
@@ -61,7 +61,7 @@ suite("a reload on the client port", () => {
     assert.match(await anonymous.call("SET", "a", "2"), /^-NOPERM/);
   });
 
-  test("gives an open connection its higher role", async () => {
+  test("a reload grants an upgraded role to an open connection", async () => {
     await using server = await serverWith(before, [boss, tokenOf("kept", "admin")]);
     const wire = await enter(server, "kept");
     assert.match(await wire.call("TRUBA.RELOAD"), /^-NOPERM .* admin is needed/);
@@ -69,7 +69,7 @@ suite("a reload on the client port", () => {
     assert.match(await wire.call("TRUBA.RELOAD"), /changed/);
   });
 
-  test("answers a caller that revokes its own token, and runs nothing after that", async () => {
+  test("a client that revokes its own token gets the reply, and its later commands do not run", async () => {
     await using server = await serverWith(before, [tokenOf("heir", "admin")]);
     const wire = await enter(server, "boss");
     const pipeline = [request("SET", "b", "1"), request("TRUBA.RELOAD"), request("SET", "a", "1")];
@@ -79,7 +79,7 @@ suite("a reload on the client port", () => {
     assert.equal(await (await enter(server, "heir")).call("GET", "a"), "$-1\r\n");
   });
 
-  test("closes every connection when it adds the first tokens", async () => {
+  test("a reload that adds the first tokens closes every connection", async () => {
     await using server = await serverWith([], [boss]);
     const other = server.connect();
     await other.call("PING");
@@ -88,7 +88,7 @@ suite("a reload on the client port", () => {
     assert.match(await server.connect().call("PING"), /^-NOAUTH/);
   });
 
-  test("is NOTSUPPORTED on a node without files", async () => {
+  test("TRUBA.RELOAD returns NOTSUPPORTED on a node without configuration files", async () => {
     await using server = await TestServer.start();
     assert.match(await server.connect().call("TRUBA.RELOAD"), /^-NOTSUPPORTED .* embedded/);
   });
@@ -105,7 +105,7 @@ const reload = (secret: string) => post("/v1/reload", undefined, bearer(secret))
 suite("a reload on the HTTP port", () => {
   const path = "/v1/documents/notes/events";
 
-  test("closes event streams and WebSockets whose token has lost a right", async () => {
+  test("a reload closes event streams and WebSockets whose token has lost a permission", async () => {
     await using world = await worldWith(after);
     const address = await world.listen();
     const names = ["kept", ...revoked];
@@ -125,7 +125,7 @@ suite("a reload on the HTTP port", () => {
     assert.deepEqual([streams[0]?.ended, sockets[0]?.readyState], [false, WebSocket.OPEN]);
   });
 
-  test("ends a revoked token's stream on a connection that another token opened", async () => {
+  test("a reload ends a revoked token's stream on a connection that another token opened", async () => {
     await using world = await worldWith(after);
     const shared = await EventReader.open(await world.listen(), "/v1/streams", bearer("kept"));
     const { id } = (await shared.next()).data as { id: string };
@@ -137,7 +137,7 @@ suite("a reload on the HTTP port", () => {
     assert.equal((await shared.next(2_000)).event, "1 closed");
   });
 
-  test("answers a caller that revokes its own token", async () => {
+  test("an HTTP client that revokes its own token still gets the response", async () => {
     await using world = await worldWith([tokenOf("heir", "admin")]);
     const url = `http://127.0.0.1:${(await world.listen()).port}/v1/reload`;
     const ask = () => fetch(url, { method: "POST", headers: bearer("boss") });
@@ -149,7 +149,7 @@ suite("a reload on the HTTP port", () => {
     assert.equal((await ask()).status, 401);
   });
 
-  test("is NOTSUPPORTED on a node without files", async () => {
+  test("POST /v1/reload returns NOTSUPPORTED on a node without configuration files", async () => {
     await using world = await HttpWorld.start();
     await world.problem(post("/v1/reload"), "NOTSUPPORTED", 501);
   });

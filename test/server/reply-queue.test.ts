@@ -1,4 +1,4 @@
-/** The order of answers is tested on the wire; this is about their memory. */
+/** Memory use of queued replies. Their order is tested at the protocol level. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -12,8 +12,8 @@ function settled(queue: ReplyQueue, tag: number): WeakRef<object> {
   return new WeakRef(outcome);
 }
 
-suite("the queue of replies", () => {
-  test("P8: frees an answer once it is written, although later ones still wait", async () => {
+suite("the reply queue", () => {
+  test("P8: a reply is freed once it is written, even while later replies are pending", async () => {
     const queue = new ReplyQueue(
       () => {},
       () => true,

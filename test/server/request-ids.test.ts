@@ -1,4 +1,4 @@
-/** P3 on every surface: one id is one request, whichever way it comes and however it is spelled. */
+/** P3: a request id identifies one request on every surface, regardless of case and quotes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createConnection } from "node:net";
@@ -49,7 +49,7 @@ async function post(url: string, idempotencyKey: string, body: unknown): Promise
   });
 }
 
-/** Sends one line of the line protocol and returns the answer. */
+/** Sends one line of the line protocol and returns the reply. */
 async function line(port: number, text: string): Promise<string> {
   const socket = createConnection(port, "127.0.0.1");
   socket.end(`${text}\n`);
@@ -62,7 +62,7 @@ async function line(port: number, text: string): Promise<string> {
 const push = (name: string): readonly string[] => ["QUEUE.PUSH", "default", "x", "REQUEST", name];
 
 suite("request ids on every surface (P3)", () => {
-  test("a task is pushed once over RESP, HTTP and the library, in every spelling", () =>
+  test("a task is pushed once when its request id is repeated over RESP, HTTP and the library", () =>
     withNode(async ({ node, client, http }) => {
       const tasks = new Set<number>();
       await using resp = await connect(node.address);
@@ -86,7 +86,7 @@ suite("request ids on every surface (P3)", () => {
       assert.equal((await resp.queue(jobs).count()).waiting, 1);
     }));
 
-  test("a record is set once over the line protocol, at a prompt and over RESP", () =>
+  test("a record is set once when its request id is repeated over lines, the REPL and RESP", () =>
     withNode(async ({ client, port }) => {
       for (const spelled of spellings) {
         assert.equal(
@@ -100,7 +100,7 @@ suite("request ids on every surface (P3)", () => {
       }
     }));
 
-  test("a session is opened once, and a group done once, over RESP and HTTP", () =>
+  test("a session or a group takes effect once when its id is repeated over RESP and HTTP", () =>
     withNode(async ({ client, http }) => {
       const sessions = new Set<string>();
       const groups = new Set<string>();
@@ -137,7 +137,7 @@ suite("request ids on every surface (P3)", () => {
       assert.equal(textOf(count.get("waiting") as never), "2");
     }));
 
-  test("when the room for ids is full, new ones are refused on every surface after one wait for all, known ones answered (P8)", (t) =>
+  test("P8: with request id storage full, new ids fail after one shared wait and known ids succeed", (t) =>
     withLimits({ requestIdWaitMaxMs: 100 }, () =>
       withNode(async ({ node, client, port, http }) => {
         const first = textOf(await client.call(...push("order-0")));
@@ -161,7 +161,7 @@ suite("request ids on every surface (P3)", () => {
             ["QUEUE.PUSH", "default", "x"],
           ]),
         );
-        assert.equal(waits.laterCount, 0, "they do not wait one after the other");
+        assert.equal(waits.laterCount, 0, "the requests share one wait");
         const texts = replies.map((reply) => textOf(reply));
         for (const text of texts.slice(0, 50)) assert.match(text, /^-OVERLOADED .*Nothing of/);
         assert.equal(texts[50], first);
@@ -174,7 +174,7 @@ suite("request ids on every surface (P3)", () => {
       }, 20_000),
     ));
 
-  test("/replace refuses an Idempotency-Key, reads and takes pass it over", () =>
+  test("/replace rejects an Idempotency-Key, while reads and takes ignore it", () =>
     withNode(async ({ http }) => {
       const url = `${http}/v1/documents/list`;
       const answer = await post(`${http}/replace`, "a", []);

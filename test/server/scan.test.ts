@@ -1,4 +1,4 @@
-/** SCAN: whatever changes meanwhile, a record that stays is returned exactly once. */
+/** SCAN returns every record that exists throughout the scan exactly once. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
@@ -14,7 +14,7 @@ async function page(wire: Wire, ...words: readonly string[]) {
 }
 
 suite("SCAN", () => {
-  test("returns every record that is there all the time exactly once, while others come, go and grow", async () => {
+  test("SCAN returns each lasting record once while others are added, deleted and resized", async () => {
     for (let seed = 1; seed <= byRound({ short: 2, long: 15 }); seed++) {
       const random = new SeededRandom(seed);
       await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 5), seed });
@@ -52,7 +52,7 @@ suite("SCAN", () => {
     }
   });
 
-  test("does not return what was deleted or has expired before it began", async () => {
+  test("SCAN omits records that were deleted or expired before it started", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     for (let i = 0; i < 50; i++) wire.send(request("SET", keyOf(i), "x"));
@@ -70,7 +70,7 @@ suite("SCAN", () => {
     );
   });
 
-  test("MATCH filters the text of the key, tag and all", async () => {
+  test("SCAN MATCH applies to the whole key, including its tag", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     for (let i = 0; i < 30; i++) wire.send(request("SET", `{user-${i}}${keyOf(i)}`, "x"));

@@ -1,4 +1,4 @@
-/** What an operator is told by any node of a spread cluster, also by one without a replica. */
+/** The status that any node of a spread cluster reports, including a node without replicas. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -17,13 +17,13 @@ import { MemberWorld, type StartOptions } from "./member-world.ts";
 const partitions = 4;
 const hourMs = 3_600_000;
 const candidates = Array.from({ length: 64 }, (_, at) => `key-${at}`);
-/** One for each partition. */
+/** One key for each partition. */
 const keys = Array.from({ length: partitions }, (_, partition) =>
   must(candidates.find((key) => partitionOfSlot(slotOfAscii(key), partitions) === partition)),
 );
 
 class SpreadMembers extends MemberWorld {
-  /** Every partition holds one record. */
+  /** Starts a cluster with one record in every partition. */
   static async start(hosts: string, options: StartOptions): Promise<SpreadMembers> {
     const world = new SpreadMembers();
     const cluster = { rebalanceAfterMs: 500, rebuildAfterMs: hourMs, ...options.cluster };
@@ -58,21 +58,21 @@ class SpreadMembers extends MemberWorld {
     return registryOf(databaseMetrics(this.context(host).node, undefined), false).metrics();
   }
 
-  /** The members that hold the partition. */
+  /** Returns the names of the members that hold the partition. */
   holders(partition: number): string[] {
     const { replicas } = must(this.context("a").node.cluster.places()[partition]);
     return replicas.map(({ name }) => name);
   }
 }
 
-/** `a` holds everything, and `b` nothing. */
+/** Starts a cluster in which `a` holds all replicas and `b` holds none. */
 function gatewayWorld(): Promise<SpreadMembers> {
   const cluster = { rebalanceAfterMs: hourMs, deadAfterMs: hourMs };
   return SpreadMembers.start("ab", { replicationFactor: 1, cluster });
 }
 
 suite("a node without any replica", () => {
-  test("reports the cluster's totals and lists, and metrics of its own", async () => {
+  test("a node without replicas reports the cluster's totals and lists, and its own metrics", async () => {
     await using world = await gatewayWorld();
     await world.command("a", [
       ["QUEUE.CREATE", "emails"],
@@ -99,7 +99,7 @@ suite("a node without any replica", () => {
     assert.match(heartbeatOf(world.context("b")).warning ?? "", /each partition has one replica/);
   });
 
-  test("marks its sums as incomplete, and refuses where, while no replica is up", async () => {
+  test("a gateway marks its totals as incomplete and fails TRUBA.WHERE while no replica is up", async () => {
     await using world = await gatewayWorld();
     world.kill("a");
     await world.pass(200);
@@ -114,7 +114,7 @@ suite("a node without any replica", () => {
     assert.equal(refusal instanceof RespError && refusal.code, "NOQUORUM");
   });
 
-  test("answers its status in bounded time when the other node falls silent", async () => {
+  test("a gateway returns its status in bounded time when its host goes silent", async () => {
     await using world = await gatewayWorld();
     must(world.all[0]).cutOff = true;
     const startMs = world.time.monotonicMs();
@@ -124,7 +124,7 @@ suite("a node without any replica", () => {
 });
 
 suite("six nodes at replication factor 2", () => {
-  test("show three replicas of each key, and the partitions that deaths weaken", async () => {
+  test("status shows three replicas for each key, and the partitions affected by dead nodes", async () => {
     await using world = await SpreadMembers.start("abcdef", { replicationFactor: 2 });
     const { placement, advice } = await world.status("f");
     assert.deepEqual(
@@ -174,8 +174,8 @@ suite("six nodes at replication factor 2", () => {
   });
 });
 
-suite("a full cluster with more nodes than replicas", () => {
-  test("advises spread, which CONFIG SET turns on and off", async () => {
+suite("full placement with more nodes than replicas", () => {
+  test("status suggests spread placement, and CONFIG SET turns it on and off", async () => {
     await using world = await SpreadMembers.start("abcd", { placement: "full" });
     const counts = async () => (await world.status("d")).placement?.nodes.map((it) => it.replicas);
     assert.match((await world.status("d")).advice ?? "", /truba set placement spread/);

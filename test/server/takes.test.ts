@@ -1,4 +1,4 @@
-/** Takes and subscriptions over RESP: order, owners, greedy clients (P4, P8). */
+/** Takes and subscriptions over RESP: ordering, ownership and greedy clients (P4, P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -12,7 +12,7 @@ import { byRound } from "../round.ts";
 const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];
 const mebibyte = "x".repeat(1_048_576);
 
-/** The counts of QUEUE.COUNT, over RESP2. */
+/** Returns the waiting and leased counts from QUEUE.COUNT, over RESP2. */
 async function counts(server: TestServer, queue: string) {
   const answer = await server.connect().call("QUEUE.COUNT", queue);
   const [, waiting, , , leased] = /waiting\r\n:(\d+)(.*)(.*)leased\r\n:(\d+)/s.exec(answer) ?? [];
@@ -25,8 +25,8 @@ async function pushed(server: TestServer, queue: string, count: number, payload:
   for (let i = 0; i < count; i++) await wire.call("QUEUE.PUSH", queue, payload);
 }
 
-suite("what a connection holds goes back when it ends (P4)", () => {
-  test("also what its last requests took, whose answers it never saw", async () => {
+suite("a closed connection releases its tasks and sessions (P4)", () => {
+  test("Q27: a disconnect releases tasks even if the client never saw the replies to its pops", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 3, "x");
     const wire = server.connect();
@@ -36,7 +36,7 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     assert.deepEqual(await counts(server, "jobs"), { waiting: 3, leased: 0 });
   });
 
-  test("and what it opened in a group, by itself and by FCALL", async () => {
+  test("a disconnect releases sessions that were opened directly, in MULTI or by FCALL", async () => {
     await using server = await TestServer.start({ kinds });
     const opened = [
       [request("MULTI"), request("SESSION.NEW", "payment", "TAG", "a"), request("EXEC")],
@@ -60,7 +60,7 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     }
   });
 
-  test("a request that had not its turn when the connection ended takes nothing", async () => {
+  test("a pop or subscription that is still queued at a disconnect takes no task", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 2, "x");
     const wire = server.connect();
@@ -73,7 +73,7 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     assert.equal(server.node.requests.takes.waiting, 0);
   });
 
-  test("nobody waits any more after thousands of clients have come and gone", async () => {
+  test("no waiters remain after thousands of waiting clients have disconnected", async () => {
     await using server = await TestServer.start({ kinds });
     await pushed(server, "jobs", 0, "");
     for (let round = 0; round < 50; round++) {
@@ -92,7 +92,7 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     assert.equal(server.node.requests.takes.waiting, 0);
   });
 
-  test("at once when the client has ended its side, as a dead process does, although a take waits: it could settle nothing", async () => {
+  test("a half-close fails blocking pops immediately, so the connection's tasks are released", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 1, "held");
     const wire = server.connect();
@@ -143,10 +143,15 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
 }
 
 suite("takes in a pipeline", () => {
-  // Writes to other slots overtake a waiting pop and change its numbers, so these use one slot.
+  // Writes to other slots would overtake a blocking pop and change the lease numbers, so the case
+  // with blocking pops uses one slot.
   for (const { title, tag, waits } of [
-    { title: "are answered as if they had come one by one", tag: "", waits: false },
-    { title: "and those that wait too, as far as they are on one slot", tag: "{a}", waits: true },
+    { title: "pipelined takes get the same replies as sequential ones", tag: "", waits: false },
+    {
+      title: "pipelined blocking pops on one slot get the same replies as sequential ones",
+      tag: "{a}",
+      waits: true,
+    },
   ]) {
     const staleHint = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
     test(title, waits ? staleHint : {}, async () => {
@@ -155,7 +160,7 @@ suite("takes in a pipeline", () => {
     });
   }
 
-  test("do not make more answers at one time than a connection may have", async () => {
+  test("pipelined pops do not buffer more replies than the connection's limit allows", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 40, mebibyte);
     const wire = server.connect();
@@ -216,7 +221,7 @@ function randomRequest(
   }
 }
 
-/** Tracks leases and counts, so that the next request makes sense. */
+/** Tracks leases and counts, so that the next random request is meaningful. */
 function note(
   [verb = "", queue = ""]: readonly string[],
   answer: string,
@@ -244,7 +249,7 @@ async function subscribed(server: TestServer, credit: number): Promise<Wire> {
 }
 
 suite("subscriptions (P8)", () => {
-  test("a client that does not take what is pushed loses its connection, and the tasks go back", async () => {
+  test("a subscriber that does not read is disconnected, and its tasks are released", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 80, mebibyte);
     const wire = await subscribed(server, 100);
@@ -255,7 +260,7 @@ suite("subscriptions (P8)", () => {
     assert.deepEqual(await counts(server, "jobs"), { waiting: 80, leased: 0 });
   });
 
-  test("pushes stand between answers, never inside one, and the id comes first", async () => {
+  test("pushes never interrupt a reply, and the subscription id precedes them", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 1, "first");
     await server.connect().call("SET", keyOf(1), mebibyte);
@@ -276,7 +281,7 @@ suite("subscriptions (P8)", () => {
     );
   });
 
-  test("one connection has so many and no more", async () => {
+  test("subscriptions over the per-connection limit get TOOMANY", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 0, "");
     const wire = await subscribed(server, 0);
@@ -292,7 +297,7 @@ suite("subscriptions (P8)", () => {
     assert.equal(server.node.requests.takes.waiting, 0);
   });
 
-  test("credit that comes behind writes counts before they are answered", async () => {
+  test("credit that is pipelined after a write delivers the next task", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 2, "x");
     const wire = await subscribed(server, 1);
@@ -306,8 +311,8 @@ suite("subscriptions (P8)", () => {
   });
 });
 
-suite("a node that stops", () => {
-  test("lets nobody wait: they are told, and the stop is quick", async () => {
+suite("stopping a node", () => {
+  test("a stopping node promptly ends blocking takes and subscriptions with an error", async () => {
     const server = await TestServer.start({ kinds });
     await pushed(server, "jobs", 0, "");
     const [popper, waiter, subscriber] = [server.connect(), server.connect(), server.connect()];

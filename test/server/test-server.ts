@@ -18,13 +18,13 @@ import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { type GatewayChoice, TestedNode, isGatewayRun } from "../tested-node.ts";
 import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 
-/** The server's end of a connection whose other end is the test. */
+/** The server's end of a fake connection. The test plays the client. */
 export class Wire implements Connection {
   readonly remote: Address;
   readonly #clock: SimulatedClock;
-  /** Each write of the server, corked ones as one. */
+  /** The server's writes. Corked writes count as one. */
   readonly writes: string[] = [];
-  /** The client does not read. */
+  /** When true, the client does not read. */
   stalled = false;
   paused = false;
   bufferedBytes = 0;
@@ -37,49 +37,49 @@ export class Wire implements Connection {
     this.#clock = clock;
   }
 
-  /** The server's output since the last call. */
+  /** Returns and clears the server's output since the last call. */
   take(): string {
     return this.writes.splice(0).join("");
   }
 
-  /** Bytes of the client, as characters. */
+  /** Sends bytes from the client, given as a latin1 string. */
   send(text: string): void {
     if (this.state !== "open" && this.state !== "ended") return;
     const chunk = Buffer.from(text, "latin1");
     must(this.#events).data(chunk);
-    // As the next read of a real socket does.
+    // Overwrite the chunk, as the next read of a real socket would.
     chunk.fill(0xdd);
   }
 
-  /** Sends, and lets the node work without time passing. */
+  /** Sends `text` and lets the node run without advancing time. */
   async deliver(text: string): Promise<void> {
     this.send(text);
     await this.#clock.settle();
   }
 
-  /** Delivers, and takes the answer. */
+  /** Delivers `text` and returns the server's output. */
   async ask(text: string): Promise<string> {
     await this.deliver(text);
     return this.take();
   }
 
-  /** The answer to one RESP command. */
+  /** Sends one RESP command and returns the reply. */
   call(...words: readonly string[]): Promise<string> {
     return this.ask(request(...words));
   }
 
-  /** The client shuts its sending side. */
+  /** Half-closes the connection from the client's side. */
   shut(): void {
     must(this.#events).ended();
   }
 
-  /** The client is gone. */
+  /** Disconnects the client. */
   hangUp(): void {
     this.state = "destroyed";
     must(this.#events).closed();
   }
 
-  /** The client takes all that was written. */
+  /** Makes a stalled client read all buffered output. */
   takeStalled(): void {
     this.stalled = false;
     this.bufferedBytes = 0;
@@ -129,7 +129,7 @@ export class Wire implements Connection {
   }
 }
 
-/** Hands the test's wires to the listener. */
+/** A network that passes the test's wires to the listener. */
 export class WireNetwork implements Network {
   accept: ((connection: Connection) => void) | undefined;
 
@@ -139,7 +139,7 @@ export class WireNetwork implements Network {
   }
 
   connect(): Promise<Connection> {
-    return Promise.reject(new Error("the server connects to nobody"));
+    return Promise.reject(new Error("the test server makes no outgoing connections"));
   }
 }
 
@@ -147,9 +147,9 @@ export interface TestServerOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
   readonly seed?: number;
   readonly replicationFactor?: number;
-  /** Kinds of sessions; none by default. */
+  /** Session kinds. There are none by default. */
   readonly kinds?: readonly KindSettings[];
-  /** Clients come by {@link TestServer.connect} (`wires`) or by {@link TestServer.network}. */
+  /** Clients connect with {@link TestServer.connect} (`wires`) or {@link TestServer.network}. */
   readonly network?: "wires" | "simulated";
 }
 
@@ -187,7 +187,7 @@ export class TestServer {
     return must(this.#running).tested.node;
   }
 
-  /** The node that has the replicas. */
+  /** The node that holds the replicas. */
   get host(): Node {
     return must(this.#running).tested.host;
   }
@@ -231,7 +231,7 @@ export class TestServer {
     const world = { clock, files, random: this.#random, gateway };
     const tested = await clock.drive(TestedNode.open({ ...world, ...setup }));
     if (clock.wallMs() < beginMs) await clock.advanceSettled(beginMs - clock.wallMs());
-    // A lone node has applied one operation by now, which sets its kinds.
+    // At this point a single node has applied one operation, which sets its session kinds.
     continueNumbers(tested, Array<number>(partitions).fill(1));
     return tested;
   }
@@ -247,9 +247,10 @@ export class TestServer {
 }
 
 /**
- * Versions, task ids and leases are numbers of operations, and transcripts spell them out. The
- * start of a gateway uses up numbers that a lone node does not, so its host counts on from these
- * instead. The host is the only replica, and never replays its log.
+ * Resets a gateway's host to the given operation numbers. Versions, task ids and leases are
+ * operation numbers, and transcripts contain them literally. Starting a gateway uses up numbers
+ * that a single node does not. The reset is safe because the host is the only replica and never
+ * replays its log.
  */
 function continueNumbers({ node, host }: TestedNode, numbers: readonly number[]): void {
   if (node === host) return;
@@ -262,12 +263,12 @@ function continueNumbers({ node, host }: TestedNode, numbers: readonly number[])
   }
 }
 
-/** A RESP request as characters. */
+/** Encodes a RESP request as a latin1 string. */
 export function request(...words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word, "latin1")}\r\n${word}\r\n`).join("")}`;
 }
 
-/** A valid key for each number. */
+/** Returns a distinct UUID key for each number. */
 export function keyOf(number: number): string {
   return `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`;
 }

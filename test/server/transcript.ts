@@ -1,18 +1,18 @@
 /**
- * Golden transcripts: the requests of clients and the exact bytes of the answers.
+ * Golden transcripts: the requests of clients and the exact bytes of the replies.
  *
  *     # text              a comment
  *     @resp @line @raw    the form of later requests: RESP arrays, lines, or bytes as JSON text
- *     @values             later answers stand as values, one to a line: {task: 2, duplicate: #f}
- *     @advance 1000       so many ms pass
- *     @hangup b           the client of this connection is gone
- *     @restart            the node stops and starts on the same disk; connections are gone
+ *     @values             show later replies as values, one per line: {task: 2, duplicate: #f}
+ *     @advance 1000       advance the clock by this many milliseconds
+ *     @hangup b           disconnect this client
+ *     @restart            restart the node on the same disk; all connections close
  *     > SET key value     a request; `b> …` is on another connection
- *     < +OK               what was answered: a line of it, control characters escaped
- *     < >[…]              what was pushed
+ *     < +OK               one line of the reply, with control characters escaped
+ *     < >[…]              a push message
  *     < (closed)          the server has closed the connection
  *
- * TRUBA_REWRITE_TRANSCRIPTS=1 writes down what comes back; review the difference.
+ * TRUBA_REWRITE_TRANSCRIPTS=1 records the actual replies; review the diff afterwards.
  */
 import { must } from "../../src/base/assert.ts";
 import { RespError, RespPush, type RespReply } from "../../src/protocol/resp-reply.ts";
@@ -24,11 +24,11 @@ type Mode = "resp" | "line" | "raw";
 export interface Play {
   /** Sends adjacent requests of one connection as one pipeline. */
   readonly pipelined: boolean;
-  /** Cuts what is sent: how it arrives. */
+  /** Splits the sent bytes into the chunks in which they arrive. */
   readonly pieces: (bytes: string) => Iterable<string>;
 }
 
-/** Returns the transcript with the answers that came. */
+/** Plays a transcript and returns it with the actual replies. */
 export async function playTranscript(
   transcript: string,
   server: TestServer,
@@ -110,7 +110,7 @@ function answerLines(text: string): readonly string[] {
   return shown;
 }
 
-/** Answers as values: keys of maps bare, bulk strings in quotes, simple strings as they came. */
+/** Formats replies as values: bare map keys, quoted bulk strings, and unchanged simple strings. */
 function valueLines(text: string): readonly string[] {
   const decoder = new RespReplyDecoder();
   decoder.push(Buffer.from(`${text}+(end)\r\n`, "latin1"));

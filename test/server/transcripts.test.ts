@@ -1,5 +1,5 @@
 /**
- * The golden transcripts of test/server/transcripts/, played whole and byte by byte
+ * Plays the golden transcripts in test/server/transcripts/, with whole requests and byte by byte
  * (docs/reference/commands.md).
  */
 import assert from "node:assert/strict";
@@ -11,7 +11,7 @@ import { isGatewayRun, notThroughGateway } from "../tested-node.ts";
 import { TestServer } from "./test-server.ts";
 import { type Play, playTranscript } from "./transcript.ts";
 
-/** Of which the transcripts about sessions tell. */
+/** The session kinds that the transcripts use. */
 const kinds: readonly KindSettings[] = [
   {
     ...kindDefaults,
@@ -29,18 +29,18 @@ const folder = join(import.meta.dirname, "transcripts");
 const rewrite = process.env["TRUBA_REWRITE_TRANSCRIPTS"] === "1";
 const files = readdirSync(folder).filter((file) => file.endsWith(".txt"));
 
-/** Requests whose answers describe the members or this node, of which a gateway has others. */
+/** Requests whose replies describe the members or this node, and therefore differ at a gateway. */
 const aboutNodes =
   /^[a-z]*> (HEARTBEAT$|WAIT 1 100|LASTSAVE|"PEER |CLUSTER (SLOTS|SHARDS|NODES|INFO|MYID)).*\n([a-z]*< .*\n)*/gm;
 
-/** A gateway needs some time to find its host again, so times after a restart are left out. */
+/** Masks the times after a restart, because a gateway needs time to find its host again. */
 function withoutLateTimes(text: string): string {
   return text.replace(/^@restart$[^]*/m, (rest) =>
     rest.replaceAll(/^[a-z]*< .*/gm, (answer) => answer.replaceAll(/\b\d{12,13}\b/g, "TIME")),
   );
 }
 
-/** The transcript as it was played, and as it should have been. */
+/** Plays a transcript and returns the actual and the expected text. */
 async function play(golden: string, how: Play, gateway = isGatewayRun) {
   const wanted = gateway ? golden.replaceAll(aboutNodes, "") : golden;
   await using server = await TestServer.start({ kinds, gateway });
@@ -58,31 +58,39 @@ suite("golden transcripts", () => {
     const path = join(folder, file);
     const golden = readFileSync(path, "utf8");
 
-    test(`${file}: the answers are these bytes`, async () => {
+    test(`the replies match ${file}`, async () => {
       const [text, wanted] = await play(golden, whole, false);
       if (rewrite) writeFileSync(path, text);
       assert.equal(text, rewrite ? text : wanted);
     });
 
-    test(`${file}: the same through a node without any replica`, { skip: rewrite }, async () => {
-      const [text, wanted] = await play(golden, whole, true);
-      assert.equal(text, wanted);
-    });
+    test(
+      `the replies match ${file} through a node without any replica`,
+      { skip: rewrite },
+      async () => {
+        const [text, wanted] = await play(golden, whole, true);
+        assert.equal(text, wanted);
+      },
+    );
 
-    test(`${file}: the same when every byte arrives alone`, { skip: rewrite }, async () => {
-      const [text, wanted] = await play(golden, { pipelined: false, pieces: (bytes) => bytes });
-      assert.equal(text, wanted);
-    });
+    test(
+      `the replies match ${file} when requests arrive byte by byte`,
+      { skip: rewrite },
+      async () => {
+        const [text, wanted] = await play(golden, { pipelined: false, pieces: (bytes) => bytes });
+        assert.equal(text, wanted);
+      },
+    );
 
     const { skip } = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
     const pipelined = { skip: rewrite || (file === "waiting.txt" && skip) };
-    test(`${file}: the same as pipelines`, pipelined, async () => {
+    test(`the replies match ${file} when requests are pipelined`, pipelined, async () => {
       const [text, wanted] = await play(golden, { ...whole, pipelined: true });
       assert.deepEqual(answersOf(text), answersOf(wanted));
     });
   }
 
-  test("there are transcripts", () => {
+  test("the transcript directory contains at least five files", () => {
     assert.ok(files.length >= 5, `only ${files.length} in ${folder}`);
   });
 });

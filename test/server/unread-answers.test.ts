@@ -1,4 +1,4 @@
-/** One bound for the unread answers of all clients of a node. */
+/** The unread replies of all clients of a node share one limit. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -25,7 +25,7 @@ function holds(unread: UnreadAnswers, bytes: number): Client {
   return client;
 }
 
-suite("answers that clients do not take (P8)", () => {
+suite("the limit on unread replies (P8)", () => {
   const maxBytes = 1_000_000;
 
   function newWorld(): { clock: SimulatedClock; unread: UnreadAnswers } {
@@ -33,7 +33,7 @@ suite("answers that clients do not take (P8)", () => {
     return { clock, unread: new UnreadAnswers(clock, silentLogger, maxBytes) };
   }
 
-  test("the last quarter is for those who take what they get", () => {
+  test("the last quarter of the unread limit is reserved for clients that keep reading", () => {
     const { unread } = newWorld();
     holds(unread, 800_000);
     assert.equal(unread.bytes, 800_000);
@@ -41,7 +41,7 @@ suite("answers that clients do not take (P8)", () => {
     assert.equal(unread.admits(false, ignore), false);
   });
 
-  test("while others wait, the greediest who takes nothing for long is closed; who takes slowly stays", () => {
+  test("while others wait, the largest stalled client is closed and a slow reader is kept", () => {
     const { clock, unread } = newWorld();
     const greedy = holds(unread, 600_000);
     const slow = holds(unread, 700_000);
@@ -52,7 +52,7 @@ suite("answers that clients do not take (P8)", () => {
     };
     goOn();
     for (let ms = 0; ms < limits.unreadStallMaxMs; ms += 250) {
-      assert.ok(!greedy.closed, "not before its time");
+      assert.ok(!greedy.closed, "the client is not closed before the stall timeout");
       slow.unreadBytes -= 1_000;
       clock.advance(250);
     }
@@ -61,7 +61,7 @@ suite("answers that clients do not take (P8)", () => {
     assert.equal(wentOn, 1);
   });
 
-  test("what is taken counts no more, and without anybody who waits nobody is closed", () => {
+  test("read replies are no longer counted, and no client is closed unless another waits", () => {
     const { clock, unread } = newWorld();
     const client = holds(unread, 2_000_000);
     clock.advance(60_000);

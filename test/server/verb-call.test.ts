@@ -1,4 +1,4 @@
-/** How the words of a RESP command become the request of a verb. */
+/** How the arguments of a RESP command are parsed into a verb's request. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -27,8 +27,8 @@ function delay(text: string): unknown {
 
 const table = new Map(commandTable().map((command) => [command.name, command]));
 
-suite("a call as a request", () => {
-  test("fields have their places, options come in any order and any case", () => {
+suite("parsing RESP arguments", () => {
+  test("positional fields come first, and options follow in any order and any case", () => {
     const payload = Buffer.from("hello");
     assert.deepEqual(parse("queue.push", "jobs", "hello"), { queue: "jobs", payload });
     const wanted = { queue: "jobs", payload, priority: -7, delayMs: 250, dedup: "é" };
@@ -49,7 +49,7 @@ suite("a call as a request", () => {
       );
   });
 
-  test("a word may be the value of a field that has its place", () => {
+  test("an option keyword can be the value of a positional field", () => {
     const payload = Buffer.from("PRIORITY");
     assert.deepEqual(parse("queue.push", "DELAY", "PRIORITY", "PRIORITY", "1"), {
       queue: "DELAY",
@@ -58,7 +58,7 @@ suite("a call as a request", () => {
     });
   });
 
-  test("a name that comes again and again is the same, and another is another", () => {
+  test("a reused parser returns the right queue name for repeated and changing names", () => {
     const decoder = new RespDecoder();
     const parser = new VerbParser("QUEUE.COUNT", verbs["queue.count"].fields);
     const names = [
@@ -81,7 +81,7 @@ suite("a call as a request", () => {
   });
 
   // The grammars are tested in test/protocol/int64.test.ts and test/base/time/duration.test.ts.
-  test("priorities are exact in 64 bits", () => {
+  test("priorities are parsed exactly over the 64-bit range", () => {
     assert.ok(Object.is(priority("-0"), 0));
     assert.equal(priority("0000000000000000000000007"), 7);
     assert.equal(priority("9007199254740993"), 9_007_199_254_740_993n);
@@ -96,14 +96,14 @@ suite("a call as a request", () => {
     );
   });
 
-  test("a duration without a unit is seconds, rounded up to a millisecond", () => {
+  test("a duration without a unit is in seconds, rounded up to a millisecond", () => {
     const texts = ["0.0000", "0.0001", "1.005", "4.3500001", "007", "1m30s", "9999999999.999"];
     assert.deepEqual(texts.map(delay), [0, 1, 1_005, 4_351, 7_000, 90_000, 9_999_999_999_999]);
     for (const bad of ["", ".", ".5", "5.", "+1", "1.5.5", "1e3", "NaN", "Infinity", "10000000000"])
       assert.throws(() => delay(bad), { code: "BADVALUE" });
   });
 
-  test("leases are pairs, as many as there are, with options behind them", () => {
+  test("any number of task and lease pairs can precede the options", () => {
     assert.deepEqual(parse("queue.nack", "q", "1", "2", "3", "4", "UNCOUNTED", "DELAY", "1"), {
       queue: "q",
       leases: [
@@ -115,7 +115,7 @@ suite("a call as a request", () => {
     });
   });
 
-  test("NONE takes a setting away, where it can be taken away", () => {
+  test("NONE clears an optional queue setting", () => {
     assert.deepEqual(parse("queue.alter", "q", "MAXSIZE", "none", "DEADLETTER", "NONE"), {
       queue: "q",
       maxSize: null,
@@ -123,7 +123,7 @@ suite("a call as a request", () => {
     });
   });
 
-  test("whatever the words are, a call is a request of fields of its verb, or refused with a code", () => {
+  test("arbitrary arguments either parse into the verb's fields or fail with a TrubaError", () => {
     const word = fc.oneof(
       fc.string({ unit: "binary", maxLength: 6 }),
       fc.constantFrom(
@@ -161,8 +161,8 @@ suite("a call as a request", () => {
   });
 });
 
-suite("commands of verbs", () => {
-  test("every verb is a command, with the role and the kind of its facts", () => {
+suite("RESP commands for verbs", () => {
+  test("every verb has a command with the role, kind and keys that the verb table implies", () => {
     for (const verb of tableVerbs) {
       const command = table.get(verb.toUpperCase());
       assert.ok(command !== undefined, verb);
@@ -177,7 +177,7 @@ suite("commands of verbs", () => {
     }
   });
 
-  test("what a role may not do has a role above it", () => {
+  test("every write command requires the write or admin role", () => {
     for (const { name, role, flags } of table.values())
       if (flags.includes("write") && name !== "FCALL")
         assert.equal(

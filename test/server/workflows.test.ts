@@ -5,14 +5,14 @@ import { world } from "../client/ways.ts";
 import { TestServer, request } from "./test-server.ts";
 
 suite("workflows on the client port", () => {
-  test("awaited results do not use up the subscriptions of their connection", async () => {
+  test("waiting for results does not use up the connection's subscriptions", async () => {
     await using here = await world("over RESP");
     const orders = here.db.workflows("order");
     await orders.start(undefined, { id: "a" });
     const count = 2 * limits.connectionSubscriptionsMaxCount;
     const results = Promise.all(Array.from({ length: count }, () => orders.result("a")));
     const worker = async () => {
-      // Answered after the node has seen every watch.
+      // This reply arrives after the node has seen every watch.
       await orders.get("a");
       await using _ = orders.work(() => Promise.resolve("shipped"));
       await results;
@@ -20,7 +20,7 @@ suite("workflows on the client port", () => {
     assert.deepEqual((await Promise.all([results, worker()]))[0], Array(count).fill("shipped"));
   });
 
-  test("a connection that is behind with its answers gets no result pushed, only its end", async () => {
+  test("a stalled connection is notified that a run ended, without the result's data", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const bytes = 600_000;
@@ -38,7 +38,7 @@ suite("workflows on the client port", () => {
     wire.hangUp();
   });
 
-  test("INFO names runs that no worker takes, and a restart does not count them again", async () => {
+  test("INFO reports runs that no worker takes, and a restart does not recount started runs", async () => {
     await using server = await TestServer.start({ gateway: false });
     await server.connect().call("WORKFLOW.START", "order", "CREATE");
     assert.equal(server.node.runCounters.of("order").started, 1);

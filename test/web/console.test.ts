@@ -10,8 +10,8 @@ import { base64Of, indented, textOf } from "../../web/values.ts";
 
 const seeded = { seed: 28, numRuns: 300 };
 
-suite("the console's addresses and texts", () => {
-  test("an address keeps any name and any parameter", () => {
+suite("the console's URLs and text formatting", () => {
+  test("any name and parameter round-trip through a console URL", () => {
     const name = fc.string({ unit: "grapheme", minLength: 1 });
     const awkward = fc.oneof(name, fc.constantFrom("..", "a/b", "?", "#", "%", "a b+c", "&x=1"));
     const kept = fc.property(fc.array(awkward), awkward, (path, match) => {
@@ -21,7 +21,7 @@ suite("the console's addresses and texts", () => {
     fc.assert(kept, seeded);
   });
 
-  test("JSON is indented as JSON.stringify does it, without rounding numbers", () => {
+  test("JSON is indented like JSON.stringify output, but without rounding numbers", () => {
     const same = fc.property(fc.json({ maxDepth: 4 }), (text) => {
       assert.equal(indented(text), JSON.stringify(JSON.parse(text), undefined, 2));
     });
@@ -31,13 +31,13 @@ suite("the console's addresses and texts", () => {
     assert.ok(indented(`${"[".repeat(2_000)}${"]".repeat(2_000)}`).length < 200_000);
   });
 
-  test("text keeps its byte order mark, and other bytes are not text", () => {
+  test("decoded text keeps its byte order mark, and binary data is not treated as text", () => {
     assert.equal(textOf(fromBase64(base64Of("\uFEFFgröße\t🍐\n"))), "\uFEFFgröße\t🍐\n");
     assert.equal(textOf(Uint8Array.of(0xff)), undefined);
     assert.equal(textOf(Uint8Array.of(0x61, 0)), undefined);
   });
 
-  test("times are rounded to two units", () => {
+  test("durations are rounded to at most two units", () => {
     const spans = [0, 999, 1_250, 59_600, 90_000, 3_599_600, 86_400_000, 259_200_000];
     assert.equal(
       spans.map(spanText).join("|"),
@@ -48,7 +48,7 @@ suite("the console's addresses and texts", () => {
   });
 });
 
-suite("what needs attention", () => {
+suite("the console's list of findings", () => {
   const calm = {
     node: "n1",
     condition: "serving",
@@ -69,11 +69,11 @@ suite("what needs attention", () => {
       unattended: unattended as FoundQueues,
     }).map(({ tone, text, href: to }) => `${tone} ${to} ${text}`);
 
-  test("nothing, on a busy and healthy node", () => {
+  test("a busy but healthy node has no findings", () => {
     assert.deepEqual(found({}), []);
   });
 
-  test("work that has failed comes before work that is late, each with its address", () => {
+  test("failed work is listed before late work, each finding with its link", () => {
     const changes = {
       kinds: [{ kind: "cart", dead: 1, due: 4, overdueMs: 60_000 }],
       workflows: [{ workflow: "order", failed: 0, blocked: 2, due: 1, overdueMs: 45_000 }],
@@ -98,13 +98,13 @@ suite("what needs attention", () => {
     ]);
   });
 
-  test("a node without a majority says that its requests fail", () => {
+  test("the console reports that requests fail on a node without a majority", () => {
     assert.deepEqual(found({ ready: false }), [
       "bad #/cluster Requests to n1 fail: it is loading, or cannot reach a majority of the nodes",
     ]);
   });
 
-  test("memory, disk, lag and an unfinished upgrade lead to the cluster", () => {
+  test("findings about memory, disk, lag and upgrades link to the cluster page", () => {
     const changes = {
       memoryLimit: { percent: 80, full: false },
       disk: { freeBytes: 2 ** 28, totalBytes: 2 ** 32 },

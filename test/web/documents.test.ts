@@ -1,4 +1,4 @@
-/** The logic of the console's page of a document. Tests with a browser are in test/processes/. */
+/** The logic of the console's document page. The browser tests are in test/processes/. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -67,8 +67,8 @@ function randomOperation(random: SeededRandom, value: Json): Operation {
   return op === "test" ? { op, path, value: valueAt(value, path) ?? null } : { op, path };
 }
 
-suite("the page of a document, without a browser", () => {
-  test("the node's changes lead to the node's document, whatever names it has", () => {
+suite("the document page, without a browser", () => {
+  test("the console applies patches with the same result as the node, for any member names", () => {
     const seed = 20_261;
     const random = new SeededRandom(seed);
     let done = 0;
@@ -88,7 +88,7 @@ suite("the page of a document, without a browser", () => {
     assert.equal(({} as Record<string, unknown>)["a"], undefined, "no prototype was changed");
   });
 
-  test("a difference leads from one document to the other, by the node's engine", () => {
+  test("applying a computed diff turns one document into the other", () => {
     const seed = 7;
     const random = new SeededRandom(seed);
     for (let round = 0; round < 2_000; round++) {
@@ -103,14 +103,14 @@ suite("the page of a document, without a browser", () => {
     }
   });
 
-  test("a change of one member of many is a difference of one operation", () => {
+  test("changing one member among many yields a diff of one operation", () => {
     const from = Object.fromEntries(Array.from({ length: 1_000 }, (_, i) => [`n${i}`, { i }]));
     const to = { ...from, n500: { i: -1 } };
     assert.deepEqual(differenceOf(from, to), [{ op: "replace", path: "/n500/i", value: -1 }]);
     assert.deepEqual(differenceOf([1, 2, 3, 4], [1, 3, 4]), [{ op: "remove", path: "/1" }]);
   });
 
-  test("guarding adds a test before each overwrite that has none, and leaves the document alone", () => {
+  test("guarding adds a test before each unguarded overwrite and leaves the document unchanged", () => {
     const value = { a: 1, b: [2], c: 3 };
     const patch: Operation[] = [
       { op: "test", path: "/c", value: 3 },
@@ -140,13 +140,13 @@ suite("the page of a document, without a browser", () => {
     [`[{"op":"remove","path":"/a","~":{}}]`, [/reserved for Truba/]],
   ];
   for (const [text, expected] of mistakes)
-    test(`lists the mistakes of ${text === "" ? "an empty text" : text}`, () => {
+    test(`the patch editor lists the mistakes in ${text === "" ? "an empty text" : text}`, () => {
       const found = checkPatch(text).mistakes.map((each) => each.text);
       assert.equal(found.length, expected.length, found.join("\n"));
       found.forEach((each, i) => assert.match(each, new RegExp(expected[i] ?? /^$/)));
     });
 
-  test("operations are found in the text, whatever their strings contain", () => {
+  test("the text range of each operation is found even if its strings contain brackets", () => {
     const text = ` [ {"op":"add","path":"/a","value":[1,{"x":"]\\""}]} ,\n 3, "x,]" , [[]], {} ] `;
     assert.deepEqual(
       elementRanges(text).map(({ from, to }) => text.slice(from, to)),
@@ -155,7 +155,7 @@ suite("the page of a document, without a browser", () => {
     assert.deepEqual(elementRanges("[]"), []);
   });
 
-  test("a tree of 23,000 members shows them sorted and in steps, and does not open them all", () => {
+  test("a tree with 23,000 members shows them sorted and paged, and never expands all of them", () => {
     const value = Object.fromEntries(
       Array.from({ length: 23_000 }, (_, i) => [
         `k${(i * 7_919) % 23_000}`.padStart(6, "0"),
@@ -173,7 +173,7 @@ suite("the page of a document, without a browser", () => {
     assert.equal(fullExpansion(value).isComplete, false);
   });
 
-  test("the tree follows members that come and go, and names like __proto__", () => {
+  test("the tree reflects added and removed members, including one named __proto__", () => {
     const tree = new Tree(JSON.parse(`{"b":1,"__proto__":{"x":[]}}`) as Json);
     const expansion = firstExpansion(tree.value);
     const shown = (): string[] => rowsOf(tree.value, expansion).map(({ pointer }) => pointer);
@@ -186,7 +186,7 @@ suite("the page of a document, without a browser", () => {
     assert.deepEqual(shown(), ["", "/__proto__", "/__proto__/x", "/__proto__/x/0", "/a"]);
   });
 
-  test("finds names and values in the order of the tree, after the selection and then from the top", () => {
+  test("search finds names and values in tree order, starting at the selection and wrapping around", () => {
     const value = { b: ["Ada", { ada: 1 }], a: "ADA", "x/y": null, "1": true };
     const round: (string | undefined)[] = [];
     let at = "";
@@ -206,13 +206,13 @@ suite("the page of a document, without a browser", () => {
     });
   });
 
-  test("what is found far down in a long list is among the rows", () => {
+  test("revealing a match far down a long list makes its row visible", () => {
     const value = { list: Array.from({ length: 20_000 }, (_, i) => ({ i })) };
     const expansion = revealed(firstExpansion(value), value, "/list/12345/i");
     assert.ok(rowsOf(value, expansion).some(({ pointer }) => pointer === "/list/12345/i"));
   });
 
-  test("what is shown of a large value is cut without writing all of it", () => {
+  test("the preview of a large value is truncated without serializing all of it", () => {
     let readsCount = 0;
     const value = new Proxy(Array<string>(100_000).fill("x".repeat(100)), {
       get(target, key): unknown {

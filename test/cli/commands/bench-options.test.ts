@@ -27,7 +27,7 @@ function problems(given: Partial<BenchTexts>): readonly string[] {
 }
 
 suite("options of truba bench", () => {
-  test("are numbers, an address and words", () => {
+  test("parses the numbers, the address and the list of tests", () => {
     assert.deepEqual(parseBenchOptions({ ...standard, test: "mixed, set" }), {
       address: { host: "127.0.0.1", port: 8765 },
       connections: 64,
@@ -41,14 +41,14 @@ suite("options of truba bench", () => {
   });
 
   for (const text of ["", "0", "-1", "1.5", "1e3", "0x10", " 1", "1000000000000000", "NaN"]) {
-    test(`refuse "${text}" as a number, naming option, value and range`, () => {
+    test(`rejects --connections "${text}" and names the option, the value and the range`, () => {
       assert.deepEqual(problems({ connections: text }), [
         `--connections is "${text}"; it must be a whole number from 1 to 12,000`,
       ]);
     });
   }
 
-  test("are refused all at once", () => {
+  test("reports all invalid options together", () => {
     const found = problems({
       address: "x:y",
       pipeline: "0",
@@ -58,7 +58,7 @@ suite("options of truba bench", () => {
     assert.equal(found.length, 5, found.join("\n"));
   });
 
-  test("may not put more in flight than the limit", () => {
+  test("rejects options that would put more bytes in flight than the limit allows", () => {
     const found = problems({ connections: "1000", pipeline: "1000", valueBytes: "1000" });
     assert.match(found[0] ?? "", /put 1,128,000,000 bytes in flight; the limit is 268,435,456/);
   });

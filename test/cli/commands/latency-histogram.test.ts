@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { LatencyHistogram } from "../../../src/cli/commands/latency-histogram.ts";
 
-suite("the histogram of latencies", () => {
-  test("gives percentiles within a thousandth of those of the sorted list, over all magnitudes", () => {
+suite("the latency histogram", () => {
+  test("percentiles are within 0.1 % of the exact values at every magnitude", () => {
     const random = new SeededRandom(5);
     const histogram = new LatencyHistogram();
     const all: number[] = [];
@@ -24,7 +24,7 @@ suite("the histogram of latencies", () => {
     assert.equal(histogram.count, 20_000);
   });
 
-  test("is exact below 2 ms", () => {
+  test("latencies below 2 ms are recorded exactly", () => {
     const histogram = new LatencyHistogram();
     for (const ms of [0, 0.001, 1.234, 2.047]) histogram.record(ms);
     assert.deepEqual(
@@ -33,13 +33,13 @@ suite("the histogram of latencies", () => {
     );
   });
 
-  test("counts what is longer than it can hold as the longest", () => {
+  test("a latency above the histogram's range is recorded as its maximum", () => {
     const histogram = new LatencyHistogram();
     histogram.record(1e9);
     assert.equal(histogram.percentileMs(0.5), (2 ** 31 - 1) / 1_000);
   });
 
-  test("says 0 when nothing was recorded", () => {
+  test("an empty histogram reports a percentile of 0", () => {
     assert.equal(new LatencyHistogram().percentileMs(0.5), 0);
   });
 });

@@ -25,7 +25,7 @@ function keyOf(tag: string) {
   return { buffer, bytes: buffer.length };
 }
 
-/** A batch of what `write` writes. */
+/** Builds a batch from the operations that `write` encodes. */
 function batch(count: number, write: (writer: OperationWriter) => void): Buffer {
   const writer = new OperationWriter();
   writer.reserve(batchHeaderBytes);
@@ -44,8 +44,8 @@ function writeSet(writer: OperationWriter, tag: string, requestId?: string): voi
   writer.end();
 }
 
-suite("an entry in a dump", () => {
-  test("shows the batch's header, and operations by name, key and request id", () => {
+suite("log entries in a dump", () => {
+  test("a dump shows the batch header and each operation's name, key and request id", () => {
     const body = batch(3, (writer) => {
       writeSet(writer, "users", "r1");
       writer.begin(operationCodes.recordDelete, undefined);
@@ -75,7 +75,7 @@ suite("an entry in a dump", () => {
     ]);
   });
 
-  test("shows keys that are no UUIDs as they were given, of every operation on records", () => {
+  test("a dump shows non-UUID keys unchanged for every record operation", () => {
     for (const text of ["user:Ёж", "k".repeat(249)]) {
       const given = { key: text, ifVersion: 3, value: Buffer.from("v"), expiryMs: 5 };
       const verbs = ["record.set", "record.delete", "record.check", "record.get"] as const;
@@ -94,7 +94,7 @@ suite("an entry in a dump", () => {
     }
   });
 
-  test("shows the code of an operation that this version does not know", () => {
+  test("a dump shows the numeric code of an unknown operation", () => {
     const body = batch(1, (writer) => {
       writer.begin(99, undefined);
       writer.u32(1);
@@ -103,7 +103,7 @@ suite("an entry in a dump", () => {
     assert.deepEqual(entryContent(body)?.operations, [{ name: "code 99" }]);
   });
 
-  test("says how the members of a group change", () => {
+  test("a dump describes the changes in a membership entry", () => {
     const change = {
       transition: "auto",
       changes: [
@@ -118,11 +118,11 @@ suite("an entry in a dump", () => {
     assert.equal(membersContent(encodeChange(leaveJoint)).changes, "leave the joint configuration");
   });
 
-  test("is empty where a term begins", () => {
+  test("the empty entry that starts a term has no content to show", () => {
     assert.equal(entryContent(Buffer.alloc(0)), undefined);
   });
 
-  test("throws, whatever the bytes are, and never shows what is not there", () => {
+  test("decoding a truncated batch throws, wherever it is cut", () => {
     const whole = batch(1, (writer) => writeSet(writer, "users", "r1"));
     for (let end = 1; end < whole.length; end++)
       assert.throws(() => entryContent(Buffer.from(whole.subarray(0, end))), Error);

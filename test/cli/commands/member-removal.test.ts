@@ -1,4 +1,4 @@
-/** How `truba member remove` follows a removal through a cluster that changes under it. */
+/** How `truba member remove` tracks a removal while the cluster changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { MemberRemoval, type RemovalParts } from "../../../src/cli/commands/member-removal.ts";
@@ -27,8 +27,8 @@ async function remove(world: MemberWorld, name: string, parts: Partial<RemovalPa
 const isRequest = (commands: readonly (readonly string[])[]): boolean =>
   commands[0]?.[0] === "TRUBA.REMOVEMEMBER";
 
-suite("following a removal", () => {
-  test("goes on at other members when the contacted leader dies while it is removed", async () => {
+suite("tracking the removal of a member", () => {
+  test("a removal continues at other members when the contacted leader dies", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { steps } = await remove(world, "a", {
       ask: async (address, commands) => {
@@ -43,7 +43,7 @@ suite("following a removal", () => {
     assert.equal(world.names("d"), "bcd");
   });
 
-  test("spares a node that has taken the name while an answer was lost", async () => {
+  test("a retry after a lost response does not remove a new node with the same name", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { hasSuccessor } = await remove(world, "d", {
       ask: async (address, commands) => {
@@ -58,7 +58,7 @@ suite("following a removal", () => {
     assert.deepEqual([world.names("a"), hasSuccessor], ["abcd", true]);
   });
 
-  test("does not take the answer of another cluster for completion", async () => {
+  test("a response from another cluster does not count as a completed removal", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     await world.add("z", { founds: true });
     world.kill("d");
@@ -70,7 +70,7 @@ suite("following a removal", () => {
     assert.equal(world.names("b"), "abc");
   });
 
-  test("fails with the cluster's refusal, and gives up without a majority", async () => {
+  test("a removal fails with the cluster's error, or gives up when there is no majority", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     await assert.rejects(remove(world, "x"), /name is "x"; the members are a, b, c/);
     await assert.rejects(remove(world, "c"), /--force/);

@@ -1,4 +1,4 @@
-/** Missing and damaged files of documents: a start and `truba log verify` agree on them. */
+/** Node startup and `truba log verify` agree about missing and damaged document files. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,9 +12,9 @@ import { keepAlive } from "../../node-builder.ts";
 
 const sink = { isTTY: false, write: () => true };
 
-class Folder {
+class DataDirectory {
   readonly path = mkdtempSync(`${tmpdir()}/truba-test-`);
-  /** Of the document `notes`. */
+  /** The directory of the document `notes`. */
   readonly document = `${this.path}/documents/nzxxizlt`;
   readonly #alive = keepAlive();
   readonly #world = openWorld(new NodeFileSystem());
@@ -23,7 +23,7 @@ class Folder {
     return this.#world.open({ dataDirectory: this.path });
   }
 
-  /** Two checkpoints, and something behind them that only the log has. */
+  /** Writes two checkpoints, followed by a change that exists only in the log. */
   async fill(): Promise<void> {
     const node = await this.open();
     for (let n = 1; n <= 9; n++) {
@@ -43,48 +43,48 @@ class Folder {
   }
 }
 
-suite("files of documents", () => {
-  test("nothing is damaged in a sound folder", async () => {
-    using folder = new Folder();
-    await folder.fill();
-    const { damage, notes, documents } = await folder.verify();
+suite("verifying document files", () => {
+  test("verify reports no damage in an intact data directory", async () => {
+    using directory = new DataDirectory();
+    await directory.fill();
+    const { damage, notes, documents } = await directory.verify();
     assert.deepEqual([damage, notes], [[], []]);
     assert.deepEqual([documents.count, documents.history], [1, 8]);
-    const node = await folder.open();
+    const node = await directory.open();
     assert.equal((await node.documents.read("notes")).transactions, 9);
     await node.stop();
   });
 
-  const missing: readonly (readonly [string, (folder: Folder) => string])[] = [
-    ["the folder of all documents", ({ path }) => `${path}/documents`],
-    ["the folder of a document", ({ document }) => document],
+  const missing: readonly (readonly [string, (directory: DataDirectory) => string])[] = [
+    ["the documents directory", ({ path }) => `${path}/documents`],
+    ["a document's directory", ({ document }) => document],
     ["the newest checkpoint", ({ document }) => `${document}/checkpoint-2`],
-    ["a file of history", ({ document }) => `${document}/history-1`],
+    ["a history file", ({ document }) => `${document}/history-1`],
   ];
   for (const [what, pathOf] of missing)
-    test(`${what} is missing: DATADAMAGED with its name, and nothing is changed`, async () => {
-      using folder = new Folder();
-      await folder.fill();
-      const path = pathOf(folder);
+    test(`fails with DATADAMAGED and changes nothing when ${what} is missing`, async () => {
+      using directory = new DataDirectory();
+      await directory.fill();
+      const path = pathOf(directory);
       rmSync(path, { recursive: true });
-      const before = readdirSync(folder.path, { recursive: true });
+      const before = readdirSync(directory.path, { recursive: true });
       const wanted = new RegExp(`^${path} is missing, .* document notes`);
       for (let tries = 0; tries < 2; tries++)
-        await assert.rejects(folder.open(), { code: "DATADAMAGED", message: wanted });
-      assert.deepEqual(readdirSync(folder.path, { recursive: true }), before);
-      const [damage] = (await folder.verify()).damage;
+        await assert.rejects(directory.open(), { code: "DATADAMAGED", message: wanted });
+      assert.deepEqual(readdirSync(directory.path, { recursive: true }), before);
+      const [damage] = (await directory.verify()).damage;
       assert.equal(damage?.code, "DATADAMAGED");
       assert.match(damage.text, wanted);
     });
 
-  test("a missing order is made again from history, and is no damage", async () => {
-    using folder = new Folder();
-    await folder.fill();
-    rmSync(`${folder.document}/order-1`);
-    const { damage, notes } = await folder.verify();
+  test("a missing order file is rebuilt from history and does not count as damage", async () => {
+    using directory = new DataDirectory();
+    await directory.fill();
+    rmSync(`${directory.document}/order-1`);
+    const { damage, notes } = await directory.verify();
     assert.deepEqual(damage, []);
     assert.match(notes.join(), /order-1.*is missing.*made again from history/);
-    const node = await folder.open();
+    const node = await directory.open();
     assert.equal((await node.documents.history("notes")).transactions.length, 9);
     assert.equal(
       (await node.documents.read("notes", { position: 3 })).text,
@@ -93,46 +93,46 @@ suite("files of documents", () => {
     await node.stop();
   });
 
-  test("who can do without says so: the document begins anew, and no Id is given out again", async () => {
-    using folder = new Folder();
-    await folder.fill();
-    rmSync(folder.document, { recursive: true });
-    mkdirSync(folder.document);
-    writeFileSync(`${folder.document}/given-up`, "");
+  test("a given-up file restarts the document empty, under a new source so that no Id is reused", async () => {
+    using directory = new DataDirectory();
+    await directory.fill();
+    rmSync(directory.document, { recursive: true });
+    mkdirSync(directory.document);
+    writeFileSync(`${directory.document}/given-up`, "");
     for (let run = 1; run <= 3; run++) {
-      const node = await folder.open();
+      const node = await directory.open();
       const { source, id } = await node.documents.patch("notes", add(`/run${run}`, run));
       assert.match(String(source), /^a~[0-9a-f]{8}$/);
       assert.equal(id, run);
       if (run === 2) assert(await node.checkpoint());
       await node.stop();
-      assert.deepEqual((await folder.verify()).damage, []);
+      assert.deepEqual((await directory.verify()).damage, []);
     }
-    const node = await folder.open();
+    const node = await directory.open();
     assert.equal((await node.documents.read("notes")).text, '{"run1":1,"run2":2,"run3":3}');
     await node.stop();
   });
 
-  test("history that ends inside a record is damage, and reading it ends", async () => {
-    using folder = new Folder();
-    await folder.fill();
-    const path = `${folder.document}/history-1`;
+  test("verify reports a history file that ends in the middle of a record", async () => {
+    using directory = new DataDirectory();
+    await directory.fill();
+    const path = `${directory.document}/history-1`;
     writeFileSync(path, readFileSync(path).subarray(0, -5));
-    assert.match((await folder.verify()).damage[0]?.text ?? "", /history-1/);
+    assert.match((await directory.verify()).damage[0]?.text ?? "", /history-1/);
   });
 
-  test("a byte that has turned is named", async () => {
+  test("verify names the file that contains a flipped bit", async () => {
     for (const name of ["history-1", "checkpoint-2", "order-1"]) {
-      using folder = new Folder();
-      await folder.fill();
-      const path = `${folder.document}/${name}`;
+      using directory = new DataDirectory();
+      await directory.fill();
+      const path = `${directory.document}/${name}`;
       const bytes = readFileSync(path);
       bytes[60] = (bytes[60] ?? 0) ^ 1;
       writeFileSync(path, bytes);
-      const { damage, notes } = await folder.verify();
+      const { damage, notes } = await directory.verify();
       // A file that can be rebuilt from history does not count as damage.
-      const told = name === "history-1" ? damage.map(({ text }) => text) : notes;
-      assert.match(told.join(), new RegExp(name));
+      const reported = name === "history-1" ? damage.map(({ text }) => text) : notes;
+      assert.match(reported.join(), new RegExp(name));
       assert.equal(damage.length, name === "history-1" ? 1 : 0);
     }
   });

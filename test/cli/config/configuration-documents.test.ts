@@ -1,4 +1,4 @@
-/** Settings of documents: peers from flag, variable and file, and the section `documents`. */
+/** Document settings: peers from a flag, a variable or the file, and the `documents` section. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parsePeerAddress } from "../../../src/cli/config/peer-addresses.ts";
@@ -8,7 +8,7 @@ const peersOf = (given: Parameters<typeof load>[0]): readonly string[] | undefin
   load(given).values?.documentPeers?.map(({ text }) => text);
 
 suite("documents in the configuration", () => {
-  test("peers: the flag stands over the variable, that over the file's section", () => {
+  test("--document-peers overrides the environment variable, which overrides the file", () => {
     const file = "documents:\n  peers:\n    - a:1\n    - 10.0.0.2:8080/d/notes\n";
     assert.deepEqual(peersOf({ file }), ["a:1", "10.0.0.2:8080/d/notes"]);
     assert.equal(load({ file }).sources.get("documentPeers"), "truba.yaml:2");
@@ -18,7 +18,7 @@ suite("documents in the configuration", () => {
     assert.deepEqual(peersOf({ file, environment, flags }), ["wss://d.example:4"]);
   });
 
-  test("a peer is HOST:PORT, perhaps with a document, perhaps over TLS", () => {
+  test("a peer address is HOST:PORT with an optional document and an optional TLS scheme", () => {
     const text = "10.0.0.2:8080";
     const plain = { host: "10.0.0.2", port: 8080, tls: false, document: "default" };
     assert.deepEqual(parsePeerAddress(text), { ...plain, text });
@@ -42,7 +42,7 @@ suite("documents in the configuration", () => {
       assert.equal(parsePeerAddress(wrong), undefined, wrong);
   });
 
-  test("what is wrong with a peer is told with its line, and a peer that is named twice", () => {
+  test("reports an invalid peer with its line, and rejects a duplicate peer", () => {
     const found = problems({ file: "documents:\n  peers:\n    - a:1\n    - b\n    - {c: 1}\n" });
     assert.match(found[0] ?? "", /^truba\.yaml:4: one of peers is "b"; it must be HOST:PORT/);
     assert.match(found[1] ?? "", /^truba\.yaml:5: one of peers is a map; it must be HOST:PORT/);
@@ -53,7 +53,7 @@ suite("documents in the configuration", () => {
     assert.deepEqual(peersOf({ file: "documents:\n  peers: a:1, b:2\n" }), ["a:1", "b:2"]);
   });
 
-  test("what is said of documents may stand beside their section by its whole name, and once", () => {
+  test("a document option may use its full name outside the section, but not both forms", () => {
     assert.deepEqual(peersOf({ file: "document-peers: a:1\n" }), ["a:1"]);
     assert.deepEqual(problems({ file: "document-peers: a:1\ndocuments: {peers: [b:2]}\n" }), [
       "truba.yaml:2: peers stands at truba.yaml:1 already, by another name",
@@ -62,14 +62,14 @@ suite("documents in the configuration", () => {
     assert.equal(load({ file: days("30"), environment }).values?.documentHistoryDays, 7);
   });
 
-  test("history-days: how long what every member has is kept, in whole days", () => {
+  test("history-days accepts whole days from 1 to 36,500", () => {
     assert.equal(load({ file: days("30") }).values?.documentHistoryDays, 30);
     assert.equal(load({ file: days("90d") }).values?.documentHistoryDays, 90);
     for (const wrong of ["0", "1.5", "36501", "always"])
       refuses({ file: days(wrong) }, /^truba\.yaml:2: history-days .* must be .*36,?500/);
   });
 
-  test("a section that says nothing is none; what it may not say is told", () => {
+  test("an empty documents section is ignored, and invalid settings in it are reported", () => {
     for (const file of ["documents:\n", "documents: {}", "documents: {peers: []}"])
       assert.equal(load({ file }).values?.documentPeers, undefined);
     assert.deepEqual(problems({ file: "documents:\n  peer: a:1\n  peer-token-file: ''\n" }), [
@@ -79,7 +79,7 @@ suite("documents in the configuration", () => {
     refuses({ file: "documents: [a]" }, /documents must be lines of NAME/);
   });
 
-  test("the secret for peers is read from a file of its own and shown in no problem", () => {
+  test("the peer secret is read from its own file and never appears in an error", () => {
     const file = "documents:\n  peer-token-file: /secret\n";
     const missing = problems({ file });
     assert.deepEqual(missing, ["truba.yaml:2: /secret does not exist"]);

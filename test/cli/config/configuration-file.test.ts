@@ -1,4 +1,4 @@
-/** The configuration file: its allowed contents, and the line of every problem. */
+/** What the configuration file may contain, and the line number reported for each problem. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ConfigurationFiles } from "../../../src/cli/config/configuration-file.ts";
@@ -6,46 +6,58 @@ import { loadConfiguration } from "../../../src/cli/config/configuration.ts";
 import { filesOf, load, problems, refuses } from "./configuration-fixture.ts";
 
 suite("the configuration file", () => {
-  test("plain numbers are judged as they are written", () => {
+  test("numbers in the file are validated as written, not as YAML interprets them", () => {
     refuses({ file: "partitions: 1e1" }, /^truba\.yaml:1: partitions is "1e1"/);
     refuses({ file: "partitions: 0x10" }, /is "0x10"/);
     assert.equal(load({ file: "name: 007\ninsecure: true" }).values?.name, "007");
   });
 
-  test("an empty file, a comment and an empty document are nothing", () => {
+  test("accepts an empty file, a file with only a comment, and an empty document", () => {
     for (const file of ["", "# nothing\n", "---\n", "{}"]) assert.deepEqual(problems({ file }), []);
   });
 
   for (const [title, file, expected] of [
     ["an empty value", "name: a\npartitions:\n", /^truba\.yaml:2: partitions is empty/],
-    ["null", "partitions: ~\n", /^truba\.yaml:1: partitions is empty/],
-    ["a list", "a:\n  b\nlisten: [a]\n", /^truba\.yaml:3: "listen" must have one plain value/m],
+    ["a null value", "partitions: ~\n", /^truba\.yaml:1: partitions is empty/],
+    [
+      "a list as a value",
+      "a:\n  b\nlisten: [a]\n",
+      /^truba\.yaml:3: "listen" must have one plain value/m,
+    ],
     [
       "an alias",
       "name: &x a\ncluster-name: *x\n",
       /^truba\.yaml:2: "cluster-name" must have one plain/,
     ],
-    ["a name twice", "name: a\nname: b\n", /^truba\.yaml:2: the name stands here a second time/],
-    ["a list as the whole", "- a\n", /^truba\.yaml:1: must be lines of NAME: VALUE/],
-    ["a text as the whole", "hello", /^truba\.yaml:1: must be lines of NAME: VALUE/],
+    ["a duplicate key", "name: a\nname: b\n", /^truba\.yaml:2: the name stands here a second time/],
+    ["a list at the top level", "- a\n", /^truba\.yaml:1: must be lines of NAME: VALUE/],
+    ["a string at the top level", "hello", /^truba\.yaml:1: must be lines of NAME: VALUE/],
     [
-      "a map as a name",
+      "a map as a key",
       "? {a: b}\n: c\n",
       /^truba\.yaml:1: the name of an option must be plain text/,
     ],
-    ["no YAML", 'name: "a\n', /^truba\.yaml:\d: is not proper YAML/],
+    ["invalid YAML", 'name: "a\n', /^truba\.yaml:\d: is not proper YAML/],
     ["an unknown tag", "name: !x a\n", /^truba\.yaml:1: is not proper YAML: Unresolved tag/],
     ["two documents", "name: a\n---\nname: b\n", /^truba\.yaml:\d: is not proper YAML/],
     [
-      "the name of the file itself",
+      "the config option",
       "config: b.yaml\n",
       /^truba\.yaml:1: "config" is not an option of the file/,
     ],
-    ["__proto__", "__proto__: b\n", /^truba\.yaml:1: "__proto__" is not an option of the file/],
+    [
+      "the key __proto__",
+      "__proto__: b\n",
+      /^truba\.yaml:1: "__proto__" is not an option of the file/,
+    ],
     ["deep nesting", "[".repeat(60_000), /^truba\.yaml: is nested too deep/],
-    ["too much", "#".repeat(65_537), /^truba\.yaml: has 65,537 bytes; at most 65,536 are read/],
+    [
+      "more than 64 KiB",
+      "#".repeat(65_537),
+      /^truba\.yaml: has 65,537 bytes; at most 65,536 are read/,
+    ],
   ] as const) {
-    test(`${title} is a problem with its line`, () => {
+    test(`rejects a configuration file with ${title}`, () => {
       const found = problems({ file });
       assert.match(found.join("\n"), expected);
     });
@@ -53,18 +65,18 @@ suite("the configuration file", () => {
 
   for (const [title, piece] of [
     ["brackets", "["],
-    ["brackets over lines", "{\n"],
+    ["brackets on separate lines", "{\n"],
     ["dashes", "- "],
     ["explicit keys", "? "],
     ["maps in one line", "a: "],
   ] as const) {
-    test(`nesting by ${title} is refused before the parser sees it (P8)`, () => {
+    test(`P8: rejects deep nesting by ${title} before the YAML parser runs`, () => {
       const found = problems({ file: piece.repeat(65_536 / piece.length) });
       assert.deepEqual(found, ["truba.yaml: is nested too deep; it must be lines of NAME: VALUE"]);
     });
   }
 
-  test("what nests by indentation as deep as the size allows is parsed (P8)", () => {
+  test("P8: the parser handles the deepest indentation that fits in the size limit", () => {
     for (const piece of ["a:", "-", "- - - - - - - -"]) {
       let file = "";
       for (let depth = 0; file.length + depth + piece.length < 65_500; depth += piece.length) {
@@ -74,13 +86,13 @@ suite("the configuration file", () => {
     }
   });
 
-  test("what is not UTF-8 is a problem that says so", () => {
+  test("reports a configuration file that is not UTF-8", () => {
     const text = "# Zürich\npartitions: 8\n";
     refuses({ file: Buffer.from(text, "latin1") }, /is not UTF-8 from line 1/);
     refuses({ file: Buffer.from(text, "utf16le") }, /is in UTF-16/);
   });
 
-  test("a byte-order mark and any line ends are fine", () => {
+  test("accepts a byte order mark and LF, CRLF or CR line endings", () => {
     for (const end of ["\n", "\r\n", "\r"]) {
       const file = `\ufeff# a comment${end}partitions: 8${end}name: a${end}`;
       const { values, sources } = load({ file });
@@ -89,19 +101,19 @@ suite("the configuration file", () => {
     }
   });
 
-  test("a value that begins with a sign of YAML: the problem names the quotes that it wants", () => {
+  test("suggests quotes for a value that starts with a YAML indicator", () => {
     for (const file of ["listen: [::1]:8765", "documents:\n  peers:\n  - [::1]:80"])
       refuses({ file }, /begins with \[ must stand in quotes$/);
   });
 
-  test("truba.yaml may be missing; a file that was asked for may not", () => {
+  test("truba.yaml is optional, but an explicitly named file must exist", () => {
     assert.deepEqual(problems({}), []);
     assert.deepEqual(problems({ flags: { config: "x.yaml" } }), ["x.yaml: there is no such file"]);
     const environment = { TRUBA_CONFIG: "y.yaml" };
     assert.deepEqual(problems({ environment }), ["y.yaml: there is no such file"]);
   });
 
-  test("--config names the file and stands over TRUBA_CONFIG", () => {
+  test("--config overrides TRUBA_CONFIG and the default file", () => {
     const files = filesOf({
       "a.yaml": "partitions: 5",
       "b.yaml": "partitions: 0",
@@ -112,7 +124,7 @@ suite("the configuration file", () => {
     assert.equal(values?.partitions, 5);
   });
 
-  test("a file that cannot be read is a problem", () => {
+  test("reports a configuration file that cannot be read", () => {
     const files: ConfigurationFiles = {
       read() {
         throw new Error("EISDIR: illegal operation on a directory, read");

@@ -1,4 +1,4 @@
-/** Loading a configuration from texts, for its tests. */
+/** Loads configurations from in-memory text for tests. */
 import assert from "node:assert/strict";
 import type { ConfigurationFiles } from "../../../src/cli/config/configuration-file.ts";
 import { loadConfiguration } from "../../../src/cli/config/configuration.ts";
@@ -18,7 +18,7 @@ interface Given {
   readonly unplaced?: readonly string[];
   readonly environment?: Record<string, string>;
   readonly file?: string | Uint8Array;
-  /** Other files. */
+  /** Contents of other files, by path. */
   readonly others?: Readonly<Record<string, string>>;
 }
 
@@ -34,7 +34,7 @@ export function load({
   return loadConfiguration({ flags, unplaced, environment, files });
 }
 
-/** Each problem as it is printed. */
+/** Returns each problem in its printed form. */
 export function problems(given: Given): string[] {
   return load(given).problems.map(({ source, text }) => `${source}: ${text}`);
 }

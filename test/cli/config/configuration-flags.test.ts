@@ -1,4 +1,4 @@
-/** The table of options as flags, read by commander as `truba serve` will. */
+/** The options table as flags, parsed by commander in the same way as for `truba serve`. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Command } from "@commander-js/extra-typings";
@@ -14,7 +14,7 @@ function command(): Command {
 }
 
 suite("configuration flags", () => {
-  test("every option arrives under its name, negative numbers too, and unknown ones are left over", () => {
+  test("flags are parsed by name, negative values included, and unknown flags are reported", () => {
     const given = [
       "--replication-factor",
       "1",
@@ -39,7 +39,7 @@ suite("configuration flags", () => {
     assert.deepEqual(pluck(problems, "source"), ["--partitions", "--log-levl"]);
   });
 
-  test("the help names every flag, its environment name, and the default where there is one", () => {
+  test("the help lists each flag with its environment variable and its default", () => {
     const help = command().helpInformation().replace(/\s+/g, " ");
     for (const name of optionNames) {
       assert.ok(help.includes(`--${keyOf(name)}`), name);

@@ -1,4 +1,4 @@
-/** The sections `tokens` and `sessions`. Every problem has its line and shows no secret. */
+/** The `tokens` and `sessions` sections. Every error has a line number and shows no secret. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -9,28 +9,28 @@ import { byRound } from "../../round.ts";
 const hash = "0123456789abcdef".repeat(4);
 const otherHash = "fedcba9876543210".repeat(4);
 
-/** The token of this number. */
+/** Returns the YAML line for token number `at`. */
 function entry(at: number): string {
   return `  - {name: t${at}, role: read, sha256: ${at.toString(16).padStart(64, "0")}}\n`;
 }
 
-/** The kind of this number. */
+/** Returns the YAML line for session kind number `at`. */
 function line(at: number): string {
   return `  kind-${at}: {number: ${at + 1}, delay: 5, spread: 1, repeats: 20, length: 1000, silence: 30}\n`;
 }
 
-/** A file with so many tokens. */
+/** Returns a file with `count` tokens. */
 function tokensFile(count: number): string {
   return `tokens:\n${Array.from({ length: count }, (_, at) => entry(at)).join("")}`;
 }
 
-/** A file with so many kinds. */
+/** Returns a file with `count` session kinds. */
 function kindsFile(count: number): string {
   return `sessions:\n${Array.from({ length: count }, (_, at) => line(at)).join("")}`;
 }
 
 suite("tokens in the file", () => {
-  test("are read in both ways of writing YAML", () => {
+  test("tokens can be written in YAML block style or flow style", () => {
     const file = `tokens:
   - name: app
     role: write
@@ -43,13 +43,13 @@ suite("tokens in the file", () => {
     ]);
   });
 
-  test("a hash of digits only is not taken for a number", () => {
+  test("a hash that consists only of digits is not parsed as a number", () => {
     const digits = "1234567890".repeat(7).slice(0, 64);
     const file = `tokens:\n  - {name: app, role: read, sha256: ${digits}}\n`;
     assert.equal(load({ file }).sections.tokens[0]?.sha256, digits);
   });
 
-  test("an empty section holds nothing; of kinds that is something else than no section", () => {
+  test("an empty sessions section differs from a missing one; an empty tokens section does not", () => {
     for (const file of ["", "tokens:\n", "tokens: []\n"]) {
       assert.deepEqual(problems({ file }), []);
       assert.deepEqual(load({ file }).sections, {
@@ -68,7 +68,7 @@ suite("tokens in the file", () => {
     }
   });
 
-  test("all problems are told together, each with its line", () => {
+  test("reports all invalid tokens together, each with its line number", () => {
     const file = `tokens:
   - name: a b
     role: boss
@@ -95,7 +95,7 @@ suite("tokens in the file", () => {
     ]);
   });
 
-  test("a secret where its hash belongs is refused and not repeated", () => {
+  test("rejects a secret given in place of its hash without echoing it", () => {
     const secret = "truba_zYxWvUtSrQpOnMlKjIhGfEdCbA9876543210-abcde";
     for (const file of [
       `tokens:\n  - {name: app, role: write, sha256: ${secret}}\n`,
@@ -109,12 +109,12 @@ suite("tokens in the file", () => {
     }
   });
 
-  test("cannot come from a flag or a variable: they would be seen by other programs", () => {
+  test("tokens cannot be set by a flag or a variable, which other programs could read", () => {
     assert.equal(problems({ environment: { TRUBA_TOKENS: "x" } }).length, 1);
     assert.equal(problems({ unplaced: ["--tokens", "x"] }).length, 1);
   });
 
-  test("there are bounds (P8)", () => {
+  test("P8: the file may define at most 256 tokens", () => {
     assert.deepEqual(problems({ file: tokensFile(256) }), []);
     assert.deepEqual(problems({ file: tokensFile(257) }), [
       "truba.yaml:1: there are 257 tokens; at most 256 may be",
@@ -122,8 +122,8 @@ suite("tokens in the file", () => {
   });
 });
 
-suite("kinds of sessions in the file", () => {
-  test("have defaults; durations are seconds with fractions, kept in milliseconds", () => {
+suite("session kinds in the file", () => {
+  test("session kinds have defaults, and fractional seconds are converted to milliseconds", () => {
     const file = `sessions:
   order:
     number: 1
@@ -151,7 +151,7 @@ suite("kinds of sessions in the file", () => {
     ]);
   });
 
-  test("all problems are told together, each with its line", () => {
+  test("reports all invalid session kinds together, each with its line number", () => {
     const file = `sessions:
   order:
     number: 0
@@ -182,7 +182,7 @@ suite("kinds of sessions in the file", () => {
     ]);
   });
 
-  test("a kind twice, and what is no map, are problems", () => {
+  test("rejects a duplicate session kind, and settings that are not a map", () => {
     assert.deepEqual(problems({ file: "sessions:\n  a: {number: 1}\n  a: {number: 2}\n" }), [
       "truba.yaml:3: the name stands here a second time",
     ]);
@@ -195,13 +195,13 @@ suite("kinds of sessions in the file", () => {
     );
   });
 
-  test("all kinds may stand on one line", () => {
+  test("all session kinds can be written on one line", () => {
     const all = Array.from({ length: 5 }, (_, at) => line(at).trim()).join(", ");
     const { sections } = load({ file: `sessions: {${all}}` });
     assert.equal(sections.sessions?.length, 5);
   });
 
-  test("names that mean something to JavaScript are names", () => {
+  test("__proto__ and constructor are ordinary names for session kinds", () => {
     const file = "sessions:\n  __proto__: {number: 1}\n  constructor: {number: 2}\n";
     assert.deepEqual(
       load({ file }).sections.sessions?.map(({ name }) => name),
@@ -210,11 +210,11 @@ suite("kinds of sessions in the file", () => {
     refuses({ file: "sessions: {a: {number: 1, __proto__: 2}}" }, /no setting "__proto__"/);
   });
 
-  test("a name with a blank at its end is refused, not taken for another", () => {
+  test("a kind name with a leading space is rejected instead of trimmed", () => {
     refuses({ file: 'sessions: {" mail": {number: 1}}' }, /must have a name/);
   });
 
-  test("256 kinds fit into a file, on lines of their own and in brackets; 257 are too many (P8)", () => {
+  test("P8: the file may define at most 256 session kinds", () => {
     assert.deepEqual(problems({ file: kindsFile(256) }), []);
     assert.equal(load({ file: kindsFile(256) }).sections.sessions?.length, 256);
     assert.deepEqual(problems({ file: kindsFile(257) }), [
@@ -222,7 +222,7 @@ suite("kinds of sessions in the file", () => {
     ]);
   });
 
-  test("whatever the file may say of kinds, the machine takes", () => {
+  test("the state machine accepts every set of kinds that the file accepts", () => {
     const number = fc.oneof(
       fc.integer({ min: -2, max: 2 ** 33 }),
       fc.constantFrom(1, 2, 0.5, 1.0005),
@@ -247,7 +247,7 @@ suite("kinds of sessions in the file", () => {
 });
 
 suite("TLS files", () => {
-  test("certificate and key come together, and clients' authorities with them", () => {
+  test("tls-cert and tls-key require each other, and tls-client-ca requires both", () => {
     assert.deepEqual(problems({ flags: { tlsCert: "a" } }), [
       "--tls-cert: tls-cert needs tls-key, the private key of the certificate",
     ]);
@@ -260,7 +260,7 @@ suite("TLS files", () => {
     );
   });
 
-  test("files that are missing or hold nothing in PEM are problems that name them", () => {
+  test("reports TLS files that are missing or contain no PEM data", () => {
     const flags = { tlsCert: "a.crt", tlsKey: "a.key", tlsClientCa: "ca" };
     assert.deepEqual(problems({ flags, others: { "a.key": "secret", ca: "" } }), [
       "--tls-cert: a.crt does not exist",
@@ -269,7 +269,7 @@ suite("TLS files", () => {
     ]);
   });
 
-  test("a file of broken certificates is a problem, not an empty list of authorities", () => {
+  test("reports a corrupt certificate file instead of treating it as an empty CA list", () => {
     const broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     const found = problems({
       flags: { tlsCert: "a", tlsKey: "b", tlsClientCa: "c" },

@@ -1,10 +1,10 @@
-/** Values as people write them: with blanks, quotes and units, and by other names. */
+/** Values as people write them: with spaces, quotes and units, or under other names. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { load, refuses } from "./configuration-fixture.ts";
 
-suite("values of the configuration", () => {
-  test("what clings to a value is taken off, from every source", () => {
+suite("configuration values", () => {
+  test("strips surrounding whitespace and quotes from values of every source", () => {
     for (const text of [" 4", "4 ", "4\r", '"4"', "'4'", "“4”", "\u00a04\u200b", "\ufeff4"])
       for (const given of [
         { flags: { partitions: text } },
@@ -17,7 +17,7 @@ suite("values of the configuration", () => {
     assert.equal(load({ file: "cluster-name: Lager\u00a0Süd" }).values?.clusterName, "Lager Süd");
   });
 
-  test("an empty variable says nothing, unless it ought to name a file or folder", () => {
+  test("an empty variable is ignored unless its option is a path", () => {
     const environment = { TRUBA_NAME: "", TRUBA_PARTITIONS: " ", TRUBA_HTTP_ORIGINS: '""' };
     const { values, sources } = load({ environment });
     assert.equal(values?.partitions, 4);
@@ -27,7 +27,7 @@ suite("values of the configuration", () => {
     refuses({ flags: { name: "" } }, /name is empty/);
   });
 
-  test("sizes have units", () => {
+  test("sizes accept units such as MiB and GiB", () => {
     const file = 'wal-segment-bytes: 64MiB\nrequest-ids-bytes: "1,000,000,000"\n';
     const { values } = load({ file, flags: { diskReserveBytes: "0.5GiB" } });
     assert.equal(values?.walSegmentBytes, 2 ** 26);
@@ -39,7 +39,7 @@ suite("values of the configuration", () => {
     );
   });
 
-  test("a port alone is no option, and leads to the address that has it", () => {
+  test("a port option is rejected with a hint at the address option", () => {
     for (const given of [
       { environment: { TRUBA_PORT: "9000" } },
       { environment: { TRUBA_HTTP_PORT: "9000" } },

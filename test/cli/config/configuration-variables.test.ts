@@ -1,4 +1,4 @@
-/** Environment variables in truba.yaml and in the files of handlers. */
+/** Environment variables in truba.yaml and in the files that handlers refer to. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { load, problems } from "./configuration-fixture.ts";
@@ -10,7 +10,7 @@ const withHeaders = queue("handler: http://127.0.0.1/", "headers-file: f");
 suite("variables in the configuration", () => {
   const { TRUBA_OWN: _, ...plain } = environment;
 
-  test("options, lists and sections are filled in", () => {
+  test("variables are expanded in options, lists and sections", () => {
     const file = [
       "partitions: ${N}\ncluster-name: ${TRUBA_OWN}\njoin:\n  - ${HOST}:1",
       queue("handler: http://${HOST}/mail", "concurrency: $N"),
@@ -24,7 +24,7 @@ suite("variables in the configuration", () => {
     assert.deepEqual([handler?.shownUrl, handler?.concurrency], ["http://app.example/mail", 8]);
   });
 
-  test("headers are filled in, and other dollar signs stay", () => {
+  test("variables are expanded in headers, and other dollar signs are kept", () => {
     for (const [written, value] of [
       ["Bearer ${TOKEN}", "Bearer SECRET"],
       ["Bearer $TOKEN", "Bearer SECRET"],
@@ -38,7 +38,7 @@ suite("variables in the configuration", () => {
     }
   });
 
-  test("a path that comes from a variable is not shown", () => {
+  test("a URL path that comes from a variable is hidden in the displayed URL", () => {
     const file = queue("handler: http://${HOST}/hooks/${TOKEN}");
     const [handler] = load({ file, environment: plain }).sections.handlers;
     assert.equal(handler?.url.pathname, "/hooks/SECRET");
@@ -65,7 +65,7 @@ suite("variables in the configuration", () => {
     ["peer-token-file: ${TOKEN}", "", /:1: \$\{TOKEN\} does not exist/],
     ["peer-token-file: f", "${TOKEN}\n", /:1: f holds a variable/],
   ] as const)
-    test(`refused: ${JSON.stringify(file)} with ${JSON.stringify(f)}`, () => {
+    test(`rejects the variable in ${JSON.stringify(file)} with the file ${JSON.stringify(f)}`, () => {
       const given = { file, others: { f }, environment: { ...plain, LINES: "SECRET\r\nB: c" } };
       const [found = "", ...more] = problems(given);
       assert.match(found, problem);

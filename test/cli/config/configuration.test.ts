@@ -1,4 +1,4 @@
-/** Configuration: four sources in rising order, one table of options, all problems at once. */
+/** Loading the configuration from its four sources, with all problems reported together. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -8,7 +8,7 @@ import { load, problems, refuses } from "./configuration-fixture.ts";
 import { byRound } from "../../round.ts";
 
 suite("configuration", () => {
-  test("nothing given: the defaults of the design", () => {
+  test("every option has its default when nothing is configured", () => {
     const { values, problems: found, sources } = load({});
     assert.deepEqual(found, []);
     assert.deepEqual(values, {
@@ -51,7 +51,7 @@ suite("configuration", () => {
     assert.equal(sources.get("partitions"), "default");
   });
 
-  test("flags stand over the environment, that over the file, that over the defaults", () => {
+  test("precedence is flags, then the environment, then the file, then the defaults", () => {
     const file = "partitions: 4\ndata: /from/file\nname: file\n# a comment\nlog-level: warn\n";
     const environment = { TRUBA_PARTITIONS: "5", TRUBA_NAME: "environment", HOME: "/root" };
     const { values, sources } = load({ flags: { partitions: "6", json: true }, environment, file });
@@ -65,7 +65,7 @@ suite("configuration", () => {
     assert.equal(sources.get("logLevel"), "truba.yaml:5");
   });
 
-  test("all problems of all sources are told together, each with its place", () => {
+  test("reports the problems of all sources together, each with its location", () => {
     const found = problems({
       file: "\npartitions: many\ncluster_name: x\n",
       environment: { TRUBA_REPLICATION_FACTOR: "9", TRUBA_PARTITION: "1" },
@@ -82,7 +82,7 @@ suite("configuration", () => {
     ]);
   });
 
-  test("the options of placement come from every source, and refuse bad values", () => {
+  test("placement options are read from every source and validated", () => {
     const { values } = load({
       file: "placement: spread\n",
       environment: { TRUBA_REBUILD_AFTER: "10m" },
@@ -98,15 +98,15 @@ suite("configuration", () => {
     assert.match(problems({ flags }).join(), /placement is for the own log/);
   });
 
-  test("a wrong value is a problem even if a higher source covers it", () => {
+  test("an invalid value is reported even if another source overrides it", () => {
     assert.equal(problems({ file: "partitions: 0", flags: { partitions: "4" } }).length, 1);
   });
 
-  test("with a problem there are no values", () => {
+  test("an invalid configuration yields no values", () => {
     assert.equal(load({ flags: { partitions: "0" } }).values, undefined);
   });
 
-  test("the list for people counts the problems", () => {
+  test("the printed list of problems starts with their count", () => {
     const text = problemsText(load({ flags: { partitions: "0", name: "" } }).problems);
     assert.match(text, /^The configuration has 2 problems:\n {2}--partitions: .*\n {2}--name: .*$/);
   });
@@ -126,7 +126,7 @@ suite("configuration", () => {
     "9".repeat(400),
     "٤",
   ]) {
-    test(`partitions ${JSON.stringify(text.slice(0, 9))} is refused from every source, with its value and range`, () => {
+    test(`rejects partitions ${JSON.stringify(text.slice(0, 9))} from every source and states the range`, () => {
       for (const given of [
         { flags: { partitions: text } },
         { environment: { TRUBA_PARTITIONS: text } },
@@ -143,14 +143,14 @@ suite("configuration", () => {
     });
   }
 
-  test("both ends of a range are in it", () => {
+  test("accepts the minimum and the maximum of an option's range", () => {
     for (const text of ["1", "1024"])
       assert.deepEqual(problems({ flags: { partitions: text } }), []);
   });
 });
 
 suite("options", () => {
-  test("an address beyond loopback needs insecure, and says why", () => {
+  test("listening on a non-loopback address without tokens requires --insecure", () => {
     for (const listen of [
       "0.0.0.0:8765",
       "[::]:8765",
@@ -179,7 +179,7 @@ suite("options", () => {
     }
   });
 
-  test("HTTP beyond loopback needs the same; off listens nowhere", () => {
+  test('a non-loopback HTTP address also requires --insecure, and "off" disables HTTP', () => {
     const found = problems({ flags: { http: "0.0.0.0:80", listen: "0.0.0.0:81" } });
     assert.deepEqual(
       found.map((text) => text.replace(/ can be reached.*/, "")),
@@ -189,13 +189,13 @@ suite("options", () => {
     refuses({ flags: { http: "on" } }, /http is "on"; it must be off or HOST:PORT/);
   });
 
-  test("a token is authentication: the node may listen beyond loopback", () => {
+  test("a node with a token may listen on non-loopback addresses", () => {
     const file = `tokens:\n  - {name: app, role: write, sha256: ${"ab".repeat(32)}}\n`;
     assert.deepEqual(problems({ file, flags: { listen: "0.0.0.0:1", http: "[::]:80" } }), []);
     assert.equal(problems({ file: "tokens: []\nlisten: 0.0.0.0:1\n" }).length, 1);
   });
 
-  test("origins are compared as browsers send them, however they are written", () => {
+  test("http-origins are normalized to the form that browsers send", () => {
     const given = ["https://App.example:443/", "http://localhost:3000"];
     const read = ["https://app.example", "http://localhost:3000"];
     for (const source of [
@@ -219,7 +219,7 @@ suite("options", () => {
     }
   });
 
-  test("an IPv6 address stands in brackets", () => {
+  test("an IPv6 address is written in brackets", () => {
     assert.deepEqual(load({ flags: { listen: "[::1]:9" } }).values?.listen, {
       host: "::1",
       port: 9,
@@ -243,17 +243,17 @@ suite("options", () => {
     "127.0.0.1:08",
     "-a:1",
   ]) {
-    test(`listen ${JSON.stringify(listen)} is refused`, () => {
+    test(`rejects the listen address ${JSON.stringify(listen)}`, () => {
       refuses({ flags: { listen } }, /^--listen: listen is .* must be HOST:PORT/);
     });
   }
 
-  test("others cannot be told port 0", () => {
+  test("port 0 is allowed for listen but not for advertise", () => {
     assert.equal(problems({ flags: { advertise: "127.0.0.1:0" } }).length, 1);
     assert.deepEqual(problems({ flags: { listen: "127.0.0.1:0" } }), []);
   });
 
-  test("names are bounded in bytes and have no control characters (P8)", () => {
+  test("P8: cluster and node names are limited in bytes and exclude control characters", () => {
     assert.equal(
       load({ flags: { clusterName: "Warehouse 13" } }).values?.clusterName,
       "Warehouse 13",
@@ -265,7 +265,7 @@ suite("options", () => {
       assert.equal(problems({ flags: { name } }).length, 1);
   });
 
-  test("what is not built is not offered", () => {
+  test("rejects an unknown option or an invalid peer list from every source", () => {
     for (const name of ["webhooks", "document-peers"]) {
       const variable = `TRUBA_${name.toUpperCase().replaceAll("-", "_")}`;
       assert.equal(problems({ file: `${name}: "1"` }).length, 1);
@@ -274,7 +274,7 @@ suite("options", () => {
     }
   });
 
-  test("the variables that Kubernetes makes for a service named truba are no options and no problem", () => {
+  test("ignores the variables that Kubernetes sets for a service named truba", () => {
     const environment = {
       TRUBA_SERVICE_HOST: "10.0.0.1",
       TRUBA_SERVICE_PORT: "8765",
@@ -287,12 +287,12 @@ suite("options", () => {
     assert.deepEqual(problems({ environment }), []);
   });
 
-  test("TRUBA_ADDRESS is left to other commands, unless it is meant for listening", () => {
+  test("TRUBA_ADDRESS is ignored unless it looks like a listen address", () => {
     assert.deepEqual(problems({ environment: { TRUBA_ADDRESS: "db-1:8765" } }), []);
     refuses({ environment: { TRUBA_ADDRESS: "0.0.0.0:8765" } }, /did you mean TRUBA_LISTEN/);
   });
 
-  test("no option's environment name is taken for such a variable, and every default is in range", () => {
+  test("every option accepts its own default through its environment variable", () => {
     for (const name of optionNames) {
       const standard = options[name].default;
       const environment = standard === undefined ? {} : { [environmentNameOf(name)]: standard };
@@ -302,7 +302,7 @@ suite("options", () => {
     }
   });
 
-  test("unknown arguments are told with their nearest option; a stray word by itself", () => {
+  test("reports unknown flags with the closest option, and reports stray arguments", () => {
     assert.deepEqual(problems({ unplaced: ["--partitons", "5", "--data-dir=/x", "stray"] }), [
       "--partitons: is not an option; did you mean --partitions?",
       "--data-dir: is not an option; did you mean --data?",
@@ -311,7 +311,7 @@ suite("options", () => {
   });
 });
 
-suite("configuration under junk", () => {
+suite("configuration fuzzing", () => {
   const junk = fc.oneof(
     fc.string({ unit: "binary" }),
     fc.string(),
@@ -333,7 +333,7 @@ suite("configuration under junk", () => {
   );
   const names = fc.constantFrom(...optionNames);
 
-  test("from flags, environment and file: never throws, and has values or problems, never both", () => {
+  test("loading arbitrary input never throws and yields either values or problems", () => {
     const flags = fc.dictionary(names, fc.oneof(junk, fc.anything()));
     const environment = fc.dictionary(
       fc.oneof(
@@ -373,7 +373,7 @@ suite("configuration under junk", () => {
     );
   });
 
-  test("any whole number in range is taken, any other refused", () => {
+  test("partitions accepts exactly the integers from 1 to 1,024", () => {
     fc.assert(
       fc.property(fc.integer(), (number) => {
         const found = problems({ flags: { partitions: String(number) } });

@@ -1,4 +1,4 @@
-/** Wrong settings of handlers are refused with their line, and no secret is shown. */
+/** Invalid handler settings are reported with their line number, and no secret is shown. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { problems } from "./configuration-fixture.ts";
@@ -29,9 +29,9 @@ const cases: readonly [file: string, content: string, problem: RegExp][] = [
   [`queues:\n  a b:\n    ${plain}`, "", /:2: the name of a queue is "a b"/],
 ];
 
-suite("settings of handlers", () => {
+suite("handler settings", () => {
   for (const [file, f, problem] of cases) {
-    test(`refused: ${problem.source}`, () => {
+    test(`rejects invalid handler settings with the message ${problem.source}`, () => {
       const [found = "", ...more] = problems({ file, others: { f } });
       assert.match(found, problem);
       assert.doesNotMatch(found, /SECRET/);

@@ -1,4 +1,4 @@
-/** Answers and help as people read them. */
+/** How the REPL formats responses and help. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { answerOf } from "../../../src/cli/repl/answer-text.ts";
@@ -14,7 +14,7 @@ const terminal = { isTerminal: true, hasColors: false };
 const colors = { isTerminal: true, hasColors: true };
 const pushedAtMs = Date.UTC(2026, 10, 21, 6, 35, 49, 123);
 
-suite("answers of records, in Warehouse's words", () => {
+suite("record responses, worded as in Warehouse", () => {
   for (const [status, copies, text] of [
     ["created", 2, "Created (2 replicas)"],
     ["created", 1, "Created (1 replicas)"],
@@ -22,19 +22,19 @@ suite("answers of records, in Warehouse's words", () => {
     ["deleted", 2, "Deleted (2 replicas)"],
     ["missing", 0, "Not found"],
   ] as const) {
-    test(text, () => {
+    test(`the status "${status}" is shown as "${text}"`, () => {
       const answer = answerOf(asked("SET"), map({ status, copies, version: 5 }), pipe);
       assert.deepEqual(answer, { text, succeeded: true });
     });
   }
 
-  test("an error is Error: and its text, without its code", () => {
+  test('an error is shown as "Error:" and its message, without its code', () => {
     const error = new RespError("BADKEY Key is not a proper UUID4");
     const text = "Error: Key is not a proper UUID4";
     assert.deepEqual(answerOf(asked("SET"), error, pipe), { text, succeeded: false });
   });
 
-  test("a pipe gets a value to the byte; a terminal no command of it, and hexadecimal where it is no text", () => {
+  test("GET writes exact bytes to a pipe, but escaped text or hexadecimal to a terminal", () => {
     const get = (bytes: Buffer, screen: typeof pipe): unknown =>
       answerOf(asked("GET"), map({ status: "found", value: bytes }), screen).text;
     const plain = Buffer.from(`'{"name": "Chapayev's Mustache comb"}'`);
@@ -49,19 +49,19 @@ suite("answers of records, in Warehouse's words", () => {
     assert.equal(get(Buffer.alloc(0), terminal), "");
   });
 
-  test("no value is Not found, and no failure", () => {
+  test('a missing record prints "Not found" and does not count as a failure', () => {
     const answer = answerOf(asked("GET"), map({ status: "missing", value: null }), pipe);
     assert.deepEqual(answer, { text: "Not found", succeeded: true });
   });
 });
 
-suite("answers of queues and sessions", () => {
-  test("one thing is names and values, ids as they must be typed again", () => {
+suite("queue and session responses", () => {
+  test("a single result is shown as name-value pairs, and ids have no digit separators", () => {
     const text = answerOf(asked("queue.push"), map({ task: 1234567, duplicate: false }), pipe).text;
     assert.equal(text, "task       1234567\nduplicate  no");
   });
 
-  test("durations are in seconds, moments in UTC, what is not set is a dash", () => {
+  test("durations are shown in seconds, times in UTC, and unset values as a dash", () => {
     const stats = { queue: "emails", leaseMs: 1_500, deadLetter: null, createdAtMs: pushedAtMs };
     const text = answerOf(asked("queue.stats"), map({ ...stats, nextPushedAtMs: 0 }), pipe).text;
     assert.deepEqual(String(text).split("\n"), [
@@ -73,7 +73,7 @@ suite("answers of queues and sessions", () => {
     ]);
   });
 
-  test("tasks are a table, payloads as text or hexadecimal, on one line", () => {
+  test("tasks are shown as a table with one line each, and payloads as text or hexadecimal", () => {
     const task = { task: 17, priority: 2n ** 63n - 1n, pushedAtMs };
     const tasks = [
       map({ ...task, payload: "hello\nworld" }),
@@ -87,13 +87,13 @@ suite("answers of queues and sessions", () => {
     ]);
   });
 
-  test("the head of a table is bold where there are colours", () => {
+  test("table headers are bold when colours are enabled", () => {
     const reply = map({ kinds: [map({ kind: "order", number: 1 })] });
     const text = answerOf(asked("session.kinds"), reply, colors).text;
     assert.equal(text, "\u001b[1mkind   number\u001b[0m\norder       1");
   });
 
-  test("things beside a list stand above its table", () => {
+  test("the other fields of a list response are shown above its table", () => {
     const member = { source: "n1", kind: "self" };
     const reply = map({ name: "default", members: [map(member)], total: 3 });
     const text = answerOf(asked("doc.status"), reply, pipe).text;
@@ -106,7 +106,7 @@ suite("answers of queues and sessions", () => {
     ]);
   });
 
-  test("a list of queues shows what fits on a line", () => {
+  test("the queue list shows only the columns that fit on a line", () => {
     const queue = { queue: "a", implementation: "fifo", maxSize: null, waiting: 3, dead: 0 };
     const text = String(
       answerOf(asked("queue.list"), map({ queues: [map({ ...queue })] }), pipe).text,
@@ -115,7 +115,7 @@ suite("answers of queues and sessions", () => {
     assert.ok(!text.includes("max size"));
   });
 
-  test("nothing is said so", () => {
+  test('an empty list is shown as "No tasks" or as a dash', () => {
     const text = answerOf(asked("queue.pop"), map({ tasks: [] }), pipe).text;
     assert.equal(text, "No tasks");
     const lost = answerOf(asked("queue.ack"), map({ settled: 1, lost: [] }), pipe).text;
@@ -124,7 +124,7 @@ suite("answers of queues and sessions", () => {
     assert.equal(some, "settled  1\nlost     7, 9");
   });
 
-  test("records of a session stand one below the other", () => {
+  test("each record of a session is shown on its own line", () => {
     const session = { session: "{t}0000000000000001", epoch: 5, records: ["one", "two"] };
     const expected = [
       "session   {t}0000000000000001",
@@ -140,11 +140,11 @@ suite("answers of queues and sessions", () => {
   });
 });
 
-suite("answers of workflows", () => {
+suite("workflow responses", () => {
   const atMs = Date.UTC(2026, 0, 1);
   const run = { id: "order-7", state: "waiting", version: 1, restarts: 0, createdAtMs: atMs };
 
-  test("get shows what the run waits for, a line for each step, and the errors", () => {
+  test("workflow get shows what the run waits for, a line for each step, and the errors", () => {
     const step = { type: "step", state: "waiting", attempts: 0, startedAtMs: atMs, errors: [] };
     const errors = [map({ atMs, message: "declined" })];
     const steps = [
@@ -170,7 +170,7 @@ suite("answers of workflows", () => {
     ]);
   });
 
-  test("list and result show the error of a run", () => {
+  test("workflow list and workflow result show the error of a failed run", () => {
     const failed = { state: "failed", error: map({ name: "Error", message: "no stock" }) };
     const [, row = ""] = lines("workflow.list", { runs: [map({ ...run, ...failed })] });
     assert.match(row, /^order-7 +failed +2026-01-01 .* no stock$/);
@@ -179,11 +179,11 @@ suite("answers of workflows", () => {
 });
 
 suite("help", () => {
-  test("all verbs of the tables are listed, and each is explained", () => {
+  test("help lists and explains every verb except those for workers", () => {
     const all = String(helpAnswer("", pipe).text);
     for (const verb of tableVerbs) {
       if (verb === "workflow.turn" || verb === "workflow.receipt") {
-        assert.ok(!all.includes(verb.replace(".", " ")), "the verbs of workers are left out");
+        assert.ok(!all.includes(verb.replace(".", " ")), "worker verbs are omitted");
         continue;
       }
       assert.ok(all.includes(`  ${typedName(verb)}`), verb);
@@ -197,13 +197,13 @@ suite("help", () => {
       assert.ok(all.includes(`  ${name}`), name);
   });
 
-  test("a group and a command of records", () => {
+  test("help accepts a command group or a record command as its topic", () => {
     const group = String(helpAnswer("session", pipe).text);
     assert.ok(group.includes("session new kind") && !group.includes("queue push"));
     assert.match(String(helpAnswer("set", pipe).text), /^SET key value\n/);
   });
 
-  test("what there is not is an error that guesses", () => {
+  test("help for an unknown command fails and suggests the closest one", () => {
     const { text, succeeded } = helpAnswer("queue psh", pipe);
     assert.equal(succeeded, false);
     assert.equal(text, 'Error: there is no command "queue psh"; did you mean queue push?');
@@ -225,7 +225,7 @@ function asked(verb: TypedRequest["verb"]): TypedRequest {
   };
 }
 
-/** A map as a node sends it: names and texts as bulk strings. */
+/** Builds a map as a node sends it, with keys and text as bulk strings. */
 function map(fields: Readonly<Record<string, unknown>>): Map<RespReply, RespReply> {
   return new Map(Object.entries(fields).map(([name, value]) => [Buffer.from(name), sent(value)]));
 }

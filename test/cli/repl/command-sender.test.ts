@@ -1,4 +1,7 @@
-/** The REPL's failover, news, repeats and patience, in virtual time (docs/reference/repl.md). */
+/**
+ * The REPL's failover, notifications, retries and timeouts, in virtual time
+ * (docs/reference/repl.md).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
@@ -19,14 +22,14 @@ const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 30
 const never = new AbortController().signal;
 const set = (client: CommandSender) => client.call(request(`SET ${key} v`), never);
 
-/** A client, and all that it tells. */
+/** A scripted cluster with its clients, and the notifications that they print. */
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new ScriptedCluster();
   readonly nodes: ScriptedNode[] = [];
   readonly told: string[] = [];
   readonly news = new ClusterMessages();
-  /** The lines below `Known nodes:` of each reconnection. */
+  /** The lines printed below `Known nodes:` at each reconnection. */
   readonly lists: string[][] = [];
   readonly #clients: CommandSender[] = [];
 
@@ -71,7 +74,7 @@ class World {
     return must(this.nodes[at]);
   }
 
-  /** Names of the nodes that got a command, in order. */
+  /** Returns the names of the nodes that received `command`, in order. */
   whoGot(command: string): string[] {
     const got = this.cluster.requests.filter(([, word]) => word === command);
     return got.map(([address = ""]) => this.#name(address));
@@ -104,10 +107,10 @@ class World {
   }
 }
 
-suite("the client of a cluster", () => {
+suite("the REPL's cluster client", () => {
   let world: World;
 
-  /** A test with a fresh world, whose time passes while the test waits. */
+  /** Defines a test with a fresh world. Virtual time advances while the test waits. */
   function it(title: string, play: () => Promise<void>): void {
     void test(title, () => {
       world = new World();
@@ -115,7 +118,7 @@ suite("the client of a cluster", () => {
     });
   }
 
-  it("sends no command to another cluster at the given address, and names both ids", async () => {
+  it("the REPL sends nothing to a different cluster at the same address, and names both ids", async () => {
     const client = await world.connected(2);
     await world.node(1).die();
     await world.node(0).die();
@@ -130,7 +133,7 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.whoGot("RECORD.GET"), []);
   });
 
-  it("goes to the nodes that live, the last to join first, and leaves those out that it lost", async () => {
+  it("the REPL fails over to the newest live node and omits lost nodes from its list", async () => {
     await world.start(3, 2);
     const [first = "", second = "", third = ""] = world.cluster.nodes;
     await world.connect();
@@ -144,7 +147,7 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.lists[1], [second, warning]);
   });
 
-  it("a lost node is listed again once the cluster has dropped it and taken it back", async () => {
+  it("a lost node is listed again after it has left and rejoined the cluster", async () => {
     await world.connected(2);
     await world.node(0).die();
     await world.hears("reconnected node 1");
@@ -158,15 +161,15 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.lists.at(-1), [both[0]]);
   });
 
-  it("a node that is silent is lost, though its connections stay", async () => {
+  it("a silent node counts as lost even though its connections stay open", async () => {
     const client = await world.connected(2);
     world.node(0).frozen = true;
-    // It waits behind no heartbeat: it is asked again of the other node.
+    // The write is resent to the other node once the heartbeats time out.
     assert.equal(statusOf(await set(client)), "created");
     assert.deepEqual(world.told, ["reconnected node 1"]);
   });
 
-  it("a command that waits does not make the node look lost", async () => {
+  it("a blocking command does not make the node appear lost", async () => {
     const client = await world.connected(2);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
@@ -177,7 +180,7 @@ suite("the client of a cluster", () => {
     await assert.rejects(popped, { reason: "interrupted" });
   });
 
-  it("what Tab asks for does not wait behind a command that waits", async () => {
+  it("tab completion requests are not delayed by a blocking command", async () => {
     const client = await world.connected(1);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
@@ -189,7 +192,7 @@ suite("the client of a cluster", () => {
     await assert.rejects(popped, { reason: "interrupted" });
   });
 
-  it("what is interrupted is over for the node as well, and the client goes on", async () => {
+  it("interrupting a command also ends it on the node, and the client stays usable", async () => {
     const client = await world.connected(1);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
@@ -198,12 +201,12 @@ suite("the client of a cluster", () => {
     await assert.rejects(popped, { reason: "interrupted" });
     assert.equal(statusOf(await set(client)), "created");
     await world.until(() => world.node(0).connectionsCount === 2);
-    assert.deepEqual(world.told, [], "nothing was lost, so nothing is told");
+    assert.deepEqual(world.told, [], "no node was lost, so nothing is printed");
   });
 
   for (const afterDoing of [false, true]) {
-    const when = afterDoing ? "after it has done it" : "before it does it";
-    it(`a write whose node dies ${when} is sent again with its request id and done once (P3)`, async () => {
+    const when = afterDoing ? "after applying it" : "before applying it";
+    it(`P3: a write is resent with its request id and applied once if the node dies ${when}`, async () => {
       const client = await world.connected(2);
       world.node(0).diesOf = { command: "RECORD.SET", afterDoing };
       const reply = await set(client);
@@ -217,7 +220,7 @@ suite("the client of a cluster", () => {
     });
   }
 
-  it("two writes have two request ids, and reads have none", async () => {
+  it("each write gets its own request id, and reads get none", async () => {
     const client = await world.connected(1);
     await set(client);
     await set(client);
@@ -226,7 +229,7 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.cluster.requests.at(-1)?.slice(1), ["RECORD.GET", key]);
   });
 
-  it("the same node is taken back when it is the only one, and what was on its way is done", async () => {
+  it("the REPL reconnects to the only node and completes the write in flight", async () => {
     const client = await world.connected(1);
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
     const writing = set(client);
@@ -237,7 +240,7 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.lists[0], world.cluster.nodes);
   });
 
-  it("a command fails when no known node answers, and says whether it was sent (P7)", async () => {
+  it("P7: a command fails when no known node responds, and reports whether it was sent", async () => {
     const client = await world.connected(2);
     await world.node(1).die();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
@@ -256,7 +259,7 @@ suite("the client of a cluster", () => {
     assert.equal(statusOf(await client.call(request(`GET ${key}`), never)), "missing");
   });
 
-  it("what passes is asked again, with the same request id; what does not is the answer", async () => {
+  it("transient errors are retried with the same request id; other errors are returned", async () => {
     const client = await world.connected(1);
     world.cluster.replies.set("RECORD.SET", [
       "-NOTLEADER this node does not lead\r\n",
@@ -270,7 +273,7 @@ suite("the client of a cluster", () => {
     assert.equal(new Set(ids.map((words) => words.at(-1))).size, 1);
   });
 
-  it("what does not pass in time is the answer", async () => {
+  it("a transient error is returned if it persists until the timeout", async () => {
     const client = await world.connected(1);
     const refusals = Array.from({ length: 100 }, () => "-OVERLOADED not now\r\n");
     world.cluster.replies.set("RECORD.SET", refusals);
@@ -278,7 +281,7 @@ suite("the client of a cluster", () => {
     assert.ok(reply instanceof RespError && reply.code === "OVERLOADED");
   });
 
-  it("a missing majority is told at once, and hides no earlier attempt (P7)", async () => {
+  it("P7: NOQUORUM is returned immediately, or UNKNOWNOUTCOME after an earlier attempt", async () => {
     const client = await world.connected(2);
     for (const code of ["NOQUORUM", "UNKNOWNOUTCOME"]) {
       world.cluster.replies.set("RECORD.SET", ["-NOQUORUM no majority\r\n"]);
@@ -288,21 +291,21 @@ suite("the client of a cluster", () => {
     }
   });
 
-  it("a node that is stopping is left for another", async () => {
+  it("the REPL switches to another node when its node is shutting down", async () => {
     const client = await world.connected(2);
     world.cluster.replies.set("RECORD.SET", ["-SHUTTINGDOWN the node is stopping\r\n"]);
     assert.equal(statusOf(await set(client)), "created");
     assert.deepEqual(world.whoGot("RECORD.SET"), ["node 0", "node 1"]);
   });
 
-  it("a request that ends every node that gets it is not sent for ever", async () => {
+  it("a request that crashes every node is resent a limited number of times", async () => {
     const client = await world.connected(1);
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false, again: true };
     await assert.rejects(set(client), isNoNode(true));
     assert.equal(world.whoGot("RECORD.SET").length, 8);
   });
 
-  it("a warning that comes up is told once", async () => {
+  it("a new cluster warning is printed only once", async () => {
     await world.connected(2, 2);
     const both = world.cluster.nodes;
     world.cluster.nodes = both.slice(0, 1);
@@ -313,7 +316,7 @@ suite("the client of a cluster", () => {
     assert.deepEqual(world.told, [warning]);
   });
 
-  it("a token is named on both connections, and again to the next node", async () => {
+  it("the token is sent on both connections, and again after a failover", async () => {
     await world.start(2);
     world.cluster.token = "secret";
     await assert.rejects(world.connect(), { code: "NOAUTH" });
@@ -323,7 +326,7 @@ suite("the client of a cluster", () => {
     assert.equal(statusOf(await set(client)), "created");
   });
 
-  it("a token that is named later stands for the connections to come", async () => {
+  it("a token given after connecting is used for later connections", async () => {
     const client = await world.connected(2);
     assert.equal(await client.authenticate("secret", never), "OK");
     world.cluster.token = "secret";
@@ -331,7 +334,7 @@ suite("the client of a cluster", () => {
     await world.hears("reconnected node 1");
   });
 
-  it("a server of another kind is not taken for a node", async () => {
+  it("a server that is not Truba is not mistaken for a node", async () => {
     await world.start(1);
     world.cluster.replies.set("HEARTBEAT", ["-ERR unknown command\r\n", "+PONG\r\n"]);
     await assert.rejects(world.connect(), /unknown command/);

@@ -1,4 +1,4 @@
-/** What Tab offers. */
+/** Tab completion in the REPL. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Completer } from "../../../src/cli/repl/completer.ts";
@@ -63,12 +63,12 @@ suite("completion", () => {
     ["queue nothing ", ": "],
     ["SET ", ": "],
   ] as const) {
-    test(`${JSON.stringify(line)} offers ${JSON.stringify(expected)}`, async () => {
+    test(`Tab after ${JSON.stringify(line)} offers ${JSON.stringify(expected)}`, async () => {
       assert.equal(await offered(line), expected);
     });
   }
 
-  test("names are asked for once in a while", async () => {
+  test("queue names are cached between completions", async () => {
     const completer = new Completer(node);
     asked.length = 0;
     await offered("queue push ", completer);
@@ -76,7 +76,7 @@ suite("completion", () => {
     assert.deepEqual(asked, ["QUEUE.LIST COUNT 1000"]);
   });
 
-  test("a node that is slow or gone costs half a second at most, and no names", async (t) => {
+  test("completion waits at most half a second for a slow or dead node, then offers no names", async (t) => {
     const gone = new Completer(() => Promise.reject(new Error("gone")));
     assert.equal(await offered("queue push ", gone), ": ");
     const silent = new Completer(() => new Promise(() => {}));

@@ -1,4 +1,4 @@
-/** The history: a file of the user's own, bounded, without secrets. */
+/** The REPL's history file is private to the user, bounded, and free of secrets. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,14 +10,14 @@ class Place extends TemporaryDirectory {
   readonly file = historyPath({ XDG_STATE_HOME: this.path });
 }
 
-suite("the history of the REPL", () => {
-  test("is in the state directory of the user; a relative one does not count", () => {
+suite("the REPL's history", () => {
+  test("the history file is under XDG_STATE_HOME, unless that path is relative", () => {
     assert.equal(historyPath({ XDG_STATE_HOME: "/state" }), "/state/truba/repl_history");
     assert.match(historyPath({}), /\/\.local\/state\/truba\/repl_history$/);
     assert.equal(historyPath({ XDG_STATE_HOME: "state" }), historyPath({}));
   });
 
-  test("lives on, for its owner only, also when the file was open to others", () => {
+  test("the history persists, and its file is made readable only by its owner", () => {
     using place = new Place();
     LineHistory.open(place.file).add("GET a");
     fs.chmodSync(place.file, 0o644);
@@ -29,7 +29,7 @@ suite("the history of the REPL", () => {
     assert.equal(fs.statSync(dirname(place.file)).mode & 0o777, 0o700);
   });
 
-  test("keeps no secrets, nothing behind a blank, nothing that is not plain text, nothing long", () => {
+  test("the history omits secrets, indented lines, control characters and long lines", () => {
     for (const line of [
       "AUTH secret",
       "auth secret",
@@ -49,7 +49,7 @@ suite("the history of the REPL", () => {
     assert.equal(fs.readFileSync(place.file, "utf8"), "GET a\n");
   });
 
-  test("is bounded: the last thousand lines are offered, and a file that has grown is written anew", () => {
+  test("the history keeps the last 1,000 lines and rewrites an oversized file", () => {
     using place = new Place();
     const lines = Array.from({ length: 12_000 }, (_, at) => `line ${at} ${"x".repeat(90)}`);
     fs.mkdirSync(dirname(place.file), { recursive: true });
@@ -59,7 +59,7 @@ suite("the history of the REPL", () => {
     assert.deepEqual(fs.readdirSync(dirname(place.file)), ["repl_history"]);
   });
 
-  test("a place that cannot be written is no reason not to work", () => {
+  test("an unwritable history file causes no error", () => {
     using place = new Place();
     fs.writeFileSync(join(place.path, "truba"), "a file");
     const history = LineHistory.open(place.file);

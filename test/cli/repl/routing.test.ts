@@ -33,7 +33,7 @@ async function openRepl(world: SpreadWorld, host: string, token?: string) {
 }
 
 suite("the REPL in a spread cluster", () => {
-  test("TRUBA.PLACEMENT lists each partition's nodes, the leader first, to a reader", () =>
+  test("TRUBA.PLACEMENT lists each partition's nodes, leader first, and needs only the read role", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -58,7 +58,7 @@ suite("the REPL in a spread cluster", () => {
       { tokens: [tokenOf("reader", "read")] },
     ));
 
-  test("commands about records and queues go to the leader, with the token of `auth`", () =>
+  test("record and queue commands go to the partition's leader with the token from `auth`", () =>
     SpreadWorld.run(
       "abcd",
       async (world) => {
@@ -90,7 +90,7 @@ suite("the REPL in a spread cluster", () => {
       { tokens: [tokenOf("reader", "read"), tokenOf("writer", "admin")] },
     ));
 
-  test("a task stays leased when its queue gets another leader", () =>
+  test("a task stays leased when its queue gets a new leader", () =>
     SpreadWorld.run("abc", async (world) => {
       const { type } = await openRepl(world, "b");
       for (const at of partitions)
@@ -104,7 +104,7 @@ suite("the REPL in a spread cluster", () => {
     }));
 
   for (const fault of ["dies", "is silent", "is cut off from its cluster"])
-    test(`a write goes to another node when the leader ${fault}, and is done once`, () =>
+    test(`a write goes to another node and is applied once when the leader ${fault}`, () =>
       SpreadWorld.run("abcd", async (world) => {
         const { type, told } = await openRepl(world, "a");
         const partition = world.ledElsewhere("a");
@@ -121,7 +121,7 @@ suite("the REPL in a spread cluster", () => {
         );
       }));
 
-  test("a read is repeated at the new leader when the old one has no majority", () =>
+  test("a read is retried at the new leader when the old leader has no majority", () =>
     SpreadWorld.run("abcd", async (world) => {
       const { type } = await openRepl(world, "a");
       const partition = world.ledElsewhere("a");

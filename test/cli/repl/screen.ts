@@ -1,6 +1,7 @@
 /**
- * The screen of a terminal. It knows CR, LF, backspace and the sequences of Node's line editor
- * (ECMA-48: CUU, CUD, CUF, CUB, CHA, ED 0, EL). It ignores colours and throws on other sequences.
+ * A simulated terminal screen. It supports CR, LF, backspace and the sequences of Node's line
+ * editor (ECMA-48: CUU, CUD, CUF, CUB, CHA, ED 0, EL). It ignores colours and throws on other
+ * sequences.
  */
 import { must } from "../../../src/base/assert.ts";
 
@@ -11,7 +12,7 @@ export class Screen {
   readonly columns: number;
   readonly #rows: string[][] = [[]];
   #row = 0;
-  /** Up to `columns`: behind the last one, until the next character comes. */
+  /** Equals `columns` after the last column is written, until the next character wraps the line. */
   #column = 0;
   #unread = "";
 
@@ -19,7 +20,7 @@ export class Screen {
     this.columns = columns;
   }
 
-  /** Everything from the first row on, also what a real screen would have scrolled away. */
+  /** All rows, including those that a real screen would have scrolled away. */
   get text(): string {
     return this.#rows.map((row) => Array.from(row, (cell) => cell ?? " ").join("")).join("\n");
   }
@@ -35,7 +36,7 @@ export class Screen {
       if (sequence === null) this.#put(this.#take(1));
       else {
         const [whole, bracket, numbers, final] = sequence;
-        // It is cut: the rest will come.
+        // The sequence is incomplete, so wait for the rest.
         if (whole === this.#unread && final === undefined) return;
         if (bracket === undefined || final === undefined)
           throw new Error(`unknown sequence ${JSON.stringify(this.#unread.slice(0, 8))}`);

@@ -1,6 +1,6 @@
 /**
- * A node for a client to lose. It speaks RESP, shares records and request ids with its cluster, and
- * can die, freeze, come back or give scripted answers.
+ * A fake node for failover tests. It speaks RESP, shares records and request ids with its cluster,
+ * and can die, freeze, restart or send scripted replies.
  */
 import type { Address, Connection, Listener, Network } from "../../../src/base/network/network.ts";
 import { must } from "../../../src/base/assert.ts";
@@ -19,11 +19,11 @@ export class ScriptedCluster {
   nodes: string[] = [];
   readonly records = new Map<string, string>();
   readonly outcomes = new Map<string, string>();
-  /** Every request as words, the address before it. */
+  /** Every request received: the node's address, followed by the arguments. */
   readonly requests: string[][] = [];
-  /** Replies in place of ours, for the command that they are under; once each. */
+  /** Scripted replies by command name. Each replaces the normal reply once. */
   readonly replies = new Map<string, string[]>();
-  /** The token that AUTH must bring, if any. */
+  /** The token that AUTH must present, if any. */
   token: string | undefined;
 }
 
@@ -32,16 +32,16 @@ export class ScriptedNode implements AsyncDisposable {
   #listener: Listener | undefined;
   #address: Address | undefined;
   readonly #connections = new Set<Connection>();
-  /** Reads requests and answers none. */
+  /** When true, the node reads requests but never replies. */
   frozen = false;
-  /** Is not ready, and refuses records with NOQUORUM. */
+  /** When true, the node reports that it is not ready and rejects record commands with NOQUORUM. */
   isCutOff = false;
-  /** Dies when it is asked this, before or after it has done it. */
+  /** The node dies when it receives this command, before or after executing it. */
   diesOf:
     | {
         readonly command: string;
         readonly afterDoing: boolean;
-        /** It comes back at once, to die again. */
+        /** Restart immediately, and die again at the next such command. */
         readonly again?: boolean;
       }
     | undefined;
@@ -69,7 +69,7 @@ export class ScriptedNode implements AsyncDisposable {
     return this.#connections.size;
   }
 
-  /** At its first address, when it has had one. */
+  /** Starts listening, on the node's previous address if it had one. */
   async listen(): Promise<void> {
     this.frozen = false;
     this.diesOf = undefined;
@@ -80,7 +80,7 @@ export class ScriptedNode implements AsyncDisposable {
     this.#address = this.#listener.address;
   }
 
-  /** As kill -9. */
+  /** Drops the listener and all connections, as kill -9 would. */
   async die(): Promise<void> {
     const listener = this.#listener;
     this.#listener = undefined;
@@ -94,10 +94,10 @@ export class ScriptedNode implements AsyncDisposable {
 
   #accept(connection: Connection): void {
     this.#connections.add(connection);
-    // A request is an array of bulk strings, which the decoder of replies reads as well.
+    // A request is an array of bulk strings, so the reply decoder can parse it too.
     const decoder = new RespReplyDecoder();
     let known = this.cluster.token === undefined;
-    // Behind a pop that waits nothing is answered, as a node does it.
+    // Like a real node, send no replies after a blocking pop.
     let waits = false;
     connection.bind({
       data: (chunk) => {
@@ -135,7 +135,7 @@ export class ScriptedNode implements AsyncDisposable {
     this.diesOf = dies;
   }
 
-  /** Bytes, as characters. */
+  /** Returns the reply's bytes as a latin1 string. */
   #reply(words: readonly string[]): string {
     const { cluster } = this;
     const [command = "", key = "", value = ""] = words;

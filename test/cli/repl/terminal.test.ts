@@ -1,4 +1,4 @@
-/** The line editor: what a person sees while they type and the cluster speaks. */
+/** The line editor: what the user sees while typing, and when notifications arrive. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,13 +17,13 @@ const ctrlD = "\u0004";
 const left = "\u001b[D";
 const up = "\u001b[A";
 
-/** A person at a terminal. A line is answered with `done: LINE`; `wait` waits for `finish`. */
+/** A user at a terminal. Each line prints `done: LINE`; the line `wait` blocks until `finish`. */
 class Desk implements Disposable {
   readonly screen: Screen;
   readonly lines: string[] = [];
   readonly terminal: Terminal;
   interrupts = 0;
-  /** Ends the line that waits. */
+  /** Completes the blocked `wait` line. */
   finish: () => void = () => {};
   readonly keys = new PassThrough();
   readonly #directory = fs.mkdtempSync(join(tmpdir(), "truba-terminal-"));
@@ -51,7 +51,7 @@ class Desk implements Disposable {
     this.terminal.prompt();
   }
 
-  /** Types, and waits for the screen. */
+  /** Types `keys` and waits until the screen shows `expected`. */
   async type(keys: string, expected: string): Promise<void> {
     this.keys.write(keys);
     await this.shows(expected);
@@ -89,14 +89,14 @@ class Desk implements Disposable {
 const news = "Reconnected to a database\nKnown nodes:\na";
 
 suite("the terminal", { timeout: 30_000 }, () => {
-  test("a prompt, the line, its answer, a prompt", async () => {
+  test("entering a line prints its result and a new prompt", async () => {
     using desk = new Desk();
     await desk.shows("> ");
     await desk.type("GET a\r", "> GET a\ndone: GET a\n> ");
     await desk.type("\r", "> GET a\ndone: GET a\n> \n> ");
   });
 
-  test("news appears above the line being typed, whose cursor stays", async () => {
+  test("a notification appears above the line being typed and preserves the cursor position", async () => {
     using desk = new Desk();
     await desk.type("GET abc", "> GET abc");
     await desk.type(left + left, "> GET abc");
@@ -108,7 +108,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     await desk.type("\r", `${news}\n> GET axbc\ndone: GET axbc\n> `);
   });
 
-  test("news appears above a line that is longer than the terminal is wide, wherever the cursor is", async () => {
+  test("a notification appears above a wrapped line, wherever the cursor is", async () => {
     const typed = "0123456789".repeat(5);
     const rows = "> 012345678901234567\n89012345678901234567\n890123456789";
     for (const [keys, row, column] of [
@@ -127,7 +127,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     }
   });
 
-  test("news while a command runs stands before its answer", async () => {
+  test("a notification during a command is printed before the command's result", async () => {
     using desk = new Desk();
     await desk.type("wait\r", "> wait\n");
     desk.terminal.print("News");
@@ -136,7 +136,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     await desk.shows("> wait\nNews\ndone: wait\n> ");
   });
 
-  test("lines of a paste are done one by one, each at its prompt, also with CRLF", async () => {
+  test("pasted lines run one by one, each at its own prompt, also with CRLF", async () => {
     using desk = new Desk();
     await desk.type(
       "one\rtwo\r\nthree\nfo",
@@ -145,7 +145,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     assert.deepEqual(desk.lines, ["one", "two", "three"]);
   });
 
-  test("keys typed while a command runs come after it", async () => {
+  test("keys typed while a command runs are handled after it finishes", async () => {
     using desk = new Desk();
     await desk.type("wait\r", "> wait\n");
     await desk.type("next\r", "> wait\n");
@@ -153,7 +153,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     await desk.shows("> wait\ndone: wait\n> next\ndone: next\n> ");
   });
 
-  test("Ctrl-C clears the line, and says how to leave when there is none", async () => {
+  test("Ctrl-C clears the line, or explains how to exit if the line is empty", async () => {
     using desk = new Desk();
     await desk.type("GET abc", "> GET abc");
     await desk.type(left + left + ctrlC, "> ");
@@ -163,7 +163,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     assert.deepEqual(desk.lines, ["x"]);
   });
 
-  test("Ctrl-C while a command runs interrupts it, and drops what was typed ahead", async () => {
+  test("Ctrl-C interrupts a running command and discards type-ahead", async () => {
     using desk = new Desk();
     await desk.type("wait\r", "> wait\n");
     await desk.type(`ahead\r${ctrlC}next\r`, "> wait\ndone: wait\n> next\ndone: next\n> ");
@@ -171,20 +171,20 @@ suite("the terminal", { timeout: 30_000 }, () => {
     assert.deepEqual(desk.lines, ["wait", "next"]);
   });
 
-  test("Ctrl-D leaves, the cursor on a new line", async () => {
+  test("Ctrl-D exits and leaves the cursor on a new line", async () => {
     using desk = new Desk();
     await desk.type(ctrlD, "> \n");
     await desk.terminal.closed;
   });
 
-  test("history brings lines back, but none with a token", async () => {
+  test("the up arrow recalls earlier lines, except those that contain a token", async () => {
     using desk = new Desk();
     await desk.type("first\r", "> first\ndone: first\n> ");
     await desk.type("AUTH secret\r", "> first\ndone: first\n> AUTH secret\ndone: AUTH secret\n> ");
     await desk.type(up, "> first\ndone: first\n> AUTH secret\ndone: AUTH secret\n> first");
   });
 
-  test("Tab completes", async () => {
+  test("Tab completes commands and option names", async () => {
     using desk = new Desk();
     await desk.type("que", "> que");
     await desk.type("\t", "> queue ");
@@ -193,7 +193,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     await desk.type("\t", "> queue push x y PRIORITY ");
   });
 
-  test("text is inserted where the cursor is, Tabs in it included", async () => {
+  test("pasted text, including tabs, is inserted at the cursor", async () => {
     using desk = new Desk();
     await desk.type(`SET ab${left}`, "> SET ab");
     await desk.type("труба\tx", "> SET aтруба\txb");
@@ -201,7 +201,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     assert.deepEqual(desk.lines, ["SET aтруба\txb"]);
   });
 
-  test("a key whose bytes arrive one by one is that key", async () => {
+  test("an escape sequence that arrives byte by byte is read as one key", async () => {
     using desk = new Desk();
     await desk.type("ab", "> ab");
     for (const byte of left) {
@@ -212,7 +212,7 @@ suite("the terminal", { timeout: 30_000 }, () => {
     await desk.type("xy", "> axyb");
   });
 
-  test("a character that arrives in two pieces is one", async () => {
+  test("a UTF-8 character split across two chunks is read as one character", async () => {
     using desk = new Desk();
     const bytes = Buffer.from("aé");
     desk.keys.write(bytes.subarray(0, 2));

@@ -1,4 +1,4 @@
-/** The meaning of typed lines: records, the table of verbs, and quoting as in a shell. */
+/** Parsing of REPL lines: record commands, verbs, and shell-style quoting. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -8,7 +8,7 @@ import { wordVerbNames } from "../../../src/protocol/verbs.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 
-suite("words as in a shell", () => {
+suite("shell-style splitting", () => {
   for (const [line, words] of [
     ["a b  c\td", ["a", "b", "c", "d"]],
     ["  a  ", ["a"]],
@@ -24,7 +24,7 @@ suite("words as in a shell", () => {
     [`'' ""`, ["", ""]],
     ["труба", ["труба"]],
   ] as const) {
-    test(`${JSON.stringify(line)} is ${JSON.stringify(words)}`, () => {
+    test(`splits ${JSON.stringify(line)} into ${JSON.stringify(words)}`, () => {
       assert.deepEqual(wordsOf(line), words);
     });
   }
@@ -35,7 +35,7 @@ suite("words as in a shell", () => {
     ['a "b\\', "a double quote is not closed"],
     ["a \\", "nothing follows the last backslash"],
   ] as const) {
-    test(`${JSON.stringify(line)}: ${problem}`, () => {
+    test(`rejects ${JSON.stringify(line)} because ${problem}`, () => {
       assert.deepEqual(splitWords(Buffer.from(line)), { problem });
     });
   }
@@ -50,14 +50,14 @@ suite("words as in a shell", () => {
     "C:\\temp",
     "\\\\server\\share",
   ]) {
-    test(`${word} is refused, for a shell would change it, and taken in single quotes`, () => {
+    test(`${word} must be in single quotes, because a shell would change it`, () => {
       const words = splitWords(Buffer.from(`queue push emails ${word}`));
       assert.ok("problem" in words && /single quotes, as '/.test(words.problem));
       if (!word.includes("'")) assert.deepEqual(wordsOf(`'${word}'`), [word]);
     });
   }
 
-  test("any bytes in double quotes with escapes, and any but the quote in single ones, come through", () => {
+  test("any bytes round-trip as escapes in double quotes, or literally in single quotes", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 5 }), (words) => {
         const escaped = words.map((word) => `"${hexEscaped(word)}"`).join(" ");
@@ -75,8 +75,8 @@ suite("words as in a shell", () => {
   });
 });
 
-suite("a typed line", () => {
-  test("the value of SET is the raw rest of the line behind one blank", () => {
+suite("parsing a REPL line", () => {
+  test("the value of SET is the raw rest of the line after one space", () => {
     for (const value of [
       `'{"name": "Chapayev's Mustache comb"}'`,
       "  two blanks before, and behind  ",
@@ -89,7 +89,7 @@ suite("a typed line", () => {
     }
   });
 
-  test("tabs part the first words as blanks do; a value keeps its own", () => {
+  test("tabs separate arguments as spaces do, but are preserved inside a value", () => {
     for (const [line, words] of [
       [`SET\t${key}\ta\tb `, ["RECORD.SET", key, "a\tb "]],
       [`\tREQUEST\tr1 set \t${key}\t\t`, ["RECORD.SET", key, "\t", "REQUEST", "r1"]],
@@ -100,18 +100,18 @@ suite("a typed line", () => {
   });
 
   for (const line of ["", " \t ", "# a comment", "\t# SET a b"])
-    test(`${JSON.stringify(line)} asks for nothing`, () => {
+    test(`ignores the line ${JSON.stringify(line)}`, () => {
       assert.equal(readTypedLine(Buffer.from(line)).kind, "nothing");
     });
 
-  test("the value of SET may be any bytes", () => {
+  test("the value of SET may contain any bytes", () => {
     const value = Buffer.from([0xff, 0x00, 0x0d, 0x22, 0x80]);
     const typed = readTypedLine(Buffer.concat([Buffer.from(`SET ${key} `), value]));
     assert.ok(typed.kind === "request");
     assert.deepEqual(typed.words[2], value);
   });
 
-  test("a request id of the user's own stands", () => {
+  test("a request id given by the user replaces the automatic one", () => {
     const typed = read(`REQUEST r1 SET ${key} v`);
     assert.ok(typed.kind === "request" && !typed.takesRequestId);
     assert.deepEqual(typed.words.map(String), ["RECORD.SET", key, "v", "REQUEST", "r1"]);
@@ -134,7 +134,7 @@ suite("a typed line", () => {
     ["session new order DATA x detached", "SESSION.NEW order DATA x DETACHED"],
     ["session kinds", "SESSION.KINDS"],
   ] as const) {
-    test(`${line} asks the node ${words}`, () => {
+    test(`"${line}" is sent as "${words}"`, () => {
       assert.equal(requestOf(line).words.map(String).join(" "), words);
     });
   }
@@ -148,7 +148,7 @@ suite("a typed line", () => {
     assert.equal(read(`session new order DATA {"a":1}`).kind, "refused");
   });
 
-  test("every verb of the table but the workers' is understood, written in both ways", () => {
+  test("every verb except those for workers is accepted with a dot or with a space", () => {
     for (const verb of wordVerbNames) {
       if (verb === "workflow.turn" || verb === "workflow.receipt") continue;
       for (const name of [verb.toUpperCase(), verb.replace(".", " ")]) {
@@ -184,14 +184,14 @@ suite("a typed line", () => {
     ["auth a b", /usage: auth token/],
     ["\u001b[2J", /^unknown command "\\u001b\[2J"/],
   ] as const) {
-    test(`${JSON.stringify(line)} is refused: ${text.source}`, () => {
+    test(`rejects ${JSON.stringify(line)} with the message ${text.source}`, () => {
       const typed = read(line);
       assert.ok(typed.kind === "refused", JSON.stringify(typed));
       assert.match(typed.text, text);
     });
   }
 
-  test("what is for the program itself", () => {
+  test("recognizes the REPL's own commands: exit, quit, help and auth", () => {
     assert.deepEqual(read("   "), { kind: "nothing" });
     assert.deepEqual(read("exit"), { kind: "exit" });
     assert.deepEqual(read("QUIT"), { kind: "exit" });

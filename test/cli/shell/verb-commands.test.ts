@@ -1,4 +1,4 @@
-/** The commands that are made from the table of verbs, as far as they work without a node. */
+/** Shell commands generated from the verb table. These tests need no node. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Command } from "@commander-js/extra-typings";
@@ -8,7 +8,7 @@ import { shellVerbs } from "../../../src/cli/shell/shell-verbs.ts";
 import { addVerbs } from "../../../src/cli/shell/verb-commands.ts";
 import { verbNames } from "../../../src/protocol/verbs.ts";
 
-/** What the program prints for a line, or `parsed` if it would go on to a node. */
+/** Returns the output for a command line, or `parsed` if the command would contact a node. */
 async function outputOf(line: string): Promise<string> {
   let output = "";
   const write = (text: string): void => void (output += text);
@@ -23,8 +23,8 @@ async function outputOf(line: string): Promise<string> {
   return output;
 }
 
-describe("the commands of verbs", () => {
-  test("every verb has one, except those for MULTI and for workers", () => {
+describe("shell commands for verbs", () => {
+  test("every verb has a shell command, except those for MULTI and for workers", () => {
     const offered = shellVerbs.map(({ name }) => name);
     assert.deepEqual(
       verbNames.filter((name) => !offered.includes(name)),
@@ -43,13 +43,13 @@ describe("the commands of verbs", () => {
     }
   });
 
-  test("help names flags instead of the words of RESP, and hides what workers use", async () => {
+  test("help shows flags instead of RESP keywords, and hides options for workers", async () => {
     assert.match(await outputOf("queue pop --help"), /With --wait it/);
     assert.doesNotMatch(await outputOf("queue pop --help"), /detached/);
     assert.doesNotMatch(await outputOf("workflow start --help"), /--parent/);
   });
 
-  test("a bad value is refused with its flag and what is allowed", async () => {
+  test("the error for an invalid value names the flag and the allowed values", async () => {
     for (const [line, expected] of [
       ["queue push q x --delay '30 sec'", /--delay.*must be a duration.*did you mean 30s\?/],
       ["queue pop q --wait 2m", /--wait.*at most 1m\./],

@@ -21,7 +21,7 @@ suite("HTTP: tokens", () => {
   const read: Asked = get("/v1/queues");
   const write: Asked = put(`/v1/records/${keyOf(1)}`, "x");
 
-  test("without one everything but the public pages and health is NOAUTH, with a challenge", async () => {
+  test("without a token, every non-public route returns NOAUTH with a Bearer challenge", async () => {
     for (const route of world().routes) {
       const path = route.path.replace("{file}", "test.js").replaceAll(/\{\w+\}/g, "x");
       const asked = { method: route.method, path, headers: { accept: "application/json" } };
@@ -36,7 +36,7 @@ suite("HTTP: tokens", () => {
     }
   });
 
-  test("roles allow what they say: read reads, write writes too, admin all, peer nothing", async () => {
+  test("the read role can read, write and admin can also write, and peer can do neither", async () => {
     const may = async (role: Role, asked: Asked): Promise<number> =>
       (await world().ask({ ...asked, headers: bearer(secretOf(role)) })).status;
     assert.deepEqual([await may("read", read), await may("read", write)], [200, 403]);
@@ -50,7 +50,7 @@ suite("HTTP: tokens", () => {
     );
   });
 
-  test("a role that does not reach refuses every route that writes", async () => {
+  test("every write route rejects a read token with NOPERM", async () => {
     for (const route of world().routes.filter(({ role }) => role === "write")) {
       const path = route.path.replaceAll(/\{\w+\}/g, "x");
       await world().problem(
@@ -63,39 +63,43 @@ suite("HTTP: tokens", () => {
 
   const wrong: readonly (readonly [string, string, string])[] = [
     ["an unknown token", "Bearer nothing", "WRONGPASS"],
-    ["another scheme", `Basic ${Buffer.from("a:b").toString("base64")}`, "WRONGPASS"],
-    ["no token behind the scheme", "Bearer ", "WRONGPASS"],
-    ["a token with more behind it", `Bearer ${secretOf("admin")} x`, "WRONGPASS"],
-    ["two tokens joined by a comma", `Bearer ${secretOf("admin")}, Bearer x`, "WRONGPASS"],
+    [
+      "an authorization scheme other than Bearer",
+      `Basic ${Buffer.from("a:b").toString("base64")}`,
+      "WRONGPASS",
+    ],
+    ["Bearer without a token", "Bearer ", "WRONGPASS"],
+    ["a token followed by extra text", `Bearer ${secretOf("admin")} x`, "WRONGPASS"],
+    ["a comma-separated pair of tokens", `Bearer ${secretOf("admin")}, Bearer x`, "WRONGPASS"],
   ];
   for (const [title, authorization, code] of wrong) {
-    test(`${title} is ${code}, after a while`, async () => {
+    test(`${title} gets ${code} after a delay`, async () => {
       const started = Date.now();
       await world().problem({ ...read, headers: { authorization } }, code, 401);
       assert.ok(Date.now() - started >= 190);
     });
   }
 
-  test("the body of a request that may not be made is not read", async () => {
+  test("the body of an unauthenticated request is not read", async () => {
     await world().problem(post("/v1/batch", "{"), "NOAUTH", 401);
     assert.equal(world().context.heldBytes, 0);
   });
 });
 
-suite("HTTP: pages of other origins", () => {
+suite("HTTP: cross-origin requests", () => {
   const { world, check } = suiteNode({
     origins: ["https://Console.example"],
     advertised: { host: "truba.example", port: 8765 },
   });
 
-  test("the node's own page and pages that the configuration names may ask; all others are BADORIGIN", async () => {
+  test("the node's own and configured origins are allowed, and all others get BADORIGIN", async () => {
     for (const [host, origin] of [
       ["127.0.0.1:8080", "http://127.0.0.1:8080"],
       ["localhost:8080", "http://localhost:8080"],
       ["[::1]:8080", "http://[::1]:8080"],
       ["truba.example:8080", "http://truba.example:8080"],
       ["127.0.0.1:8080", "https://console.example"],
-      // A proxy in front of the node passes its own name on.
+      // A reverse proxy forwards its own host name.
       ["console.example", "https://console.example"],
     ] as const)
       await world().good(listed({ host, origin }));
@@ -117,14 +121,14 @@ suite("HTTP: pages of other origins", () => {
     }
   });
 
-  test("public pages are shown wherever they are linked from", async () => {
+  test("public pages can be requested from any origin", async () => {
     for (const path of ["/", "/api", "/openapi.json", "/health/live"])
       await world().good(
         get(path, { origin: "http://evil.example", "sec-fetch-site": "cross-site" }),
       );
   });
 
-  test("what a page of another origin embeds or links is BADORIGIN, though browsers send no Origin with it", async () => {
+  test("a cross-site request without an Origin header is rejected by its Sec-Fetch-Site", async () => {
     const path = "/v1/queues/default/tasks?credit=5";
     for (const site of ["cross-site", "same-site"])
       await check(get(path, { "sec-fetch-site": site }), "403 BADORIGIN");
@@ -132,7 +136,7 @@ suite("HTTP: pages of other origins", () => {
       await world().good(listed({ "sec-fetch-site": site }));
   });
 
-  test("a node on loopback answers to no name that somebody else can own (DNS rebinding)", async () => {
+  test("a node on loopback rejects foreign host names, to prevent DNS rebinding", async () => {
     for (const host of [
       "evil.example",
       "evil.example:8080",
@@ -155,7 +159,7 @@ suite("HTTP: pages of other origins", () => {
       await world().good(listed({ host }));
   });
 
-  test("pages that are allowed may read answers, problems too, and ask in advance (CORS)", async () => {
+  test("allowed origins get CORS headers on responses, errors and preflight requests", async () => {
     const origin = "https://console.example";
     const allowed = { "access-control-allow-origin": origin };
     await check(listed({ origin }), 200, {}, { ...allowed, vary: "Origin" });
@@ -171,7 +175,7 @@ suite("HTTP: pages of other origins", () => {
     assert.equal(own.headers["access-control-allow-origin"], undefined);
   });
 
-  test("every answer has the headers that keep browsers from guessing, framing and loading from elsewhere", async () => {
+  test("every response has the CSP, nosniff and frame-denial headers", async () => {
     for (const path of [
       "/",
       "/v1/queues",
@@ -192,7 +196,7 @@ suite("HTTP: pages of other origins", () => {
     }
   });
 
-  test("a node that listens beyond loopback answers to any host, but trusts pages of its own names only", async () => {
+  test("a non-loopback node accepts any Host but trusts only origins with its own names", async () => {
     await using wide = await HttpWorld.start({
       host: "0.0.0.0",
       advertised: { host: "truba.example", port: 8765 },

@@ -1,11 +1,11 @@
-/** The page at /api: its lines are pasted into a shell and do what they say. */
+/** The curl examples on the /api page work when they are pasted into a shell. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { suite, test } from "node:test";
 import { HttpWorld } from "./http-world.ts";
 
 suite("the page at /api", () => {
-  test("each address has a line for curl, which a node takes", async () => {
+  test("every route on /api has a curl example that the node accepts", async () => {
     await using world = await HttpWorld.start();
     const page = (await world.good({ method: "GET", path: "/api" })).bytes.toString();
     const lines = [...page.matchAll(/<pre><code>(curl [^<]*)<\/code>/g)].map(([, line = ""]) =>
@@ -13,7 +13,7 @@ suite("the page at /api", () => {
     );
     assert.equal(lines.length, page.match(/<details /g)?.length);
     const refused: string[] = [];
-    // The shell says what the words are; the request is then made here, as curl would make it.
+    // A shell splits each line into arguments. The test then sends the request as curl would.
     const input = lines.map((line) => `printf '%s\\0' ${line}\nprintf '\\1'\n`).join("");
     const commands = spawnSync("sh", { input, encoding: "utf8" }).stdout.split("\u0001");
     assert.equal(commands.length, lines.length + 1);

@@ -1,4 +1,4 @@
-/** If-Match and If-None-Match (RFC 9110 §13), for records and documents alike. */
+/** If-Match and If-None-Match (RFC 9110 §13), for both records and documents. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../../src/base/errors.ts";
@@ -13,8 +13,8 @@ const match = (field: string) => ({ "if-match": field });
 const noneMatch = (field: string) => ({ "if-none-match": field });
 
 /**
- * Conditions, the status of a read, and whether they hold for a missing resource. `@` stands for
- * the current tag. A write succeeds where a read is 200.
+ * Each row has the headers, the expected status of a read, and whether the conditions hold for a
+ * missing resource. `@` stands for the current ETag. A write succeeds exactly when a read gets 200.
  */
 const table: readonly (readonly [Headers, 200 | 304 | 412, boolean])[] = [
   [match("*"), 200, false],
@@ -40,7 +40,7 @@ const table: readonly (readonly [Headers, 200 | 304 | 412, boolean])[] = [
 ];
 const replacement = [{ op: "add", path: "", value: 2 }];
 
-/** The kind of resource, a write, and its status where the resource is missing. */
+/** Each row has the resource kind, a write, and its status if the resource is missing. */
 const writes: readonly (readonly [string, (path: string) => Asked, number | string])[] = [
   ["records", (path) => put(path, 2), 201],
   ["records", del, "404 NOTFOUND"],
@@ -48,12 +48,12 @@ const writes: readonly (readonly [string, (path: string) => Asked, number | stri
   ["documents", (path) => patch(path, replacement), 200],
 ];
 
-suite("HTTP: conditions", () => {
+suite("HTTP: conditional requests", () => {
   const { world, check } = suiteNode();
   let count = 0;
 
   for (const [given, status, holdsIfMissing] of table)
-    test(`${JSON.stringify(given)} → ${status}`, async () => {
+    test(`a read with ${JSON.stringify(given)} gets ${status}, and writes behave accordingly`, async () => {
       for (const [kind, write, ifMissing] of writes) {
         const path = `/v1/${kind}/${++count}`;
         const etag = String((await check(put(path, 1), 201)).headers["etag"]);
@@ -68,7 +68,7 @@ suite("HTTP: conditions", () => {
         if (status === 412) await check(get(path, headers), failed("VERSIONCONFLICT"));
         else await check(get(path, headers), status, status === 200 ? "1" : "", { etag });
 
-        // DELETE takes a lone `If-None-Match: *` as version 0.
+        // DELETE treats a lone `If-None-Match: *` as version 0.
         const isStar = Object.values(given).join() === "*";
         const code = status === 412 || (write === del && isStar) ? "VERSIONCONFLICT" : "EXISTS";
         if (status === 200) await check(writeIf(path), 200);
@@ -79,7 +79,7 @@ suite("HTTP: conditions", () => {
       }
     });
 
-  test("a malformed condition is refused, never ignored", async () => {
+  test("a malformed If-Match or If-None-Match header is rejected, never ignored", async () => {
     const fields = ["", " ", ",", "3", '"a', 'a"', '"a" "b"', 'w/"a"', 'W/ "a"', '*, "a"', '"\n"'];
     for (const condition of [match, noneMatch]) {
       for (const field of fields)
@@ -93,11 +93,11 @@ suite("HTTP: conditions", () => {
     }
   });
 
-  test("the document `default` exists from the start", async () => {
+  test("the document `default` exists from the start, so If-None-Match: * fails on it", async () => {
     await check(put("/v1/documents/default", 1, noneMatch("*")), "412 HASHCONFLICT");
   });
 
-  test("a field of 16 KiB is read in no time", () => {
+  test("a 16 KiB If-Match header is parsed quickly", () => {
     const spentMs = cpuMsOf(() => {
       assert.doesNotThrow(() => new Conditions(match('"a",'.repeat(4_096))));
       for (const field of [" \t".repeat(8_192), `${'"'.repeat(16_384)}\n`])
@@ -106,7 +106,7 @@ suite("HTTP: conditions", () => {
     assert.ok(spentMs < 200, `${spentMs} ms`);
   });
 
-  test("a document that changes between comparison and change is compared again", async () => {
+  test("conditions are checked again if the document changes between the check and the write", async () => {
     const hashes = ["aa", "bb", "cc"];
     const tried: (string | undefined)[] = [];
     const documents = {
@@ -124,6 +124,6 @@ suite("HTTP: conditions", () => {
     await assert.rejects(changeIf(documents, "x", new Conditions(match('"aa", "bb"')), change), {
       code: "HASHCONFLICT",
     });
-    assert.deepEqual(tried, ["aa", "bb"], "what does not fit is not tried");
+    assert.deepEqual(tried, ["aa", "bb"], "a hash that fails the condition is not tried");
   });
 });

@@ -10,7 +10,7 @@ import { HttpWorld, base64 } from "./http-world.ts";
 import { ticksDuring } from "../../durations.ts";
 import { byRound } from "../../round.ts";
 
-/** A client that says what the test wants, byte by byte. */
+/** A TCP client that sends exactly the bytes that the test gives it. */
 class RawClient {
   text = "";
   closed = false;
@@ -72,7 +72,7 @@ suite("HTTP: connections", () => {
   });
   after(() => world.stop());
 
-  /** Sends on a new connection, and returns all that comes until the server closes it. */
+  /** Sends `text` on a new connection and returns all output until the server closes it. */
   const lastAnswer = async (text: string): Promise<string> => {
     const client = await RawClient.connect(address);
     client.send(text);
@@ -82,7 +82,7 @@ suite("HTTP: connections", () => {
     (await world.good(post("/v1/queue.count", { queue: name }))).json as Record<string, number>;
   const push = (name: string) => world.good(post(`/v1/queues/${name}/tasks`, "x"), 201);
 
-  test("a client that goes away during a long poll gives up waiting, and takes no task", async () => {
+  test("a long poll ends when its client disconnects, and takes no task", async () => {
     await world.good(put("/v1/queues/away"), 201);
     const client = await RawClient.connect(address);
     client.send(popOf("away", { waitMs: 60_000 }));
@@ -94,9 +94,9 @@ suite("HTTP: connections", () => {
     assert.deepEqual(await queueOf("away"), { waiting: 1, delayed: 0, leased: 0, dead: 0 });
   });
 
-  test("tasks that were handed out to a client that is gone are given back at once, not counted", async () => {
+  test("tasks sent to a disconnected client are released without counting a delivery", async () => {
     await world.good(put("/v1/queues/lost"), 201);
-    // The answer is more than the system takes at once, and the client takes nothing of it.
+    // The response exceeds the socket buffers, and the client reads none of it.
     const bytes = new Uint8Array(1_000_000);
     for (let i = 0; i < 4; i++)
       await world.good({ method: "POST", path: "/v1/queues/lost/tasks", bytes }, 201);
@@ -112,7 +112,7 @@ suite("HTTP: connections", () => {
     assert.equal(task?.deliveries, 0);
   });
 
-  test("requests of one connection are answered in order, however they were sent", async () => {
+  test("pipelined HTTP requests get their responses in order", async () => {
     const key = keyOf(1);
     const text = await lastAnswer(
       `PUT /v1/records/${key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\nhi` +
@@ -122,14 +122,14 @@ suite("HTTP: connections", () => {
     assert.match(text, /^HTTP\/1\.1 201 [\s\S]*HTTP\/1\.1 200 [\s\S]*\r\n\r\nhiHTTP\/1\.1 404 /);
   });
 
-  test("headers that do not arrive in time are SLOWREQUEST", async () => {
+  test("headers that do not arrive in time get SLOWREQUEST", async () => {
     const text = await lastAnswer("GET /health/live HTTP/1.1\r\nHost: localhost\r\n");
     assert.match(text, /^HTTP\/1\.1 408 /);
     assert.match(text, /"code":"SLOWREQUEST"/);
     assert.match(text, /application\/problem\+json/);
   });
 
-  test("a body that does not arrive in time is SLOWREQUEST, and nothing of it is done", async () => {
+  test("a body that does not arrive in time gets SLOWREQUEST and has no effect", async () => {
     const text = await lastAnswer(
       `PUT /v1/records/${keyOf(2)} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nhalf`,
     );
@@ -138,7 +138,7 @@ suite("HTTP: connections", () => {
     await soon(() => world.context.heldBytes === 0);
   });
 
-  test("headers over the limit are TOOLARGE", async () => {
+  test("headers over the size limit get TOOLARGE", async () => {
     const text = await lastAnswer(
       `GET /health/live HTTP/1.1\r\nHost: localhost\r\nX-Long: ${"x".repeat(17_000)}\r\n\r\n`,
     );
@@ -146,7 +146,7 @@ suite("HTTP: connections", () => {
     assert.match(text, /"code":"TOOLARGE"/);
   });
 
-  test("what is not HTTP is refused and closed", async () => {
+  test("input that is not HTTP gets a 400 response, and the connection is closed", async () => {
     for (const bytes of [
       "*1\r\n$4\r\nPING\r\n",
       "\u0016\u0003\u0001\u0002\u0000",
@@ -156,7 +156,7 @@ suite("HTTP: connections", () => {
     }
   });
 
-  test("a body in chunks is bounded as any other", async () => {
+  test("the body size limit also applies to chunked bodies", async () => {
     const client = await RawClient.connect(address);
     client.send(
       `PUT /v1/records/${keyOf(3)} HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n`,
@@ -171,7 +171,7 @@ suite("HTTP: connections", () => {
     await soon(() => world.context.heldBytes === 0);
   });
 
-  test("a connection that asks for HTTP/2 with each request counts once", async () => {
+  test("a connection that asks for an HTTP/2 upgrade in every request is counted once", async () => {
     await soon(() => world.port.counters.connections === 0);
     const client = await RawClient.connect(address);
     for (let asked = 1; asked <= 20; asked++) {
@@ -185,7 +185,7 @@ suite("HTTP: connections", () => {
     await soon(() => world.port.counters.connections === 0);
   });
 
-  test("connections over the limit are told so and closed, and others go on (P8)", async () => {
+  test("P8: HTTP connections over the limit get MAXCONNECTIONS, and others keep working", async () => {
     const clients: RawClient[] = [];
     await soon(() => world.port.counters.connections === 0);
     for (let i = 0; i < 6; i++) clients.push(await RawClient.connect(address));
@@ -201,7 +201,7 @@ suite("HTTP: connections", () => {
     assert.equal(world.port.counters.connectionsRefused, 1);
   });
 
-  test("a close answers what waits with SHUTTINGDOWN, and ends at once", async () => {
+  test("closing the HTTP port fails long polls with SHUTTINGDOWN and finishes promptly", async () => {
     await using other = await HttpWorld.start();
     const there = await other.listen();
     await other.good(put("/v1/queues/empty"), 201);
@@ -209,14 +209,14 @@ suite("HTTP: connections", () => {
     const idle = await RawClient.connect(there);
     client.send(popOf("empty", { waitMs: 60_000 }));
     await soon(() => other.node.requests.takes.waiting === 1);
-    // A close that waits for its deadline takes about 100 ticks.
+    // A close that waited for its deadline would take about 100 ticks.
     const ticks = await ticksDuring(() => other.stop());
     assert.ok(ticks < 70, `${ticks} ticks`);
     assert.match(await client.untilClosed(), /"code":"SHUTTINGDOWN"/);
     await idle.untilClosed();
   });
 
-  test("what all requests hold together is bounded (P8)", async () => {
+  test("P8: a request gets OVERLOADED when all requests together hold too much memory", async () => {
     world.context.heldBytes += 268_435_456;
     const asked = put(`/v1/records/${keyOf(4)}`, "x");
     const problem = await world.problem(asked, "OVERLOADED", 429);
@@ -225,7 +225,7 @@ suite("HTTP: connections", () => {
     await world.good(asked, 201);
   });
 
-  test("a payload comes back as it went, also over a socket", async () => {
+  test("a payload is returned unchanged over a real socket", async () => {
     const payload = base64("π\u0000\n");
     await world.good(post("/v1/queues/default/tasks", { payload }), 201);
     const client = await RawClient.connect(address);
@@ -236,7 +236,7 @@ suite("HTTP: connections", () => {
 });
 
 suite("HTTP: a burst on one connection (P8)", () => {
-  test("is read later, not refused", async () => {
+  test("a burst of pipelined HTTP requests is delayed, not rejected", async () => {
     await using world = await HttpWorld.start();
     const client = await RawClient.connect(await world.listen());
     const one =

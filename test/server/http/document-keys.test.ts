@@ -1,4 +1,4 @@
-/** `Idempotency-Key` for changes of documents (P3). */
+/** `Idempotency-Key` on document changes (P3). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Accepted } from "../../../src/documents/vocabulary.ts";
@@ -14,10 +14,10 @@ function patch(key: string, value: string): Asked {
   return { method: "PATCH", path, headers, json: append(value) };
 }
 
-suite("changes of documents with an Idempotency-Key", () => {
-  test("P3: repeats, also at the same time, are answered with the first transaction", async () => {
+suite("document changes with an Idempotency-Key", () => {
+  test("P3: repeated document changes, even concurrent ones, return the first transaction", async () => {
     await using world = await HttpWorld.start();
-    // A refusal leaves no key.
+    // A rejected request does not use up its key.
     const stale = patch("a", "pay");
     await world.problem(
       { ...stale, headers: { ...stale.headers, "if-match": "*" } },
@@ -35,7 +35,7 @@ suite("changes of documents with an Idempotency-Key", () => {
     assert.deepEqual((await world.good({ method: "GET", path })).json, ["pay", "pay"]);
   });
 
-  test("P3: POST /v1/doc.* and the REST routes share their keys", async () => {
+  test("P3: POST /v1/doc.* and the REST routes share their idempotency keys", async () => {
     await using world = await HttpWorld.start();
     const document = "list";
     const verb = (name: string, fields: object, key?: string): Asked =>
@@ -66,7 +66,7 @@ suite("changes of documents with an Idempotency-Key", () => {
     assert.equal(roles.join(" "), "read write write read read read read admin");
   });
 
-  test("P3: a key is known after a restart, behind more than a page of later changes", async () => {
+  test("P3: an idempotency key survives a restart and more than a page of later changes", async () => {
     await using server = await TestServer.start();
     const { clock } = server;
     const pay = async (): Promise<number | undefined> => {

@@ -1,4 +1,4 @@
-/** Changes of documents as server-sent events. */
+/** Document changes as server-sent events. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
@@ -12,7 +12,7 @@ import { patched } from "./independent-patch.ts";
 
 type Change = Extract<DocumentEvent, { kind: "change" }>;
 
-/** A reader that keeps the document as it is told. */
+/** Maintains a copy of the document from the events of a stream. */
 class Follower {
   document: unknown;
   snapshots = 0;
@@ -39,13 +39,13 @@ class Follower {
     return told;
   }
 
-  /** Until so many transactions are told of. */
+  /** Reads events until they cover this many transactions. */
   async follow(transactions: number): Promise<void> {
     while ((this.last?.transactions ?? -1) < transactions) await this.take();
   }
 }
 
-suite("HTTP: documents as they change, by server-sent events (D13)", () => {
+suite("HTTP: document changes as server-sent events (D13)", () => {
   let world: HttpWorld;
   let address: Address;
   before(async () => {
@@ -66,7 +66,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     return Number(/^truba_http_event_streams (\d+)$/m.exec(bytes.toString())?.[1]);
   };
 
-  test("first a snapshot, then a patch and verdicts for each change; what is told adds up to the document", async () => {
+  test("D13: a stream sends a snapshot, then patches and verdicts that rebuild the document", async () => {
     await write("a", [{ op: "add", path: "/list", value: [] }]);
     const [reader, follower] = await open("a");
     const first = await follower.take();
@@ -91,7 +91,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.close();
   });
 
-  test("a document that does not exist is watched as {}, and told of when it is made", async () => {
+  test("watching a missing document yields {}, then a change when it is created", async () => {
     const [reader, follower] = await open("later");
     await follower.take();
     assert.deepEqual(follower.document, {});
@@ -101,7 +101,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.close();
   });
 
-  test("transactions of peers are told with their verdicts, rejected ones too", async () => {
+  test("a stream reports the verdicts of peer transactions, including rejected ones", async () => {
     const [reader, follower] = await open("default");
     await follower.take();
     const from = { source: null, kind: "plain" } as const;
@@ -134,7 +134,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.close();
   });
 
-  test("P8 who reads slowly holds nothing back: it gets a snapshot instead of what it missed", async () => {
+  test("D13, P8: a slow stream reader gets a new snapshot instead of the changes it missed", async () => {
     const [reader, follower] = await open("slow");
     await follower.take();
     reader.pause();
@@ -143,7 +143,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
       await write("slow", [{ op: "add", path: "/v", value: `${n}${value}` }]);
     reader.resume();
     await follower.follow(90);
-    assert.ok(follower.snapshots >= 2, "a snapshot once more");
+    assert.ok(follower.snapshots >= 2, "a second snapshot was sent");
     assert.ok(follower.changes < 80, `${follower.changes} changes`);
     const { json } = await world.good(get("/v1/documents/slow"));
     assert.deepEqual(follower.document, json);
@@ -153,7 +153,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.close();
   });
 
-  test("a reader that goes is watched for no longer; streams are counted", async () => {
+  test("the event stream metric counts open streams and drops when readers disconnect", async () => {
     await until(async () => (await streams()) === 0, "no watcher is left");
     const readers = await Promise.all(Array.from({ length: 5 }, () => open("gone")));
     assert.equal(await streams(), 5);
@@ -161,7 +161,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     await until(async () => (await streams()) === 0, "no watcher is left");
   });
 
-  test("P8 over the limit of watchers a stream is OVERLOADED, and says when to come back", async () => {
+  test("P8: a stream over the watcher limit gets OVERLOADED with a retry delay", async () => {
     const listener = { event: () => {}, ready: () => true, ended: () => {} };
     const { documents } = world.node;
     await until(() => documents.watchers === 0, "no watcher is left");
@@ -178,7 +178,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.close();
   });
 
-  test("a node that stops ends its streams with a problem", async () => {
+  test("a stopping node ends its document streams with SHUTTINGDOWN", async () => {
     const other = await HttpWorld.start();
     const reader = await EventReader.open(await other.listen(), "/v1/documents/x/events");
     await reader.next();

@@ -1,4 +1,4 @@
-/** The course exercise over HTTP: its transcript, its forms, and which pages may use them. */
+/** The course exercise over HTTP: its example, its request formats, and the allowed origins. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { tokenOf } from "../ports.ts";
@@ -18,7 +18,12 @@ suite("HTTP: the exercise", () => {
   const send = (path: string, operations: unknown, more: Partial<Asked> = {}): Promise<Answered> =>
     world.ask({ method: "POST", path, bytes: JSON.stringify(operations), ...more });
 
-  const told = async (asked: Asked, status: number, code: string, words: RegExp): Promise<void> => {
+  const assertError = async (
+    asked: Asked,
+    status: number,
+    code: string,
+    words: RegExp,
+  ): Promise<void> => {
     const plain = await world.ask(asked);
     assert.equal(plain.status, status);
     assert.equal(plain.headers["content-type"], "text/plain; charset=utf-8");
@@ -39,13 +44,13 @@ suite("HTTP: the exercise", () => {
     return headers["allow"];
   };
 
-  test('three patches give {"0":["Hello","World"]}, as text of JSON; the vector clock counts them', async () => {
+  test('the exercise\'s three patches yield {"0":["Hello","World"]} and a vector clock of 3', async () => {
     await using fresh = await HttpWorld.start();
     const say = (operations: unknown): Promise<Answered> =>
       fresh.good(post("/replace", JSON.stringify(operations)));
     assert.equal(text(await fresh.good(get("/get"))), "{}");
     assert.equal(text(await fresh.good(get("/vclock"))), "{}");
-    // The member is not there: RFC 6902 would refuse it, the exercise's own example needs it.
+    // The member does not exist. RFC 6902 would reject this replace, but the exercise relies on it.
     const first = await say([{ op: "replace", path: "/0", value: [] }]);
     assert.match(String(first.headers["content-type"]), /^application\/json/);
     const { Source, Id } = first.json as { Source: string; Id: number };
@@ -58,7 +63,7 @@ suite("HTTP: the exercise", () => {
     assert.equal(text(await fresh.good(get("/vclock"))), '{"test":3}');
     const known = { "if-none-match": String(headers["etag"]) };
     await fresh.good({ method: "GET", path: "/get", headers: known }, 304);
-    // The stored patch is strict: the replace has become an add.
+    // The stored patch follows RFC 6902: the replace was converted to an add.
     const { json } = await fresh.good(get("/v1/documents/default/history"));
     const { transactions } = json as { transactions: readonly { operations: object[] }[] };
     assert.deepEqual(transactions[0]?.operations, [{ op: "add", path: "/0", value: [] }]);
@@ -66,7 +71,7 @@ suite("HTTP: the exercise", () => {
 
   for (const word of ["replace", "post"])
     for (const base of ["", "/d/other"])
-      test(`${base}/${word} takes a raw patch by POST and PUT, under any content type or none`, async () => {
+      test(`${base}/${word} accepts a raw patch by POST and PUT with any content type or none`, async () => {
         for (const method of ["POST", "PUT"])
           for (const type of [
             undefined,
@@ -88,7 +93,7 @@ suite("HTTP: the exercise", () => {
           }
       });
 
-  test("a patch without operations is 200 and makes no transaction", async () => {
+  test("an empty patch returns 200 and creates no transaction", async () => {
     const clock = text(await world.good(get("/vclock")));
     const { json, status } = await send("/replace", []);
     assert.equal(status, 200);
@@ -99,19 +104,24 @@ suite("HTTP: the exercise", () => {
     assert.equal(text(await world.good(get("/vclock"))), clock);
   });
 
-  test("400, 409, 404 and 413 come in plain words with their code in Truba-Error; as problems to who accepts JSON", async () => {
-    await told(post("/replace", "Hello"), 400, "BADJSON", /JSON/);
-    await told(post("/replace", [{ op: "add", path: "/x" }]), 400, "BADPATCH", /value/);
-    await told(failing("test", "/x"), 409, "PATCHFAILED", /\/x/);
-    await told(failing("remove", "/x"), 409, "PATCHFAILED", /\/x/);
-    await told(failing("replace", "/x/y"), 409, "PATCHFAILED", /\/x\/y/);
-    await told(post("/replace", " ".repeat(1_048_577)), 413, "TOOLARGE", /1048576|1,048,576/);
-    await told(get("/d/none/get"), 404, "NODOCUMENT", /none/);
-    await told(get("/d/a%20b/vclock"), 400, "BADDOCUMENTNAME", /a b/);
-    await told(del("/get"), 405, "BADMETHOD", /GET, HEAD/);
+  test("exercise errors are plain text with Truba-Error, or problem JSON if the client accepts it", async () => {
+    await assertError(post("/replace", "Hello"), 400, "BADJSON", /JSON/);
+    await assertError(post("/replace", [{ op: "add", path: "/x" }]), 400, "BADPATCH", /value/);
+    await assertError(failing("test", "/x"), 409, "PATCHFAILED", /\/x/);
+    await assertError(failing("remove", "/x"), 409, "PATCHFAILED", /\/x/);
+    await assertError(failing("replace", "/x/y"), 409, "PATCHFAILED", /\/x\/y/);
+    await assertError(
+      post("/replace", " ".repeat(1_048_577)),
+      413,
+      "TOOLARGE",
+      /1048576|1,048,576/,
+    );
+    await assertError(get("/d/none/get"), 404, "NODOCUMENT", /none/);
+    await assertError(get("/d/a%20b/vclock"), 400, "BADDOCUMENTNAME", /a b/);
+    await assertError(del("/get"), 405, "BADMETHOD", /GET, HEAD/);
   });
 
-  test("conditions hold here too: a patch for a hash that is no more is 412", async () => {
+  test("/replace returns 412 when If-Match names an outdated hash", async () => {
     const { headers } = await world.good(get("/get"));
     const ifMatch = { headers: { "if-match": String(headers["etag"]) } };
     const first = await send("/replace", [{ op: "add", path: "/once", value: 1 }], ifMatch);
@@ -121,7 +131,7 @@ suite("HTTP: the exercise", () => {
     assert.equal(second.headers["etag"], first.headers["etag"]);
   });
 
-  test("405 names what is taken", async () => {
+  test("a 405 response from an exercise route lists the allowed methods", async () => {
     for (const base of ["", "/d/x"]) {
       assert.equal(await allowed("GET", `${base}/replace`), "POST, PUT");
       assert.equal(await allowed("PATCH", `${base}/post`), "POST, PUT");
@@ -150,8 +160,8 @@ const withOrigin = (asked: Asked, origin: string, more = {}): Asked => ({
   headers: { ...asked.headers, origin, ...more },
 });
 
-suite("HTTP: pages of other origins and the exercise's addresses", () => {
-  test("on loopback without tokens pages of all origins may use them, and read the answers, as the exercise wants it", async () => {
+suite("HTTP: cross-origin requests to the exercise routes", () => {
+  test("on loopback without tokens, any origin may use the exercise routes", async () => {
     await using world = await HttpWorld.start();
     for (const base of ["", "/d/game"])
       for (const origin of foreign) {
@@ -167,7 +177,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
         }
         const bad = await world.ask(withOrigin({ ...write, bytes: "x" }, origin));
         assert.equal(bad.status, 400);
-        assert.equal(bad.headers["access-control-allow-origin"], origin, "and what went wrong");
+        assert.equal(bad.headers["access-control-allow-origin"], origin, "errors are readable too");
         const ahead = { "access-control-request-method": "PUT" };
         const preflight = await world.good(
           withOrigin({ method: "OPTIONS", path: `${base}/replace` }, origin, ahead),
@@ -178,7 +188,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
       }
   });
 
-  test("that holds for no other address: what /v1 changes or tells stays closed to them", async () => {
+  test("the /v1 document routes stay closed to foreign origins", async () => {
     await using world = await HttpWorld.start();
     await world.good(put("/v1/documents/x", 1), 201);
     for (const origin of foreign) {
@@ -202,7 +212,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     assert.equal((await world.good(get("/v1/documents/x"))).json, 1);
   });
 
-  test("a name that points here by its owner's doing is refused all the same (DNS rebinding)", async () => {
+  test("the exercise routes reject foreign host names, to prevent DNS rebinding", async () => {
     await using world = await HttpWorld.start();
     for (const path of ["/get", "/vclock", "/replace", "/d/x/get"]) {
       const method = path === "/replace" ? "POST" : "GET";
@@ -212,7 +222,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     assert.equal(text(await world.good(get("/get"))), "{}");
   });
 
-  test("beyond loopback only own pages and those that the configuration names may", async () => {
+  test("beyond loopback, only own and configured origins may use the exercise routes", async () => {
     const host = "truba.example:8080";
     await using world = await HttpWorld.start({
       host: "0.0.0.0",
@@ -235,7 +245,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     await world.problem({ method: "GET", path: "/get", headers: embedded }, "BADORIGIN", 403);
   });
 
-  test("with tokens pages of other origins may not, not even on loopback, and roles hold: read reads, write replaces", async () => {
+  test("with tokens, the exercise routes reject foreign origins and enforce roles", async () => {
     const tokens = (["read", "write", "admin"] as const).map((role) =>
       tokenOf(role, role, secretOf(role)),
     );

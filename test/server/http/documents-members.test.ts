@@ -1,6 +1,6 @@
 /**
- * Documents of several nodes over HTTP: finality, eviction, conflicts, convergence. The tests carry
- * transactions in place of links.
+ * Documents on several nodes over HTTP: finality, eviction, conflicts and convergence. The tests
+ * copy transactions between nodes directly instead of using links.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -18,7 +18,7 @@ import { get, patch, put } from "./exchanges.ts";
 
 const patching = (name: string, operations: unknown) => patch(`/v1/documents/${name}`, operations);
 
-/** All that `from` has of its own comes to `to`. */
+/** Delivers all transactions authored by `from` to `to`. */
 async function carry(from: HttpWorld, to: HttpWorld, name: string): Promise<void> {
   const { source } = from.node.documents;
   const transactions = await from.node.documents.after(name, source, 0, 1_000_000);
@@ -27,8 +27,8 @@ async function carry(from: HttpWorld, to: HttpWorld, name: string): Promise<void
 
 const waiting = [{ op: "add", path: "/x", value: 1 }];
 
-suite("HTTP: members of documents", () => {
-  test("wait=stable waits for every member; when it is evicted the verdict is final (D10, D11)", async () => {
+suite("HTTP: document members", () => {
+  test("D10, D11: wait=stable waits for a silent member until that member is evicted", async () => {
     await using world = await HttpWorld.start();
     const path = "/v1/documents/members";
     await world.good({ method: "PUT", path, json: {} }, 201);
@@ -54,7 +54,7 @@ suite("HTTP: members of documents", () => {
     assert.equal(((await stable).json as Accepted).final, true);
   });
 
-  test("a client that goes waits no longer, and one that stays is told when the node stops", async () => {
+  test("wait=stable ends on disconnect, and returns UNKNOWNOUTCOME when the node stops", async () => {
     const world = await HttpWorld.start();
     const { host, port } = await world.listen();
     await world.good(patching("members", waiting));
@@ -80,13 +80,13 @@ suite("HTTP: members of documents", () => {
     await until(() => world.node.documents.head("members")?.vclock["test"] === 3, "it is written");
     const stopped = world.stop();
     const answer = await staying;
-    // The change is written and may become final: it must not be sent again.
+    // The change is written and may still become final, so the client must not resend it.
     assert.equal(answer.status, 504);
     assert.equal(((await answer.json()) as { code: string }).code, "UNKNOWNOUTCOME");
     await stopped;
   });
 
-  test("P6 two nodes that have the same transactions answer the same bytes, hash, order and verdicts; conflicts name winner and loser", async () => {
+  test("P6: nodes with the same transactions return equal bytes, hashes, verdicts and conflicts", async () => {
     await using a = await HttpWorld.start({ name: "a" });
     await using b = await HttpWorld.start({ name: "b" });
     const name = "shared";
@@ -118,9 +118,9 @@ suite("HTTP: members of documents", () => {
     const rejected = (await both("/history?verdict=rejected")).map(
       ({ json }) => (json as HistoryPage).transactions,
     );
-    assert.equal(rejected[0]?.length, 1, "of two that tested the same one is rejected");
+    assert.equal(rejected[0]?.length, 1, "one of two patches with the same test is rejected");
     const [loser] = rejected[0] ?? [];
-    assert.ok(loser?.verdict.kind === "rejected", "it says so");
+    assert.ok(loser?.verdict.kind === "rejected", "the loser's verdict is rejected");
     assert.deepEqual([loser.verdict.operation, loser.verdict.expected], [0, 0]);
     const conflicts = (await both("/conflicts")).map(
       ({ json }) => (json as { conflicts: readonly Conflict[] }).conflicts,
@@ -134,7 +134,7 @@ suite("HTTP: members of documents", () => {
     assert.deepEqual(authors, new Set(["a", "b"]));
   });
 
-  test("P8 names that are looked for and not there are not kept", async () => {
+  test("P8: reads of missing documents do not count towards the document limit", async () => {
     await using world = await HttpWorld.start();
     for (let n = 0; n <= limits.documentsMaxCount; n++)
       await world.node.documents.read(`none-${n}`).catch(() => {});

@@ -9,7 +9,7 @@ import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";
 import { get, patch } from "./exchanges.ts";
 
-/** Keeps the events and applies them to a copy of the document. */
+/** Records the events and applies them to a copy of the document. */
 class Reader {
   readonly told: { kind: string; code?: string }[] = [];
   document: unknown;
@@ -37,7 +37,7 @@ class Reader {
   }
 }
 
-/** Rejects with the status of a refusal. */
+/** Opens a WebSocket. Rejects with the HTTP status if the upgrade is refused. */
 const open = (address: Address, path: string, headers = {}, protocols: string[] = []) =>
   new Promise<Reader>((resolve, reject) => {
     const socket = new WebSocket(`ws://${address.host}:${address.port}${path}`, protocols, {
@@ -59,7 +59,7 @@ const offer = (token: string): string[] => [
 
 const patching = (name: string, operations: unknown) => patch(`/v1/documents/${name}`, operations);
 
-suite("HTTP: documents as they change, by WebSocket (D13)", () => {
+suite("HTTP: document changes over WebSocket (D13)", () => {
   let world: HttpWorld;
   let address: Address;
   before(async () => {
@@ -68,37 +68,37 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
   });
   after(() => world.stop());
 
-  test("each message is one event as JSON text: a snapshot, then changes that add up to the document", async () => {
+  test("D13: a WebSocket sends a snapshot, then changes, each as one JSON text message", async () => {
     await world.good(patching("a", [{ op: "add", path: "/n", value: [0] }]));
     const reader = await open(address, "/v1/documents/a/events");
     for (let n = 1; n <= 20; n++)
       await world.good(patching("a", [{ op: "add", path: "/n/0", value: n }]));
-    await until(() => reader.transactions === 21, "it is told");
+    await until(() => reader.transactions === 21, "the event arrived");
     assert.deepEqual([reader.told[0]?.kind, reader.count("snapshot")], ["snapshot", 1]);
     const { json } = await world.good(get("/v1/documents/a"));
     assert.deepEqual(reader.document, json);
     reader.socket.close();
   });
 
-  test("what a client sends is passed over", async () => {
+  test("messages from the client of a document WebSocket are ignored", async () => {
     const reader = await open(address, "/v1/documents/b/events");
     reader.socket.send("[]");
     reader.socket.send(Buffer.from([1, 2]));
     await world.good(patching("b", [{ op: "add", path: "/x", value: 1 }]));
-    await until(() => reader.transactions === 1, "it is told");
+    await until(() => reader.transactions === 1, "the event arrived");
     assert.deepEqual(reader.document, { x: 1 });
     reader.socket.close();
   });
 
-  test("P8 who reads slowly holds nothing back: it gets a snapshot instead of what it missed", async () => {
+  test("D13, P8: a slow WebSocket reader gets a new snapshot instead of the changes it missed", async () => {
     const reader = await open(address, "/v1/documents/slow/events");
-    await until(() => reader.count("snapshot") === 1, "it is told");
+    await until(() => reader.count("snapshot") === 1, "the event arrived");
     reader.socket.pause();
     const value = "x".repeat(200_000);
     for (let n = 1; n <= 90; n++)
       await world.good(patching("slow", [{ op: "add", path: "/v", value: `${n}${value}` }]));
     reader.socket.resume();
-    await until(() => reader.transactions === 90, "it is told");
+    await until(() => reader.transactions === 90, "the event arrived");
     assert.ok(reader.count("snapshot") >= 2);
     assert.ok(reader.count("change") < 80);
     const { json } = await world.good(get("/v1/documents/slow"));
@@ -106,7 +106,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     reader.socket.close();
   });
 
-  test("pages of other origins get none: WebSockets know no CORS; own pages and configured ones do", async () => {
+  test("only own and configured origins may open a WebSocket, since CORS does not apply", async () => {
     const own = `http://${address.host}:${address.port}`;
     for (const origin of ["http://evil.example", "null", "http://127.0.0.1:1"])
       await assert.rejects(open(address, "/v1/documents/a/events", { origin }), { message: "403" });
@@ -118,7 +118,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     await assert.rejects(open(address, "/v1/documents/a/events", { host }), { message: "403" });
   });
 
-  test("what is no stream is refused before the upgrade", async () => {
+  test("a path that is not a valid stream is rejected before the WebSocket upgrade", async () => {
     for (const [path, status] of [
       ["/v1/documents/a%20b/events", "400"],
       ["/v1/documents/a", "404"],
@@ -127,7 +127,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
       await assert.rejects(open(address, path), { message: status }, path);
   });
 
-  test("a stream that is left is watched no longer; a node that stops says so and closes", async () => {
+  test("a stopping node sends SHUTTINGDOWN on its open WebSockets and closes them", async () => {
     const other = await HttpWorld.start();
     const at = await other.listen();
     const left = await open(at, "/v1/documents/x/events");
@@ -146,8 +146,8 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
   });
 });
 
-suite("HTTP: documents by WebSocket where tokens are wanted", () => {
-  test("role read is needed, as for GET", async () => {
+suite("HTTP: document WebSockets with tokens", () => {
+  test("a document WebSocket requires the read role", async () => {
     const tokens = (["read", "peer"] as const).map((role) => tokenOf(role, role, role));
     await using world = await HttpWorld.start({ tokens });
     const address = await world.listen();
@@ -156,12 +156,12 @@ suite("HTTP: documents by WebSocket where tokens are wanted", () => {
     await assert.rejects(open(address, path, { authorization: "Bearer x" }), { message: "401" });
     await assert.rejects(open(address, path, { authorization: "Bearer peer" }), { message: "403" });
     const reader = await open(address, path, { authorization: "Bearer read" });
-    await until(() => reader.count("snapshot") === 1, "it is told");
+    await until(() => reader.count("snapshot") === 1, "the event arrived");
     reader.socket.close();
-    // As a page does it, which can send no such header.
+    // Browsers cannot send the Authorization header, so they offer the token as a subprotocol.
     const page = await open(address, path, {}, offer("read"));
-    await until(() => page.count("snapshot") === 1, "it is told");
-    assert.equal(page.socket.protocol, "truba", "the token is not said again");
+    await until(() => page.count("snapshot") === 1, "the event arrived");
+    assert.equal(page.socket.protocol, "truba", "the token is not echoed");
     page.socket.close();
     await assert.rejects(open(address, path, {}, offer("x")), { message: "401" });
     await assert.rejects(open(address, path, {}, offer("peer")), { message: "403" });

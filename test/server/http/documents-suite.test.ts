@@ -1,4 +1,4 @@
-/** The public test suite of RFC 6902 through HTTP: PUT the document, PATCH it, GET it. */
+/** Runs the public RFC 6902 test suite over HTTP: PUT the document, PATCH it, GET it. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -19,7 +19,7 @@ const { resolve } = createRequire(import.meta.url);
 const casesOf = (file: string): readonly Case[] =>
   JSON.parse(readFileSync(resolve(`json-patch-test-suite/${file}`), "utf8")) as Case[];
 
-/** The suite's words for a malformed patch. All other errors depend on the document. */
+/** The suite's messages for a malformed patch. All other errors depend on the document. */
 const noPatch = [
   /^missing '(value|from)' parameter$/,
   /^Unrecognized op/,
@@ -38,7 +38,7 @@ suite("HTTP: the test suite of RFC 6902 (D4)", () => {
       const path = `/v1/documents/case-${++number}`;
       const { doc, patch, expected, error } = each;
       const title = each.comment ?? JSON.stringify(patch).slice(0, 100);
-      test(`${file} ${number}: ${title}: ${error ?? "good"}`, async () => {
+      test(`D4: ${file} case ${number} (${title}) ${error === undefined ? "succeeds" : `fails: ${error}`}`, async () => {
         const headers = { "content-type": "application/json-patch+json" };
         await world().good({ method: "PUT", path, json: doc }, 201);
         const old = await world().good({ method: "GET", path });
@@ -67,7 +67,7 @@ suite("HTTP: the test suite of RFC 6902 (D4)", () => {
       });
     }
 
-  test("the whole suite was there", () => {
+  test("D4: the RFC 6902 suite provides at least 93 cases", () => {
     assert.ok(number >= 93, `${number} cases`);
   });
 });

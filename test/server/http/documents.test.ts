@@ -39,7 +39,7 @@ suite("HTTP: /v1/documents", () => {
       .join();
   };
 
-  test("documents are listed by name, in pages", async () => {
+  test("documents are listed by name, with pagination", async () => {
     for (const name of ["b", "c.~_-9", "Z"]) await check(put(`/v1/documents/${name}`, 1), 201);
     await play([
       [get("/v1/documents"), 200, { documents: named("Z", "b", "c.~_-9", "default") }],
@@ -48,7 +48,7 @@ suite("HTTP: /v1/documents", () => {
     ]);
   });
 
-  test("P6 a document is canonical JSON, its ETag the SHA-256 of it, its vector clock beside it", async () => {
+  test("P6: GET returns canonical JSON, its SHA-256 as the ETag, and the vector clock", async () => {
     const path = fresh();
     const text = '{"10":{},"a":[1,"é"],"b":1}';
     const hash = createHash("sha256").update(text).digest("hex");
@@ -68,7 +68,7 @@ suite("HTTP: /v1/documents", () => {
     ]);
   });
 
-  test("PUT takes any JSON: 201 when the document is new, then 200 (D5, D6)", async () => {
+  test("D5, D6: PUT accepts any JSON, and returns 201 for a new document and 200 otherwise", async () => {
     const simple = ["null", "true", "0", "-1.5", '""', '"text"', "[]", "{}", '{"":{"":null}}'];
     const numbers = '[9007199254740992,5e-324,100000000000000000000,"12345678901234567890"]';
     const inherited = '{"__proto__":{"polluted":1},"constructor":{"prototype":{"x":1}}}';
@@ -84,7 +84,7 @@ suite("HTTP: /v1/documents", () => {
     assert.ok(!("polluted" in {}));
   });
 
-  test("names that mean something to JavaScript are ordinary names (D5)", async () => {
+  test("D5: __proto__, constructor and other unusual names are ordinary document names", async () => {
     for (const name of ["x".repeat(128), "__proto__", "constructor", "...", "~", "-", "0"]) {
       await check(put(`/v1/documents/${name}`, { name }), 201);
       await check(get(`/v1/documents/${name}`), 200, { name });
@@ -92,7 +92,7 @@ suite("HTTP: /v1/documents", () => {
     }
   });
 
-  test("of concurrent writers one creates a document, and one changes a given hash", async () => {
+  test("among concurrent writers, only one creates a document and only one passes If-Match", async () => {
     const path = fresh();
     assert.equal(await race((i) => put(path, { i })), "200,200,200,201");
     const ifMatch = { "if-match": String((await check(get(path), 200)).headers["etag"]) };
@@ -101,7 +101,7 @@ suite("HTTP: /v1/documents", () => {
     await check(get(`${path}/history`), 200, { transactions });
   });
 
-  test("PATCH names its transaction; an empty patch and a dry run make none", async () => {
+  test("PATCH returns its transaction id; an empty patch or a dry run creates no transaction", async () => {
     const path = fresh();
     const dry = `${path}?dry-run=true`;
     const unknownMembers = { from: "x", comment: { why: [] }, "~~": 1 };
@@ -126,7 +126,7 @@ suite("HTTP: /v1/documents", () => {
     ]);
   });
 
-  test("409 names the failed operation, and the compared values unless they are long (P8)", async () => {
+  test("P8: a 409 names the failed operation, and the compared values unless they are long", async () => {
     const path = fresh();
     const failure = { operation: 1, op: "test", expected: [2] };
     const doubling = Array.from({ length: 40 }, (_, i) => ({
@@ -144,7 +144,7 @@ suite("HTTP: /v1/documents", () => {
     ]);
   });
 
-  test("history and earlier states are chosen by the query, also after a checkpoint", async () => {
+  test("query parameters select history and earlier states, also after a checkpoint", async () => {
     const path = fresh();
     for (let n = 1; n <= 4; n++) await check(patch(path, add("/n", n)), 200);
     const history = (query: string) => get(`${path}/history?${query}`);
@@ -178,7 +178,7 @@ suite("HTTP: /v1/documents", () => {
     await check(get(`${path}?at=4`), 200, '{"n":4}');
   });
 
-  test("P8 a page of history ends where it would be too long, and says where to go on", async () => {
+  test("P8: a history page is limited in bytes and says where the next page starts", async () => {
     const path = fresh();
     const value = "x".repeat(1_000_000);
     for (let n = 0; n < 6; n++)

@@ -15,7 +15,7 @@ import { EventReader } from "./event-reader.ts";
 
 const soon = (holds: () => boolean) => until(holds, String(holds), 1_500);
 
-suite("HTTP: a stream of events in time", () => {
+suite("HTTP: event stream timers", () => {
   const clock = new SimulatedClock();
   const unread = new UnreadAnswers(clock, silentLogger);
   let server: Server;
@@ -39,7 +39,7 @@ suite("HTTP: a stream of events in time", () => {
     server.close();
   });
 
-  test("says something every 15 s, and line ends in values do not end an event", async () => {
+  test("an event stream sends a keep-alive every 15 s and escapes line breaks in values", async () => {
     const reader = await EventReader.open(address, "/");
     assert.deepEqual(await reader.next(), { event: "first", data: { line: "a\nb" } });
     for (let i = 1; i <= 3; i++) {
@@ -48,10 +48,10 @@ suite("HTTP: a stream of events in time", () => {
     }
     reader.close();
     await soon(() => closed);
-    assert.equal(clock.timerCount, 0, "a stream that is over keeps no timer");
+    assert.equal(clock.timerCount, 0, "a closed stream leaves no timer");
   });
 
-  test("is closed when its client takes nothing for a minute, not before", async () => {
+  test("an event stream is closed after its client has read nothing for a minute", async () => {
     closed = false;
     const reader = await EventReader.open(address, "/");
     await reader.next();
@@ -69,7 +69,7 @@ suite("HTTP: a stream of events in time", () => {
     reader.close();
   });
 
-  test("goes on when its client takes again in time", async () => {
+  test("an event stream stays open if its client resumes reading in time", async () => {
     closed = false;
     const reader = await EventReader.open(address, "/");
     await reader.next();

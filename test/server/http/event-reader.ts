@@ -1,4 +1,4 @@
-/** Reads server-sent events off a socket, as a browser would. */
+/** Reads server-sent events from a socket, as a browser would. */
 import { once } from "node:events";
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
@@ -28,7 +28,7 @@ export class EventReader {
     });
   }
 
-  /** Rejects with the status if the stream does not begin. */
+  /** Opens a stream. Rejects with the HTTP status if it is not 200. */
   static async open(address: Address, path: string, headers = {}): Promise<EventReader> {
     const asked = request({
       ...address,
@@ -46,7 +46,7 @@ export class EventReader {
     return this.#response.headers;
   }
 
-  /** The next event; rejects if there is none in time. */
+  /** Returns the next event, or rejects if none arrives in time. */
   async next(timeoutMs = 10_000): Promise<ReadEvent> {
     await until(() => this.#events.length > 0 || this.ended, "an event came", timeoutMs);
     return must(this.#events.shift(), "the stream has ended");

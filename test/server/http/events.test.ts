@@ -16,7 +16,7 @@ interface Task {
   readonly payload: string;
 }
 
-/** Payloads of the next `count` tasks, however they are grouped. */
+/** Reads the next `count` tasks, however they are grouped into events. */
 const tasksOf = async (reader: EventReader, count: number): Promise<Task[]> => {
   const tasks: Task[] = [];
   while (tasks.length < count) {
@@ -47,7 +47,7 @@ suite("HTTP: server-sent events", () => {
   const counts = async (queue: string): Promise<Record<string, number>> =>
     (await world.good(post("/v1/queue.count", { queue }))).json as Record<string, number>;
 
-  test("tasks come as they are pushed, as far as there is credit; more credit brings more", async () => {
+  test("a stream delivers pushed tasks up to its credit, and more when credit is added", async () => {
     await world.good(put("/v1/queues/stream"), 201);
     await push("stream", "0");
     const { reader, id } = await open("/v1/queues/stream/tasks?credit=2");
@@ -66,7 +66,7 @@ suite("HTTP: server-sent events", () => {
     reader.close();
   });
 
-  test("what a stream holds goes back when its client goes, and its place is the old one", async () => {
+  test("Q27: a stream's tasks return to their original positions when its client disconnects", async () => {
     await world.good(put("/v1/queues/gone"), 201);
     for (const payload of ["a", "b", "c"]) await push("gone", payload);
     const { reader } = await open("/v1/queues/gone/tasks?credit=2&leaseMs=60000");
@@ -81,7 +81,7 @@ suite("HTTP: server-sent events", () => {
     ]);
   });
 
-  test("a stream that is stopped brings nothing more and holds what it has until its client goes", async () => {
+  test("a stopped stream delivers nothing more and keeps its leases until the client disconnects", async () => {
     await world.good(put("/v1/queues/stop"), 201);
     await push("stop", "a");
     const { reader, id } = await open("/v1/queues/stop/tasks?credit=5");
@@ -100,7 +100,7 @@ suite("HTTP: server-sent events", () => {
     await world.problem(del(`/v1/subscriptions/${id}`), "NOSUBSCRIPTION", 404);
   });
 
-  test("the end of a queue ends its streams with the problem", async () => {
+  test("deleting a queue ends its streams with NOQUEUE", async () => {
     await world.good(put("/v1/queues/end"), 201);
     const { reader } = await open("/v1/queues/end/tasks?credit=5");
     await world.good(del("/v1/queues/end"));
@@ -110,7 +110,7 @@ suite("HTTP: server-sent events", () => {
     await assert.rejects(reader.next(), /has ended/);
   });
 
-  test("sessions come as they are due, and go back when the client goes (P4)", async () => {
+  test("P4: a stream delivers due sessions, which are released when the client disconnects", async () => {
     const opened = await world.good(
       post("/v1/sessions", { kind: "checkout", data: base64("step") }),
       201,
@@ -135,7 +135,7 @@ suite("HTTP: server-sent events", () => {
     again.reader.close();
   });
 
-  test("a client that takes nothing is sent a window at a time, and everything once it takes again (P8)", async () => {
+  test("P8: a stalled stream gets a bounded number of tasks, and the rest when it resumes", async () => {
     await world.good(put("/v1/queues/large"), 201);
     const payload = new Uint8Array(500_000);
     for (let i = 0; i < 60; i++) await world.good(post("/v1/queues/large/tasks", payload), 201);
@@ -145,7 +145,7 @@ suite("HTTP: server-sent events", () => {
     const { leased = 0 } = await counts("large");
     assert.ok(
       leased > 0 && leased <= 50,
-      `${leased} tasks were sent to a client that takes nothing`,
+      `${leased} tasks were sent to a client that does not read`,
     );
     reader.resume();
     assert.equal((await tasksOf(reader, 60)).length, 60);
@@ -153,19 +153,19 @@ suite("HTTP: server-sent events", () => {
     await until(async () => (await counts("large"))["waiting"] === 60, "the tasks are back");
   });
 
-  test("HEAD does not begin a stream", async () => {
+  test("HEAD does not start a stream", async () => {
     const answered = await world.ask({ method: "HEAD", path: "/v1/queues/default/tasks?credit=1" });
     assert.equal(answered.status, 405);
   });
 
-  test("the credit of a stream is bounded", async () => {
+  test("a stream rejects credit of 0, and credit that exceeds its limit", async () => {
     const { reader, id } = await open("/v1/queues/stream/tasks?credit=10000");
     await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 1_000 }), "BADVALUE", 400);
     await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 0 }), "BADVALUE", 400);
     reader.close();
   });
 
-  test("the end of the port ends streams with SHUTTINGDOWN", async () => {
+  test("closing the HTTP port ends task streams with SHUTTINGDOWN", async () => {
     await using other = await HttpWorld.start();
     const reader = await EventReader.open(
       await other.listen(),

@@ -1,4 +1,4 @@
-/** HTTP requests and their expected answers, as rows of a table. */
+/** HTTP requests and their expected responses, written as table rows. */
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 import { type Answered, type Asked, HttpWorld, type HttpWorldOptions } from "./http-world.ts";
@@ -7,9 +7,9 @@ export type Headers = Readonly<Record<string, string>>;
 
 export type Exchange = readonly [
   request: Asked,
-  /** The status, or status and code of a problem: "404 NOQUEUE". */
+  /** The status, followed by the error code if a problem is expected: "404 NOQUEUE". */
   status: number | string,
-  /** The whole body as text, a pattern for a problem's detail, or some members of the JSON. */
+  /** The exact body, a pattern for a problem's detail, or a subset of the JSON members. */
   body?: string | RegExp | object | undefined,
   headers?: Readonly<Record<string, unknown>>,
 ];
@@ -17,7 +17,7 @@ export type Exchange = readonly [
 export const jsonType = { "content-type": "application/json" };
 export const patchType = { "content-type": "application/json-patch+json" };
 
-/** Text and bytes are sent as they are, any other body as JSON. */
+/** Builds a request. Strings and bytes are sent unchanged; any other body is sent as JSON. */
 export function http(method: string, path: string, body?: unknown, headers: Headers = {}): Asked {
   const isRaw = typeof body === "string" || body instanceof Uint8Array;
   return { method, path, headers, ...(isRaw ? { bytes: body } : { json: body }) };
@@ -27,7 +27,7 @@ export const get = (path: string, headers?: Headers) => http("GET", path, undefi
 export const del = (path: string, headers?: Headers) => http("DELETE", path, undefined, headers);
 export const post = http.bind(undefined, "POST");
 export const put = http.bind(undefined, "PUT");
-/** A JSON Patch. */
+/** Builds a PATCH request with a JSON Patch body. */
 export const patch = (path: string, operations: unknown, headers?: Headers) =>
   http("PATCH", path, operations, { ...patchType, ...headers });
 
@@ -63,7 +63,7 @@ export function titleOf({ method, path, headers = {}, json, bytes = "" }: Asked)
   return [method, path.slice(0, 80), ...Object.values(headers), body.slice(0, 80)].join(" ");
 }
 
-/** The members of `value` that `shape` names, at any depth. Arrays keep their length. */
+/** Picks the members of `value` that `shape` names, at any depth. Arrays keep their length. */
 function partOf(value: unknown, shape: unknown): unknown {
   if (!isObject(value) || !isObject(shape)) return value;
   if (Array.isArray(value)) return value.map((each, at) => partOf(each, shape[at]));

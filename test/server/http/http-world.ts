@@ -1,4 +1,4 @@
-/** A node in memory with its HTTP port. Time is real, because Node's servers need that. */
+/** An in-memory node with its HTTP port. It uses real time, which Node's servers require. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -16,7 +16,7 @@ import { keepAlive } from "../../node-builder.ts";
 import { type GatewayChoice, TestedNode } from "../../tested-node.ts";
 import { type ContextOptions, serverContext } from "../ports.ts";
 
-/** A stream that was begun where none should be would never end. */
+/** Fails a request that unexpectedly starts a stream, which would otherwise never end. */
 const answerMaxMs = 8_000;
 
 type Injector = ReturnType<HttpPort["injectable"]>;
@@ -24,10 +24,10 @@ type Injector = ReturnType<HttpPort["injectable"]>;
 export interface HttpWorldOptions extends ContextOptions, GatewayChoice {
   readonly origins?: readonly string[];
   readonly tls?: TlsFiles;
-  /** Where injected requests think that the port listens. */
+  /** The listen address that the port assumes for injected requests. */
   readonly host?: string;
   readonly partitions?: number;
-  /** Of the node, as an author of documents. Default "test". */
+  /** The node's name as an author of documents. Default "test". */
   readonly name?: string;
   readonly bounds?: Partial<HttpBounds>;
 }
@@ -38,7 +38,7 @@ export interface Asked {
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly json?: unknown;
-  /** Sent as it is. */
+  /** Sent unchanged. */
   readonly bytes?: Uint8Array | string;
 }
 
@@ -46,14 +46,14 @@ export interface Answered {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly bytes: Buffer;
-  /** Parsed, if it is JSON. */
+  /** The parsed body, if it is JSON. */
   readonly json: unknown;
 }
 
-/** `await using` stops it at the end of the block. */
+/** `await using` stops the node at the end of the block. */
 export class HttpWorld implements AsyncDisposable {
   readonly node: Node;
-  /** The node that has the replicas. */
+  /** The node that holds the replicas. */
   readonly host: Node;
   readonly context: ServerContext;
   readonly port: HttpPort;
@@ -80,7 +80,7 @@ export class HttpWorld implements AsyncDisposable {
       bounds: options.bounds ?? {},
       processMetrics: false,
     });
-    // The table is expensive to build, so the server and the checks share one.
+    // The route table is expensive to build, so the server and the checks share one.
     const routes = this.port.routes();
     this.port.routes = () => routes;
     this.routes = routes;
@@ -100,12 +100,12 @@ export class HttpWorld implements AsyncDisposable {
     return new HttpWorld(tested, options);
   }
 
-  /** Listens on a free port of loopback. */
+  /** Listens on a free loopback port. */
   listen(): Promise<Address> {
     return this.port.listen({ host: "127.0.0.1", port: 0 });
   }
 
-  /** Asks without a socket, and checks the answer against the table of routes. */
+  /** Injects a request without a socket, and checks the response against the route table. */
   async ask({ method, path, headers = {}, json, bytes }: Asked): Promise<Answered> {
     const payload = json === undefined ? bytes : JSON.stringify(json);
     const timeout = AbortSignal.timeout(answerMaxMs);
@@ -130,18 +130,20 @@ export class HttpWorld implements AsyncDisposable {
       json: /json/.test(type) && answer.payload !== "" ? answer.json() : undefined,
     };
     assert.deepEqual(this.bugs, []);
-    this.#holdToTable(method, path, answered);
+    this.#checkAgainstTable(method, path, answered);
     return answered;
   }
 
-  /** The answer, which must have the status. */
+  /** Sends a request and asserts the status of the response. */
   async good(asked: Asked, status = 200): Promise<Answered> {
     const answered = await this.ask(asked);
     assert.equal(answered.status, status, describe(asked, answered));
     return answered;
   }
 
-  /** The problem, which must have the code. The exercise's routes need the header for JSON. */
+  /**
+   * Sends a request and asserts its error code. Sets Accept so that exercise routes return JSON.
+   */
   async problem(asked: Asked, code: string, status?: number): Promise<Problem> {
     const headers = { accept: "application/json, text/event-stream", ...asked.headers };
     const answered = await this.ask({ ...asked, headers });
@@ -165,13 +167,13 @@ export class HttpWorld implements AsyncDisposable {
     await this.stop();
   }
 
-  /** Every answer is one that the OpenAPI document has. */
-  #holdToTable(method: string, path: string, { status, headers, json }: Answered): void {
+  /** Asserts that the OpenAPI document describes this response. */
+  #checkAgainstTable(method: string, path: string, { status, headers, json }: Answered): void {
     const route = this.#routeOf(method === "HEAD" ? "GET" : method, path.split("?")[0] ?? "");
     if (route === undefined) return;
     const where = `${method} ${route.path} answered ${status}`;
     if (status >= 400) {
-      // The answer to HEAD has no body, and so no code.
+      // A HEAD response has no body, and therefore no error code.
       if (method === "HEAD") return;
       const code =
         route.exercise === true && json === undefined
@@ -199,7 +201,7 @@ export class HttpWorld implements AsyncDisposable {
         pattern.every((part, i) => part.startsWith("{") || part === parts[i])
       );
     };
-    // A literal path goes before a path with parameters.
+    // A literal path takes precedence over a path with parameters.
     return this.routes
       .filter(fits)
       .sort((a, b) => a.path.split("{").length - b.path.split("{").length)[0];
@@ -210,7 +212,7 @@ function describe({ method, path }: Asked, { bytes }: Answered): string {
   return `${method} ${path}: ${bytes.toString()}`;
 }
 
-/** Bytes as JSON has them. */
+/** Encodes text as base64, which is how the JSON API carries bytes. */
 export function base64(text: string): string {
   return Buffer.from(text, "utf8").toString("base64");
 }

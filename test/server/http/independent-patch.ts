@@ -1,4 +1,4 @@
-/** JSON Patch by somebody else's code, to follow what streams tell. */
+/** A third-party JSON Patch implementation, used to apply the changes that streams send. */
 import { createRequire } from "node:module";
 
 interface FastJsonPatch {
@@ -9,10 +9,10 @@ interface FastJsonPatch {
   ): { readonly newDocument: unknown };
 }
 
-// Its sources lie beside its modules, and are found first where TypeScript is run.
+// The package ships TypeScript sources beside its modules, and tsx would resolve those first.
 const library = createRequire(import.meta.url)("fast-json-patch/commonjs/core.js") as FastJsonPatch;
 
-/** The document behind the patch, which must not fail. */
+/** Applies the patch and returns the result. Throws if the patch fails. */
 export function patched(document: unknown, operations: readonly unknown[]): unknown {
   return library.applyPatch(document, operations, true).newDocument;
 }

@@ -27,53 +27,49 @@ suite("HTTP: health, status and metrics", () => {
     );
   };
 
-  test(
-    "metrics tell what happened: every number is a number, and follows what is done",
-    ownReplicas,
-    async () => {
-      const first = await metrics();
-      for (const [name, value] of first)
-        assert.ok(Number.isFinite(value) || name.includes("Inf"), `${name} ${value}`);
-      await world().good(put("/v1/queues/m", { implementation: "priority" }), 201);
-      for (let i = 0; i < 3; i++)
-        await world().good(post("/v1/queues/m/tasks", { payload: base64("12345") }), 201);
-      await world().good(post("/v1/queues/m/pop", {}));
-      await world().good(put(`/v1/records/${keyOf(1)}`, "x"), 201);
-      await world().good(post("/v1/sessions", { kind: "checkout" }), 201);
-      await world().problem(get("/v1/queues/none"), "NOQUEUE");
-      const now = await metrics();
-      const grown = (name: string): number => (now.get(name) ?? 0) - (first.get(name) ?? 0);
-      assert.equal(now.get('truba_tasks{state="waiting"}'), 2);
-      assert.equal(now.get('truba_tasks{state="leased"}'), 1);
-      assert.equal(now.get('truba_queue_tasks{queue="m",state="waiting"}'), 2);
-      assert.equal(now.get('truba_queue_payload_bytes{queue="m"}'), 15);
-      assert.equal(now.get("truba_queues"), 1);
-      assert.equal(now.get("truba_records"), 1);
-      assert.equal(now.get('truba_sessions{state="active"}'), 1);
-      assert.equal(now.get("truba_node_serving"), 1);
-      assert.equal(grown('truba_http_refusals_total{code="NOQUEUE",status="404"}'), 1);
-      assert.equal(grown('truba_http_answers_total{group="queues",status="201"}'), 4);
-      assert.equal(grown('truba_requests_total{surface="http"}'), 9);
-      assert.equal(grown("truba_operations_accepted_total"), 7);
-      assert.equal(grown("truba_batch_operations_sum"), 7);
-      assert.ok(grown("truba_operations_applied_total") >= 7);
-      assert.ok(grown("truba_log_sync_duration_seconds_count") >= 7);
-      assert.ok(grown("truba_log_written_bytes_total") > 0);
-      assert.equal(
-        now.get('truba_log_sync_duration_seconds_bucket{le="+Inf"}'),
-        now.get("truba_log_sync_duration_seconds_count"),
-      );
-      for (let id = 0; id < 4; id++) {
-        const of = (name: string): number | undefined =>
-          now.get(`truba_partition_${name}{partition="${id}"}`);
-        assert.equal(of("leads"), 1);
-        assert.equal(of("applied_position"), of("committed_position"));
-        assert.ok((of("term") ?? 0) >= 1);
-      }
-    },
-  );
+  test("metrics have numeric values that reflect the requests served", ownReplicas, async () => {
+    const first = await metrics();
+    for (const [name, value] of first)
+      assert.ok(Number.isFinite(value) || name.includes("Inf"), `${name} ${value}`);
+    await world().good(put("/v1/queues/m", { implementation: "priority" }), 201);
+    for (let i = 0; i < 3; i++)
+      await world().good(post("/v1/queues/m/tasks", { payload: base64("12345") }), 201);
+    await world().good(post("/v1/queues/m/pop", {}));
+    await world().good(put(`/v1/records/${keyOf(1)}`, "x"), 201);
+    await world().good(post("/v1/sessions", { kind: "checkout" }), 201);
+    await world().problem(get("/v1/queues/none"), "NOQUEUE");
+    const now = await metrics();
+    const grown = (name: string): number => (now.get(name) ?? 0) - (first.get(name) ?? 0);
+    assert.equal(now.get('truba_tasks{state="waiting"}'), 2);
+    assert.equal(now.get('truba_tasks{state="leased"}'), 1);
+    assert.equal(now.get('truba_queue_tasks{queue="m",state="waiting"}'), 2);
+    assert.equal(now.get('truba_queue_payload_bytes{queue="m"}'), 15);
+    assert.equal(now.get("truba_queues"), 1);
+    assert.equal(now.get("truba_records"), 1);
+    assert.equal(now.get('truba_sessions{state="active"}'), 1);
+    assert.equal(now.get("truba_node_serving"), 1);
+    assert.equal(grown('truba_http_refusals_total{code="NOQUEUE",status="404"}'), 1);
+    assert.equal(grown('truba_http_answers_total{group="queues",status="201"}'), 4);
+    assert.equal(grown('truba_requests_total{surface="http"}'), 9);
+    assert.equal(grown("truba_operations_accepted_total"), 7);
+    assert.equal(grown("truba_batch_operations_sum"), 7);
+    assert.ok(grown("truba_operations_applied_total") >= 7);
+    assert.ok(grown("truba_log_sync_duration_seconds_count") >= 7);
+    assert.ok(grown("truba_log_written_bytes_total") > 0);
+    assert.equal(
+      now.get('truba_log_sync_duration_seconds_bucket{le="+Inf"}'),
+      now.get("truba_log_sync_duration_seconds_count"),
+    );
+    for (let id = 0; id < 4; id++) {
+      const of = (name: string): number | undefined =>
+        now.get(`truba_partition_${name}{partition="${id}"}`);
+      assert.equal(of("leads"), 1);
+      assert.equal(of("applied_position"), of("committed_position"));
+      assert.ok((of("term") ?? 0) >= 1);
+    }
+  });
 
-  test("metrics and status tell of documents", async () => {
+  test("metrics and status report on documents", async () => {
     await using other = await HttpWorld.start();
     const path = "/v1/documents/m";
     await other.good({ method: "PUT", path, json: { a: 1 } }, 201);
@@ -100,7 +96,7 @@ suite("HTTP: health, status and metrics", () => {
     assert.deepEqual(documents, { source: "test", count: 2, links: 0, linksUp: 0 });
   });
 
-  test("buckets of a histogram only rise", ownReplicas, async () => {
+  test("histogram buckets are cumulative", ownReplicas, async () => {
     const values = [...(await metrics())].filter(([name]) =>
       name.startsWith("truba_batch_operations_bucket"),
     );
@@ -111,7 +107,7 @@ suite("HTTP: health, status and metrics", () => {
     }, 0);
   });
 
-  test("names of queues cannot break the format", ownReplicas, async () => {
+  test("queue names are escaped in metric labels", ownReplicas, async () => {
     const name = 'a"b\\c{}';
     await world().good(put(`/v1/queues/${encodeURIComponent(name)}`), 201);
     const text = (await world().good(get("/metrics"))).bytes.toString();
@@ -119,7 +115,7 @@ suite("HTTP: health, status and metrics", () => {
     await world().good(del(`/v1/queues/${encodeURIComponent(name)}`));
   });
 
-  test("the node lives, and is ready while it serves and leads; else the problem says why", async () => {
+  test("/health/ready fails with the cause when the disk is full or the node is draining", async () => {
     await world().good(get("/health/live"));
     await world().good(get("/health/ready"));
     world().node.setDiskSpace(short);
@@ -138,7 +134,7 @@ suite("HTTP: health, status and metrics", () => {
   });
 
   test(
-    "/v1/status shows node, partitions, queues and sessions as they are",
+    "/v1/status shows the current state of the node, partitions, queues and sessions",
     ownReplicas,
     async () => {
       const { json } = await world().good(get("/v1/status"));

@@ -25,13 +25,13 @@ suite("HTTP: /openapi.json and /api", () => {
       })),
     );
 
-  test("is OpenAPI 3.1, as the schema of OpenAPI itself has it", async () => {
+  test("/openapi.json validates against the OpenAPI 3.1 schema", async () => {
     const result = await new Validator().validate(structuredClone(document));
     assert.equal(result.valid, true, JSON.stringify(result.errors, undefined, 1));
     assert.equal(document.openapi, "3.1.0");
   });
 
-  test("has every route of the table, and no other", () => {
+  test("/openapi.json lists exactly the routes of the route table", () => {
     const listed = new Set(operations().map(({ method, path }) => `${method} ${path}`));
     const parts = ["/page.css", "/page.js", "/icon.svg", "/openapi.json", "/api"];
     const served = world.routes.filter(({ path }) => !parts.includes(path));
@@ -43,7 +43,7 @@ suite("HTTP: /openapi.json and /api", () => {
     assert.equal(new Set(ids).size, ids.length);
   });
 
-  test("says of each what it takes and answers, with examples and problems", () => {
+  test("every OpenAPI operation documents its parameters, an example body and its errors", () => {
     for (const { method, path, operation } of operations()) {
       const where = `${method} ${path}`;
       const { parameters = [], requestBody, responses } = operation;
@@ -71,7 +71,7 @@ suite("HTTP: /openapi.json and /api", () => {
     }
   });
 
-  test("examples of bodies are taken as they stand", async () => {
+  test("the node accepts every example request body unchanged", async () => {
     for (const { method, path, operation } of operations()) {
       const example = operation.requestBody?.content["application/json"]?.example;
       if (example === undefined) continue;
@@ -92,7 +92,7 @@ suite("HTTP: /openapi.json and /api", () => {
     }
   });
 
-  test("examples of answers are what their schemas say", () => {
+  test("example responses match their schemas", () => {
     for (const route of world.routes)
       for (const [status, { json }] of Object.entries(route.answers)) {
         if (json === undefined || document.paths[route.path] === undefined) continue;
@@ -106,7 +106,7 @@ suite("HTTP: /openapi.json and /api", () => {
       }
   });
 
-  test("/api shows every operation and every error, escaped, without a script", async () => {
+  test("/api shows every operation and error code, and contains no script", async () => {
     const page = (await world.good(get("/api"))).bytes.toString();
     for (const { path, operation } of operations()) {
       assert.ok(page.includes(`<code>${path}</code>`), path);
@@ -126,7 +126,7 @@ suite("HTTP: /openapi.json and /api", () => {
     assert.notEqual(packed.headers["etag"], plain.headers["etag"]);
   });
 
-  test("is answered from memory, and 304 to who has it", async () => {
+  test("static pages return 304 to a client that has their ETag", async () => {
     for (const path of ["/openapi.json", "/api", "/", "/page.css", "/page.js"]) {
       const { headers } = await world.good(get(path));
       const known = { "if-none-match": String(headers["etag"]) };

@@ -11,7 +11,7 @@ suite("HTTP: reads for dashboards", () => {
   const status = async (query: string) =>
     (await world().good(get(`/v1/status${query}`))).json as NodeStatus;
 
-  test("the status leaves out queues and adds the placement on request", async () => {
+  test("/v1/status omits the queues or adds the placement on request", async () => {
     await check(post("/v1/queue.create", { queue: "emails" }), 200);
     const usual = await status("?cache=17");
     assert.deepEqual([usual.queues?.length, usual.token], [1, undefined]);
@@ -19,13 +19,13 @@ suite("HTTP: reads for dashboards", () => {
     assert.deepEqual([queues, placement?.partitions.length], [undefined, 4]);
   });
 
-  test("the status names the token of the request", async () => {
+  test("/v1/status shows the name and role of the request's token", async () => {
     await using secured = await HttpWorld.start({ tokens: [tokenOf("wall", "read", "secret")] });
     const { json } = await secured.good(get("/v1/status", { authorization: "Bearer secret" }));
     assert.deepEqual((json as NodeStatus).token, { name: "wall", role: "read" });
   });
 
-  test("records are listed by a glob, and a read tells their expiry", async () => {
+  test("records can be listed by a glob pattern, and record.get returns the expiry", async () => {
     await check(put("/v1/records/größe:1?expiryMs=1h", "x"), 201);
     await check(put("/v1/records/other", "x"), 201);
     await check(get("/v1/records?match=größe:*"), 200, '{"cursor":0,"keys":["größe:1"]}');
@@ -37,7 +37,7 @@ suite("HTTP: reads for dashboards", () => {
     assert.equal(await expiryOf("other"), undefined);
   });
 
-  test("the search and the activity answer as described, and refuse bad parameters", async () => {
+  test("queue search and activity return their documented fields and reject bad parameters", async () => {
     await check(post("/v1/queue.create", { queue: "Invoices" }), 200);
     const queues = [{ queue: "Invoices", unattended: false }];
     await play([

@@ -1,4 +1,4 @@
-/** The table of HTTP: request → status and code (RFC 9457). A refusal changes nothing. */
+/** Invalid HTTP requests with their status and code (RFC 9457). None of them changes any state. */
 import assert from "node:assert/strict";
 import { before, suite, test } from "node:test";
 import { errorCodes } from "../../../src/base/errors.ts";
@@ -46,7 +46,7 @@ const events = (path: string) => get(path, { accept: "text/event-stream" });
 const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
 const each = <T>(values: readonly T[], row: (value: T) => Exchange) => values.map(row);
 
-/** The routes that take a JSON Patch refuse it alike. */
+/** Returns a row for each route that accepts a JSON Patch. They must all reject it the same way. */
 const asPatch = (text: string, status: string, detail = /.{10}/): Exchange[] => [
   [patch(document, text), status, detail],
   [post("/d/d/replace", text, acceptJson), status, detail],
@@ -190,7 +190,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
   "request ids": [
     [put(record, "other", { "idempotency-key": "used" }), "409 REQUESTREUSED"],
     ...each(["a b", "x".repeat(65)], (id) => [put(record, "", { "idempotency-key": id }), bad]),
-    // A repeat would compare this condition with the version that the first attempt wrote.
+    // A retry would compare this condition with the version that the first attempt wrote.
     [put(record, "", { "idempotency-key": "new", "if-none-match": '"99"' }), bad],
   ],
   groups: [
@@ -213,7 +213,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [get(`${stream}?credit=1`, acceptJson), "406 BADVALUE"],
     [get(`${document}/events`, { accept: "image/*" }), "406 BADVALUE"],
   ],
-  "names of documents": [
+  "document names": [
     ...[
       "é",
       "a/b",
@@ -265,7 +265,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     ]),
   ],
   // The grammar of JSON and of patches is tested in test/patch/.
-  "patches and values (D4, D6, D14)": [
+  "D4, D5, D6, D14: patches and values": [
     ...["", " \n", "[{", "[] []", "[] // x"].flatMap((text) => asPatch(text, "400 BADJSON")),
     ...["null", "1", "{}", "[null]", "[{}]"].flatMap((text) => asPatch(text, "400 BADPATCH")),
     ...asPatch('[{"op":"constructor","path":"/a","value":1}]', "400 BADPATCH"),
@@ -294,7 +294,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
   ],
 };
 
-suite("HTTP: refusals", () => {
+suite("HTTP: rejected requests", () => {
   const { world, check, play } = suiteNode();
   before(() =>
     play([
@@ -312,14 +312,14 @@ suite("HTTP: refusals", () => {
 
   for (const [topic, rows] of Object.entries(refusals))
     for (const row of rows)
-      test(`${topic}: ${titleOf(row[0])} → ${row[1]}`, async () => {
+      test(`${topic}: ${titleOf(row[0])} is rejected with ${row[1]}`, async () => {
         const old = state();
         await check(...row);
         assert.equal(state(), old);
         assert.equal(world().context.heldBytes, 0);
       });
 
-  test("a problem has type, title, status, detail and code, and says when to retry", async () => {
+  test("a problem response has type, title, status, detail and code, and says when to retry", async () => {
     const { json } = await check(get("/v1/queues/none"), "404 NOQUEUE", /"none"/);
     const { detail: _, ...problem } = json as { detail: string };
     assert.deepEqual(problem, {
@@ -333,12 +333,12 @@ suite("HTTP: refusals", () => {
     world().host.setDiskSpace(enough);
   });
 
-  test("the page that types point at is there, and has every code", async () => {
+  test("the page that problem types link to is served and lists every error code", async () => {
     const page = await world().good({ method: "GET", path: "/docs/errors.md" });
     for (const code of errorCodes) assert.ok(page.bytes.includes(`\`${code}\``), code);
   });
 
-  test("a bug of ours is 500 without a word of it, and logged", async () => {
+  test("an internal error is logged, and the node keeps serving requests", async () => {
     const { requests } = world().node;
     const real = requests.call.bind(requests);
     requests.call = () => {

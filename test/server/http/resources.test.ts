@@ -1,6 +1,6 @@
 /**
- * Each HTTP route reaches its verb, and values cross unchanged. The rules behind the verbs are
- * tested in test/machines/, the problems in refusals.test.ts.
+ * Each HTTP route calls its verb and passes values unchanged. The rules of the verbs are tested in
+ * test/machines/, and the error responses in refusals.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -14,7 +14,7 @@ import { type Asked, base64 } from "./http-world.ts";
 suite("HTTP: queues", () => {
   const { world, check, play } = suiteNode();
 
-  test("a queue is created, altered, listed and deleted; the same PUT again succeeds", async () => {
+  test("a queue can be created, altered, listed and deleted, and a repeated PUT succeeds", async () => {
     const queue = "/v1/queues/life";
     const settings = { implementation: "priority", maxSize: 5, leaseMs: "1m" };
     await play([
@@ -28,7 +28,7 @@ suite("HTTP: queues", () => {
     ]);
   });
 
-  test("a name is percent-encoded in the path, and PUT needs no body", async () => {
+  test("a queue name is percent-encoded in the path, and PUT needs no body", async () => {
     for (const queue of ["a/b%c?d#e{f}:g", "q".repeat(255)]) {
       const path = `/v1/queues/${encodeURIComponent(queue)}`;
       await check(put(path), 201);
@@ -36,7 +36,7 @@ suite("HTTP: queues", () => {
     }
   });
 
-  test("each route of a task reaches its verb", async () => {
+  test("each task route calls its verb", async () => {
     const queue = "/v1/queues/work";
     await check(put(queue, { keepMs: "1m" }), 201);
     await check(post(`${queue}/pushmany`, { payloads: ["", "", ""] }), 200);
@@ -62,7 +62,7 @@ suite("HTTP: queues", () => {
     ]);
   });
 
-  test("a payload is base64, text or the raw body; priorities are exact in 64 bits", async () => {
+  test("a payload can be base64, text or the raw body, and 64-bit priorities are exact", async () => {
     const tasks = "/v1/queues/default/tasks";
     const text = "test 'Казань' \0";
     const payload = base64(text);
@@ -94,7 +94,7 @@ suite("HTTP: queues", () => {
     await check(raw, 200, { duplicate: true });
   });
 
-  test("a long poll waits for the first task, or until its time is over", async () => {
+  test("a long poll returns with the first task, or empty after its timeout", async () => {
     const queue = "/v1/queues/slow";
     const { takes } = world().node.requests;
     await check(put(queue), 201);
@@ -115,7 +115,7 @@ suite("HTTP: sessions, records and groups", () => {
   const open = async (tag: string) =>
     (await check(post("/v1/sessions", { kind: "checkout", data, tag }), 201)).json as SessionHandle;
 
-  test("each route of a session reaches its verb", async () => {
+  test("each session route calls its verb", async () => {
     const { session, epoch } = await open("life");
     const path = `/v1/sessions/${encodeURIComponent(session)}`;
     const take = post("/v1/sessions/take", { kinds: ["checkout"], count: 5, waitMs: 2_000 });
@@ -136,7 +136,7 @@ suite("HTTP: sessions, records and groups", () => {
     await check(post(`${path}/delete`, { epoch: taken.epoch }), 200, { deleted: true });
   });
 
-  test("a record is the bytes of any body, with its version as ETag", async () => {
+  test("a record stores the raw request body, and its version is the ETag", async () => {
     const path = "/v1/records/bytes";
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
     const png = put(path, bytes, { "content-type": "image/png" });
@@ -157,7 +157,7 @@ suite("HTTP: sessions, records and groups", () => {
     await until(async () => (await world().ask(get(path))).status === 404, "it has expired");
   });
 
-  test("a key is percent-encoded in the path; the pages of a list have each key once", async () => {
+  test("record keys are percent-encoded in the path, and pagination lists each key once", async () => {
     const keys = [
       "a/b?c=%2F#d",
       "Ёж {7} 🦔",
@@ -181,7 +181,7 @@ suite("HTTP: sessions, records and groups", () => {
     assert.deepEqual(listed.sort(), keys.sort());
   });
 
-  test("the verbs of records answer a failed condition with a status", async () => {
+  test("record verbs report a failed condition in the status field, not as an error", async () => {
     const key = "verbs";
     const set = post("/v1/record.set", { key, text: "Ёж", ifAbsent: true });
     const { version } = (await check(set, 200)).json as { version: number };
@@ -194,7 +194,7 @@ suite("HTTP: sessions, records and groups", () => {
     ]);
   });
 
-  test("a batch has a response for each request", async () => {
+  test("a batch returns one response for each request", async () => {
     const requests = [
       { verb: "session.append", request: { ...(await open("default")), data } },
       { verb: "queue.push", request: { queue: "default", payload: data } },
@@ -206,7 +206,7 @@ suite("HTTP: sessions, records and groups", () => {
     await check(post("/v1/batch", { requests: [] }), 200, { responses: [] });
   });
 
-  test("P3: the routes for raw bodies pass an Idempotency-Key on", async () => {
+  test("P3: the routes with raw bodies honour Idempotency-Key", async () => {
     for (const request of [put("/v1/records/once"), post("/v1/queues/default/tasks")]) {
       const repeated = { ...request, headers: { "idempotency-key": request.method } };
       await check(repeated, 201, (await check(repeated, 201)).bytes.toString());

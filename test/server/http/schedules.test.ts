@@ -4,7 +4,7 @@ import { HttpWorld, base64 } from "./http-world.ts";
 
 suite("HTTP: schedules as resources", () => {
   for (const target of ["queues/default", "sessions/kinds/checkout", "workflows/order"])
-    test(`below ${target}`, async () => {
+    test(`a schedule under ${target} can be created, replaced, paused, listed and deleted`, async () => {
       await using world = await HttpWorld.start();
       const path = `/v1/${target}/schedules/s`;
       const get = async (from: string) =>

@@ -1,4 +1,4 @@
-/** Several streams of events on one connection (`/v1/streams`), over a real socket. */
+/** Several event streams on one connection (`/v1/streams`), over a real socket. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -16,7 +16,7 @@ class Client {
     void this.#read(url);
   }
 
-  /** The first event of this name, once it is there. */
+  /** Waits for the first event with this name and returns its data. */
   async first(name: string): Promise<unknown> {
     const find = () => this.events.find(({ event }) => event === name);
     await until(() => find() !== undefined, `${name} came`, 3_000);
@@ -33,7 +33,7 @@ class Client {
       const { body } = await fetch(url, { signal: this.#abort.signal });
       for await (const bytes of body ?? []) this.events.push(...decoder.push(bytes));
     } catch {
-      // Closed.
+      // The connection was closed.
     }
     this.ended = true;
   }
@@ -52,7 +52,7 @@ suite("HTTP: one connection for many streams", () => {
   });
   after(() => world.stop());
 
-  test("documents and tasks come on it, each stream by its number; one ends and the others go on", async () => {
+  test("numbered document and task streams share a connection and end independently", async () => {
     const client = new Client(url);
     const { id } = (await client.first("connection")) as { id: string };
     await world.good(put("/v1/documents/shared", { a: 1 }), 201);
@@ -67,14 +67,14 @@ suite("HTTP: one connection for many streams", () => {
 
     await world.good(del(`/v1/streams/${id}/2`), 204);
     const popped = await world.good(post("/v1/queues/default/pop", { waitMs: 3_000 }));
-    assert.match(popped.bytes.toString(), /"payload":"eA=="/, "what it held went back");
+    assert.match(popped.bytes.toString(), /"payload":"eA=="/, "the stream's task was released");
     await world.good(put("/v1/documents/shared", { a: 2 }));
     await client.first("1 change");
     client.close();
     await until(() => client.ended, "the streams end", 3_000);
   });
 
-  test("what an address refuses is refused as there, and the connection stays", async () => {
+  test("an invalid stream gets its route's usual error, and the shared connection stays open", async () => {
     const client = new Client(url);
     const { id } = (await client.first("connection")) as { id: string };
     await world.problem(begin(id, 1, "/v1/queues/none/tasks?credit=1"), "NOQUEUE", 404);

@@ -30,7 +30,7 @@ suite("HTTP over TLS", { skip: noOpenssl }, () => {
     certificates[Symbol.dispose]();
   });
 
-  test("who shows a certificate of the authority is answered", async () => {
+  test("HTTPS serves a client whose certificate is signed by the trusted authority", async () => {
     const { authority, client } = certificates;
     const trusted = { ca: authority.certificate, cert: client.certificate, key: client.key };
     const { status, body } = await get(address, trusted);
@@ -45,11 +45,11 @@ suite("HTTP over TLS", { skip: noOpenssl }, () => {
     assert.equal(
       (await get(address, plain)).status,
       403,
-      "a page that came in the clear is another origin",
+      "a page loaded over plain HTTP is a different origin",
     );
   });
 
-  test("who shows none, or one of a stranger, is not", async () => {
+  test("HTTPS rejects a client with no certificate or an untrusted one", async () => {
     const { authority, strangeClient } = certificates;
     await assert.rejects(get(address, { ca: authority.certificate }));
     const strange = {
@@ -60,7 +60,7 @@ suite("HTTP over TLS", { skip: noOpenssl }, () => {
     await assert.rejects(get(address, strange));
   });
 
-  test("what speaks plain HTTP is not answered", async () => {
+  test("the HTTPS port does not respond to plain HTTP", async () => {
     await assert.rejects(fetch(`http://127.0.0.1:${address.port}/health/live`));
   });
 });

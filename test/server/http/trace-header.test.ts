@@ -1,4 +1,4 @@
-/** The header `traceparent` on the routes that push a task or open a session. */
+/** The `traceparent` header on the routes that push a task or open a session. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { HttpWorld } from "./http-world.ts";
@@ -11,7 +11,7 @@ const group = [
   { verb: "session.new", request: open },
 ];
 
-/** Takes all tasks and sessions. */
+/** Takes all tasks and sessions, and returns their `traceparent` values. */
 async function traces(world: HttpWorld): Promise<unknown[]> {
   const taken: { traceparent?: string }[] = [];
   for (const [path, json] of [
@@ -24,8 +24,8 @@ async function traces(world: HttpWorld): Promise<unknown[]> {
   return taken.map(({ traceparent }) => traceparent);
 }
 
-suite("HTTP: the header traceparent", () => {
-  test("P3: it is stored, and a retry from another trace is the same request", async () => {
+suite("HTTP: the traceparent header", () => {
+  test("P3: traceparent is stored, and a retry with another trace counts as the same request", async () => {
     await using world = await HttpWorld.start();
     for (const [path, body, count] of [
       ["/v1/queues/default/tasks", { bytes: "a" }, 1],
@@ -45,7 +45,7 @@ suite("HTTP: the header traceparent", () => {
     }
   });
 
-  test("the request's own field goes first, and an invalid header is ignored", async () => {
+  test("a traceparent field overrides the header, and an invalid header is ignored", async () => {
     await using world = await HttpWorld.start();
     const rest = trace("a").slice(2);
     for (const [traceparent, own, stored] of [

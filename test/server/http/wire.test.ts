@@ -9,8 +9,8 @@ import { fromWire, toWire } from "../../../src/server/http/wire.ts";
 import { tableVerbs, verbNames } from "../../../src/protocol/verbs.ts";
 import { HttpWorld } from "./http-world.ts";
 
-/** Kinds of zod schemas that JSON Schema says in full. */
-const sayable = new Set([
+/** The zod types that JSON Schema can express without loss. */
+const expressible = new Set([
   "object",
   "string",
   "number",
@@ -25,8 +25,8 @@ const sayable = new Set([
   "record",
   "unknown",
 ]);
-/** Checks that it says in full. */
-const sayableChecks = new Set([
+/** The zod checks that JSON Schema can express without loss. */
+const expressibleChecks = new Set([
   "greater_than",
   "less_than",
   "number_format",
@@ -38,11 +38,11 @@ const sayableChecks = new Set([
 function lossesOf(schema: z.core.$ZodType, path: string): string[] {
   const { def } = schema._zod;
   const losses: string[] = [];
-  if (!sayable.has(def.type)) losses.push(`${path}: ${def.type}`);
+  if (!expressible.has(def.type)) losses.push(`${path}: ${def.type}`);
   if ("coerce" in def && def.coerce === true) losses.push(`${path}: coerce`);
   for (const check of def.checks ?? []) {
     const kind = check._zod.def.check;
-    if (!sayableChecks.has(kind)) losses.push(`${path}: check ${kind}`);
+    if (!expressibleChecks.has(kind)) losses.push(`${path}: check ${kind}`);
   }
   const inner: [string, z.core.$ZodType][] = [];
   if (schema instanceof z.ZodObject)
@@ -58,12 +58,12 @@ function lossesOf(schema: z.core.$ZodType, path: string): string[] {
 }
 
 suite("HTTP: schemas", () => {
-  test("there is one for every verb of the vocabulary", () => {
+  test("every verb has a schema", () => {
     const records = ["record.set", "record.delete", "record.get", "record.check"];
     assert.deepEqual(Object.keys(verbSchemas).sort(), [...records, ...tableVerbs].sort());
   });
 
-  test("JSON Schema says all of them in full: no refinement, transform, coercion or bigint", async () => {
+  test("every schema converts to JSON Schema without loss", async () => {
     for (const verb of verbNames)
       for (const side of ["request", "response"] as const)
         assert.deepEqual(lossesOf(verbSchemas[verb][side], `${verb} ${side}`), []);
@@ -75,7 +75,7 @@ suite("HTTP: schemas", () => {
     }
   });
 
-  test("the check finds what would be lost", () => {
+  test("the loss check detects refinements, transforms, coercions and bigints", () => {
     const lossy = {
       refine: z.string().refine((text) => text !== ""),
       transform: z.string().transform(Number),
@@ -91,7 +91,7 @@ suite("HTTP: schemas", () => {
       );
   });
 
-  test("none takes fields that it does not have, and each example is one", () => {
+  test("every verb schema forbids unknown fields and accepts its own example", () => {
     for (const verb of verbNames)
       for (const side of ["request", "response"] as const) {
         const schema = verbSchemas[verb][side];
@@ -103,7 +103,7 @@ suite("HTTP: schemas", () => {
       }
   });
 
-  test("codes that fields name are in the error table", () => {
+  test("every error code named by a schema field is in the error table", () => {
     const codesOf = (schema: JsonSchema): string[] => [
       ...(schema["x-code"] === undefined ? [] : [schema["x-code"]]),
       ...Object.values(schema.properties ?? {}).flatMap(codesOf),
@@ -116,8 +116,8 @@ suite("HTTP: schemas", () => {
   });
 });
 
-suite("HTTP: values between JSON and the vocabulary", () => {
-  test("bytes go as base64 and come back the same", () => {
+suite("HTTP: converting values to and from JSON", () => {
+  test("bytes round-trip as base64", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const wire = toWire({ payload: bytes }) as { payload: string };
@@ -127,7 +127,7 @@ suite("HTTP: values between JSON and the vocabulary", () => {
     );
   });
 
-  test("text that is not base64 is refused, never shortened", () => {
+  test("invalid base64 is rejected, never truncated", () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 12 }), (text) => {
         const isBase64 = Buffer.from(text, "base64").toString("base64") === text;
@@ -137,7 +137,7 @@ suite("HTTP: values between JSON and the vocabulary", () => {
     );
   });
 
-  test("64-bit numbers are exact both ways", () => {
+  test("64-bit integers round-trip through JSON exactly", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const { request } = fromWire("queue.push", { payload: "", priority: value.toString() });
@@ -150,7 +150,7 @@ suite("HTTP: values between JSON and the vocabulary", () => {
     );
   });
 
-  test("answers are taken over at any depth", () => {
+  test("bytes and bigints in a response are converted at any depth", () => {
     const answer = {
       tasks: [{ payload: Buffer.from("a"), priority: 2n ** 60n, at: 1, none: null }],
       ok: true,

@@ -13,7 +13,7 @@ const start = (id: string, input?: unknown) => post(runs, { id, input, create: t
 const charged = { event: "done", type: "step", name: "charge", occurrence: 1, atMs: 1 };
 const failure = { next: "failed", data: '{"name":"Error","message":"no stock"}' } as const;
 
-/** Takes the only due run as a worker does, and writes one turn. */
+/** Takes the only due run, as a worker would, and writes one turn. */
 async function turn(
   { node: { requests } }: HttpWorld,
   end: Pick<RequestOf<"workflow.turn">, "next" | "data">,
@@ -29,10 +29,10 @@ async function turn(
   await requests.call("workflow.turn", { session, epoch, seen: must(run).sent, ...given }, context);
 }
 
-suite("HTTP: runs as resources", () => {
+suite("HTTP: workflow runs as resources", () => {
   const { world, check, play } = suiteNode();
 
-  test("input, signals and results are JSON values, and an id may be any text", async () => {
+  test("a run's input, signals and result are JSON values, and its id may be any text", async () => {
     const id = "{größe 7}/a?b#c%";
     const run = `${runs}/${encodeURIComponent(id)}`;
     const input = { sku: "pear" };
@@ -56,7 +56,7 @@ suite("HTTP: runs as resources", () => {
     ]);
   });
 
-  test("a history with a record that is not an event is refused", async () => {
+  test("reading a run fails with DATAVERSION if its history contains an invalid event", async () => {
     const error = { name: "Error", message: "no" };
     const garbage = [
       null,
@@ -76,7 +76,7 @@ suite("HTTP: runs as resources", () => {
     }
   });
 
-  test("a read token can read and wait for a result, and cannot write", async () => {
+  test("a read token can read runs and wait for a result, but cannot change them", async () => {
     await using guarded = await HttpWorld.start({ tokens: [tokenOf("reader", "read", "secret")] });
     const request = { workflow: "order", id: "a", create: true };
     await guarded.node.requests.call("workflow.start", request, { owner: detached });
@@ -88,7 +88,7 @@ suite("HTTP: runs as resources", () => {
       await guarded.problem({ ...write, headers }, "NOPERM");
   });
 
-  test("status and metrics count runs, but not as sessions, nor those of a refused group", async () => {
+  test("status and metrics count runs separately from sessions, and ignore aborted groups", async () => {
     await using fresh = await HttpWorld.start({ gateway: false });
     for (const [id, end] of Object.entries({ a: failure, b: { next: "done" } } as const)) {
       await fresh.good(start(id), 201);

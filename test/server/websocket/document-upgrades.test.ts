@@ -20,8 +20,8 @@ const idsIn = ({ texts }: Client): readonly string[] =>
     return `${Source}:${Id}`;
   });
 
-suite("whoever connects to /ws", () => {
-  test("gets the whole log, then what comes, three fields in a message", async () => {
+suite("clients of /ws", () => {
+  test("/ws sends the whole log and then new transactions, as messages with three fields", async () => {
     await using world = await SocketWorld.start();
     world.exchange.write(3);
     const client = await world.connect("/ws");
@@ -33,7 +33,7 @@ suite("whoever connects to /ws", () => {
     assert.equal(client.headers["truba-documents"], undefined);
   });
 
-  test("gets what is behind ?since=, and of another document at /d/NAME/ws", async () => {
+  test("?since= skips known transactions, and /d/NAME/ws serves another document", async () => {
     await using world = await SocketWorld.start();
     world.exchange.write(5);
     world.exchange.write(2, "notes");
@@ -42,11 +42,11 @@ suite("whoever connects to /ws", () => {
     const notes = await world.connect("/d/notes/ws");
     await until(() => late.texts.length === 2 && notes.texts.length === 2);
     assert.deepEqual(idsIn(late), ["a:4", "a:5"]);
-    // The document is that of the address: a plain peer knows three fields only.
+    // The path selects the document, because a plain peer understands only three fields.
     assert.equal(notes.texts[0], '{"Source":"a","Id":1,"Payload":"[]"}');
   });
 
-  test("is refused before it is a WebSocket, with a problem that says why", async () => {
+  test("an invalid /ws request gets a problem response before the upgrade", async () => {
     await using world = await SocketWorld.start();
     await assert.rejects(world.connect("/elsewhere"), /404: NOROUTE/);
     await assert.rejects(world.connect("/ws?since=3"), /400: BADVALUE/);
@@ -55,7 +55,7 @@ suite("whoever connects to /ws", () => {
     await assert.rejects(world.connect("/ws", { host: "evil.example" }), /403: BADORIGIN/);
   });
 
-  test("may be a page of any origin on loopback without tokens; elsewhere its origin must be allowed", async () => {
+  test("/ws accepts any origin on loopback without tokens, and only allowed origins otherwise", async () => {
     const foreign = { origin: "https://page.example" };
     await using open = await SocketWorld.start();
     await open.connect("/ws", foreign);
@@ -67,13 +67,13 @@ suite("whoever connects to /ws", () => {
     await exposed.connect("/ws", own);
   });
 
-  test("a page cannot be a node, wherever it comes from", async () => {
+  test("a browser page cannot connect as a node, even from the node's own origin", async () => {
     await using world = await SocketWorld.start();
     const own = { origin: `http://127.0.0.1:${world.port}` };
     await assert.rejects(world.connect("/ws?truba=1", own), /403: BADORIGIN/);
   });
 
-  test("where there are tokens, a stream takes the role read and a node the role peer", async () => {
+  test("with tokens, /ws requires the read role for a stream and the peer role for a node", async () => {
     const tokens = [tokenOf("reader", "read"), tokenOf("writer", "write"), tokenOf("node", "peer")];
     await using world = await SocketWorld.start({ tokens });
     await assert.rejects(world.connect("/ws"), /401: NOAUTH/);
@@ -86,7 +86,7 @@ suite("whoever connects to /ws", () => {
     assert.equal(node.headers["truba-documents"], "1");
   });
 
-  test("there is a limit to links, over it MAXCONNECTIONS (P8)", async () => {
+  test("P8: links over the limit get MAXCONNECTIONS", async () => {
     await using world = await SocketWorld.start();
     const clients: Client[] = [];
     for (let at = 0; at < limits.documentLinksMaxCount; at++)
@@ -98,7 +98,7 @@ suite("whoever connects to /ws", () => {
     for (const { socket } of clients) socket.terminate();
   });
 
-  test("nothing that it sends is believed; what is too long closes it (P8)", async () => {
+  test("P8: /ws ignores messages from a plain client and closes on an oversized one", async () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws");
     client.socket.send('{"Source":"x","Id":1,"Payload":"[]"}');
@@ -112,13 +112,13 @@ suite("whoever connects to /ws", () => {
 });
 
 suite("the handshake of a Truba node", () => {
-  test("a later version is answered with ours", async () => {
+  test("a peer that offers a newer protocol version is answered with the current one", async () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws?truba=7");
     assert.equal(client.headers["truba-documents"], "1");
   });
 
-  test("garbage instead of a hello closes with 1002, a binary message with 1003", async () => {
+  test("an invalid hello closes the link with 1002, and a binary message with 1003", async () => {
     await using world = await SocketWorld.start();
     const garbage = await world.connect("/ws?truba=1");
     garbage.socket.send("hello");
@@ -129,15 +129,15 @@ suite("the handshake of a Truba node", () => {
     assert.equal(world.links.acceptedCount, 0);
   });
 
-  test("a message over the limit closes with 1009, also one that is small on the wire (P8)", async () => {
+  test("P8: an oversized message closes the link with 1009, even if it is small when compressed", async () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws?truba=1");
-    // Compressed to some kilobytes.
+    // This compresses to a few kilobytes.
     client.socket.send("x".repeat(limits.documentMessageMaxBytes + 1));
     assert.equal(await client.closed, 1009);
   });
 
-  test("endless fragments close the connection (P8)", async () => {
+  test("P8: a message with too many fragments closes the connection", async () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws?truba=1");
     client.socket.send("[", { fin: false });
@@ -146,7 +146,7 @@ suite("the handshake of a Truba node", () => {
   });
 });
 
-/** Sends a request as it stands; what is answered. */
+/** Sends a raw HTTP request and returns the response. */
 async function ask(port: number, lines: readonly string[], body = ""): Promise<string> {
   const socket = connectTcp(port, "127.0.0.1");
   socket.setEncoding("latin1");
@@ -158,8 +158,8 @@ async function ask(port: number, lines: readonly string[], body = ""): Promise<s
   return answer;
 }
 
-suite("connections that ask for something else", () => {
-  test("HTTP/2 in the clear, as clients of Java do with every request: answered as if they had not asked", async () => {
+suite("other upgrade requests", () => {
+  test("an h2c upgrade request, as Java clients send, is served as plain HTTP/1.1", async () => {
     await using world = await SocketWorld.start();
     const upgrade = ["connection: Upgrade, HTTP2-Settings", "upgrade: h2c", "http2-settings: AAM"];
     const get = await ask(world.port, ["GET /x?y=1 HTTP/1.1", ...upgrade]);
@@ -168,7 +168,7 @@ suite("connections that ask for something else", () => {
     assert.match(await ask(world.port, post, "hello"), /^HTTP\/1\.1 200 OK\r\n.*POST \/x hello/s);
   });
 
-  test("a WebSocket of an old version is told which one is spoken (RFC 6455 §4.4)", async () => {
+  test("a client with an old WebSocket version is told the supported one (RFC 6455 §4.4)", async () => {
     await using world = await SocketWorld.start();
     const answer = await ask(world.port, [
       "GET /ws HTTP/1.1",
@@ -182,8 +182,8 @@ suite("connections that ask for something else", () => {
   });
 });
 
-suite("the end of the port", () => {
-  test("closes all, also those that never answer a close, within a second or so", async () => {
+suite("closing the port", () => {
+  test("closing the port promptly ends all WebSockets, even those that ignore the close frame", async () => {
     const world = await SocketWorld.start();
     const polite = await world.connect("/ws");
     const deaf = await world.connect("/ws");

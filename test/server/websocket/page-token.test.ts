@@ -1,4 +1,4 @@
-/** Pages connect with a token, which they cannot send as a header: it comes as a subprotocol. */
+/** Browsers cannot set headers on a WebSocket, so a page sends its token as a subprotocol. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
@@ -9,7 +9,7 @@ import { SocketWorld } from "./socket-world.ts";
 const secret = "a-secret/+~";
 const tokens = [tokenOf("page", "read", secret)] as const;
 
-/** The subprotocol that was agreed on, or why not. */
+/** Returns the negotiated subprotocol, or the error if the connection fails. */
 async function agreed(world: SocketWorld, protocols: readonly string[]): Promise<string> {
   const socket = new WebSocket(`ws://127.0.0.1:${world.port}/ws`, [...protocols]);
   try {
@@ -24,13 +24,13 @@ async function agreed(world: SocketWorld, protocols: readonly string[]): Promise
 
 const coded = (text: string) => `truba.bearer.${Buffer.from(text).toString("base64url")}`;
 
-suite("a page that connects to /ws where tokens are wanted", () => {
-  test("shows its token as a subprotocol, and is answered with the one that is spoken", async () => {
+suite("browser authentication on /ws", () => {
+  test('a page can send its token as a subprotocol, and the server selects "truba"', async () => {
     await using world = await SocketWorld.start({ tokens });
     assert.equal(await agreed(world, ["truba", coded(secret)]), "truba");
   });
 
-  test("is refused without one, with another, and with what is none", async () => {
+  test("a page with a missing, wrong or empty token gets 401", async () => {
     await using world = await SocketWorld.start({ tokens });
     assert.match(await agreed(world, []), /401/);
     assert.match(await agreed(world, ["truba"]), /401/);
@@ -38,7 +38,7 @@ suite("a page that connects to /ws where tokens are wanted", () => {
     assert.match(await agreed(world, ["truba", "truba.bearer."]), /401/);
   });
 
-  test("may offer others, of which none is spoken; the secret is never answered", async () => {
+  test("unknown subprotocols are not selected, and the token is never echoed", async () => {
     await using world = await SocketWorld.start();
     const headers = { "sec-websocket-protocol": `chat, ${coded(secret)}` };
     const client = await world.connect("/ws", headers);

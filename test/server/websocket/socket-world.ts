@@ -25,19 +25,19 @@ export interface SocketWorldOptions {
   readonly dialer?: WebSocketDialer;
   readonly tokens?: readonly TokenSettings[];
   readonly origins?: readonly string[];
-  /** Whether it takes itself to listen on loopback. Default true. */
+  /** Whether the server behaves as if it listened on loopback. Default true. */
   readonly loopback?: boolean;
   readonly tls?: TlsFiles;
 }
 
-/** `await using` closes it. */
+/** `await using` closes the server. */
 export class SocketWorld implements AsyncDisposable {
   readonly exchange: MemoryExchange;
   readonly links: Links;
   readonly upgrades: Upgrades;
   readonly port: number;
   readonly #server: Server;
-  /** The clock's timers keep no process. */
+  /** Keeps the process alive, which the clock's timers do not. */
   readonly #hold = setInterval(() => {}, 1_000);
 
   private constructor(server: Server, options: SocketWorldOptions) {
@@ -78,7 +78,7 @@ export class SocketWorld implements AsyncDisposable {
     return peerAt(this.port);
   }
 
-  /** A client that is open. Rejects with `status: code` when it is refused. */
+  /** Opens a client. Rejects with `status: code` if the upgrade is refused. */
   connect(path: string, headers: Record<string, string> = {}): Promise<Client> {
     return connect(`ws://127.0.0.1:${this.port}${path}`, headers);
   }
@@ -97,13 +97,13 @@ export function peerAt(port: number, tls = false): PeerAddress {
   return { host, port, tls, document: "default", text: `${host}:${port}` };
 }
 
-/** A WebSocket of somebody who keeps what it is sent. */
+/** A WebSocket client that records the messages it receives. */
 export interface Client {
   readonly socket: WebSocket;
   readonly texts: string[];
-  /** The code that it was closed with. */
+  /** Resolves with the close code. */
   readonly closed: Promise<number>;
-  /** Of the answer to the handshake. */
+  /** The headers of the handshake response. */
   readonly headers: IncomingMessage["headers"];
 }
 
@@ -134,7 +134,7 @@ export function connect(url: string, headers: Record<string, string> = {}): Prom
   });
 }
 
-/** Answers with what it was asked. */
+/** Responds with the request's method, URL and body. */
 function echo(request: IncomingMessage, response: ServerResponse): void {
   let body = "";
   request.setEncoding("utf8");

@@ -1,4 +1,4 @@
-/** Dialing peers over real WebSockets: Truba nodes, plain peers, and those who are neither. */
+/** Dialing over real WebSockets: Truba nodes, plain peers, and other servers. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -22,7 +22,7 @@ const asked = new Map([["truba", "1"]]);
 
 const dialPort = (port: number) => new WebSocketDialer().dial(peerAt(port), asked, never);
 
-/** Binds a link to a record of what it tells. */
+/** Records the messages and the close reason of a link. */
 function listenTo({ link }: Dialed) {
   const told = { texts: [] as string[], closed: undefined as string | undefined };
   const events: MessageLinkEvents = {
@@ -37,7 +37,7 @@ function listenTo({ link }: Dialed) {
   return told;
 }
 
-/** A WebSocket server of somebody else. */
+/** Starts a WebSocket server that is not a Truba node. */
 async function others(handle: (server: WebSocketServer) => void) {
   const server = createServer();
   const sockets = new WebSocketServer({ server });
@@ -53,7 +53,7 @@ async function others(handle: (server: WebSocketServer) => void) {
 }
 
 suite("dialing a peer", () => {
-  test("two nodes over real sockets, catching up compressed: at most 30 bytes for a small transaction", async () => {
+  test("catch-up is compressed to at most 30 bytes per small transaction", async () => {
     await using a = await SocketWorld.start({ source: "a" });
     const patch = '[{"op":"add","path":"/counter","value":1,"~":{"t":[1767225600000,0]}}]';
     a.exchange.write(10_000, "default", patch);
@@ -68,11 +68,11 @@ suite("dialing a peer", () => {
     const before = must(a.links.status()[0]).bytesSent;
     a.exchange.write(1);
     await until(() => b.exchange.log().length === 10_002);
-    // What is live is sent as it is.
+    // Live transactions are sent uncompressed.
     assert.ok(must(a.links.status()[0]).bytesSent - before < 200);
   });
 
-  test("tells a Truba node from a plain peer, and what it asks is in the query", async () => {
+  test("the dialer sends its parameters in the query and tells Truba nodes from plain peers", async () => {
     let url = "";
     await using plain = await others((server) =>
       server.on("connection", (socket, request) => {
@@ -84,7 +84,7 @@ suite("dialing a peer", () => {
     const dialed = await new WebSocketDialer().dial(peerAt(plain.port), query, never);
     assert.equal(dialed.version, null);
     assert.equal(url, "/ws?truba=1&source=a%26b%3Dc");
-    // What came with the handshake, before anybody could listen, is not lost.
+    // A message that arrives before a listener is bound must not be lost.
     await sleep(50);
     const told = listenTo(dialed);
     await until(() => told.texts.length === 1);
@@ -96,7 +96,7 @@ suite("dialing a peer", () => {
     truba.link.close(1000, "");
   });
 
-  test("a version that is no number is version 0, which nobody speaks", async () => {
+  test("a non-numeric protocol version is treated as the unsupported version 0", async () => {
     await using odd = await others((server) =>
       server.on("headers", (headers) => headers.push("Truba-Documents: yes")),
     );
@@ -106,7 +106,7 @@ suite("dialing a peer", () => {
     dialed.link.close(1000, "");
   });
 
-  test("a refusal is told with its words, whatever it is made of", async () => {
+  test("a refused dial reports the status, and the code and message if the body has them", async () => {
     const tokens = [tokenOf("x", "peer", "y")];
     await using world = await SocketWorld.start({ tokens });
     const dial = (token?: string) =>
@@ -121,7 +121,7 @@ suite("dialing a peer", () => {
     server.close();
   });
 
-  test("nobody there, and nobody who speaks: an error in words; a dial can be given up", async () => {
+  test("dialing a closed port fails, and dialing a silent server can be aborted", async () => {
     await assert.rejects(dialPort(await closedPort()), /ECONNREFUSED/);
     const silent = createTcpServer(() => {});
     const port = await listenLocally(silent);
@@ -132,7 +132,7 @@ suite("dialing a peer", () => {
     silent.close();
   });
 
-  test("one that never answers a close is let go after two seconds", async (t) => {
+  test("a peer that ignores the close frame is disconnected after two seconds", async (t) => {
     await using plain = await others((server) =>
       server.on("connection", (socket) => socket.pause()),
     );
@@ -148,7 +148,7 @@ suite("dialing a peer", () => {
     await until(() => told.closed !== undefined);
   });
 
-  test("a message that is longer than the limit closes the link (P8)", async () => {
+  test("P8: an oversized message from a dialed peer closes the link", async () => {
     await using plain = await others((server) =>
       server.on("connection", (socket) =>
         socket.send("x".repeat(limits.documentMessageMaxBytes + 1)),
@@ -161,7 +161,7 @@ suite("dialing a peer", () => {
     assert.deepEqual(told.texts, []);
   });
 
-  test("a reason for closing that is too long, or is cut within a character, is shortened", async () => {
+  test("a long close reason with multibyte characters is shortened to fit the close frame", async () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws?truba=1");
     client.socket.send(JSON.stringify([{ Source: "ы".repeat(300), Id: 1, Payload: "[]" }]));
@@ -169,7 +169,7 @@ suite("dialing a peer", () => {
   });
 
   test(
-    "over TLS: an authority that is trusted, and one that is not",
+    "dialing over TLS succeeds only if the peer's authority is trusted",
     { skip: noOpenssl },
     async () => {
       using certificates = new Certificates();
