@@ -80,22 +80,22 @@ suite("reloading tokens and secrets", () => {
   test("a reload applies no token if any file is invalid, and names that file", () => {
     const { refuses, credentials } = nodeWith({ tokens, "peer-token-file": "p" }, { p: word });
     const fewer = { tokens: [boss] };
-    refuses(fewer, { p: "" }, /truba\.yaml:1: p must hold the secret/);
-    refuses(fewer, { p: `${word} 1` }, /p must hold the secret/);
+    refuses(fewer, { p: "" }, /truba\.yaml:1: p must contain only the token's secret/);
+    refuses(fewer, { p: `${word} 1` }, /p must contain only the token's secret/);
     refuses(fewer, { p: `${word}1\n${word}2\n${word}3` }, /p has 3 lines/);
     refuses({ ...fewer, "peer-token-file": "q" }, {}, /q does not exist/);
-    refuses({ "peer-token-file": `truba_${word.padEnd(43, "x")}` }, {}, /token in place of a path/);
-    refuses({ tokens: [{ ...boss, sha256: word }] }, {}, /sha256 of the token is not right/);
-    refuses(fewer, { "truba.yaml": "tokens: [" }, /truba\.yaml:1: is not proper YAML/);
+    refuses({ "peer-token-file": `truba_${word.padEnd(43, "x")}` }, {}, /token instead of a path/);
+    refuses({ tokens: [{ ...boss, sha256: word }] }, {}, /sha256 of the token is invalid/);
+    refuses(fewer, { "truba.yaml": "tokens: [" }, /truba\.yaml:1: is not valid YAML/);
     assert.equal(credentials.access.grantOf(Buffer.from("a"))?.role, "write");
   });
 
   test("a reload refuses to turn authentication off or to lock out operators or members", () => {
     const { refuses } = nodeWith({ tokens, "peer-token-file": "p" }, { p: word });
-    refuses({ tokens: [] }, {}, /no tokens any more, and only a restart/);
-    refuses({ "peer-token-file": undefined }, {}, /peer-token-file is not set any more/);
-    refuses({ tokens: tokens.slice(1) }, {}, /no token has the role admin/);
-    nodeWith({}, {}, 3).refuses({ tokens }, {}, /members of a cluster need peer-token-file/);
+    refuses({ tokens: [] }, {}, /has no tokens, and only a restart/);
+    refuses({ "peer-token-file": undefined }, {}, /peer-token-file was removed/);
+    refuses({ tokens: tokens.slice(1) }, {}, /no token has the admin role/);
+    nodeWith({}, {}, 3).refuses({ tokens }, {}, /in a cluster requires peer-token-file/);
     assert.equal(nodeWith({}).reload({ tokens }).changed[0], "tokens are now required");
   });
 
@@ -155,7 +155,7 @@ suite("reloading handlers", () => {
     const { refuses } = nodeWith({ queues: { mails } }, files);
     refuses({}, { s: `whsec_${word}` }, /s line 1 must be whsec_/);
     const unsigned = { mails: { ...mails, "secret-file": undefined } };
-    refuses({ queues: unsigned }, {}, /has no secret-file any more/);
+    refuses({ queues: unsigned }, {}, /secret-file was removed/);
   });
 });
 
@@ -172,7 +172,7 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     const { changed } = nodeWith(mutual, files).reload({}, others);
     assert.match(
       changed.join("; "),
-      /^tls-cert: new .* until 20.*; tls-client-ca: new authorities$/,
+      /^tls-cert: new .* until 20.*; tls-client-ca: new CA certificates$/,
     );
   });
 
@@ -199,16 +199,20 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
 
   test("a reload rejects a truncated file, a mismatched key, and turning TLS off", () => {
     const { refuses } = nodeWith(mutual, files);
-    refuses({}, { crt: server.certificate.slice(0, 200) }, /crt is cut off/);
-    refuses({}, { ca: files.ca + stranger.certificate.slice(0, 200) }, /ca is cut off/);
-    refuses({}, { key: client.key }, /key is no key for crt/);
-    refuses({ "tls-client-ca": undefined }, {}, /turn the check of client certificates off/);
+    refuses({}, { crt: server.certificate.slice(0, 200) }, /crt is truncated/);
+    refuses({}, { ca: files.ca + stranger.certificate.slice(0, 200) }, /ca is truncated/);
+    refuses({}, { key: client.key }, /key is not the private key for crt/);
+    refuses({ "tls-client-ca": undefined }, {}, /turn client certificate verification off/);
     refuses({}, { "truba.yaml": "" }, /turn TLS off/);
   });
 
   test("a reload rejects a new expired certificate but tolerates the one in use", () => {
     const { certificate: crt, key } = certificates.expired();
-    nodeWith(tls, files).refuses({}, { crt, key }, /tls-cert holds a certificate that expired at/);
+    nodeWith(tls, files).refuses(
+      {},
+      { crt, key },
+      /tls-cert contains a certificate that expired at/,
+    );
     assert.deepEqual(nodeWith(tls, { crt, key }).reload().changed, []);
   });
 

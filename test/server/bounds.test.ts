@@ -40,7 +40,10 @@ suite("bad input", () => {
       assert.ok(server.context.heldBytes < 200_000, `${server.context.heldBytes} bytes are held`);
     }
     const answer = await wire.ask(`\r\n${request("EXISTS", key)}`);
-    assert.match(answer, /^-TOOLARGE the command is \d+ bytes; a value may be 1048576\r\n:0\r\n$/);
+    assert.match(
+      answer,
+      /^-TOOLARGE the command is \d+ bytes; the limit is 1048576 per value\r\n:0\r\n$/,
+    );
   });
 
   test("an overlong line is rejected, and the next one gets its reply", async () => {
@@ -226,7 +229,7 @@ suite("slow and greedy clients (P8)", () => {
     assert.equal((await wire.ask(many(32))).length, 32 * (1_048_576 + 12) + 5);
     assert.equal(
       await wire.ask(many(33)),
-      "-TOOLARGE the values are 34603008 bytes; one answer may have 33554432\r\n",
+      "-TOOLARGE the values are 34603008 bytes; the reply limit is 33554432\r\n",
     );
   });
 

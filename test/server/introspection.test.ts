@@ -175,6 +175,6 @@ suite("the command table", () => {
     assert.deepEqual(readUsage("key [key ...]"), [
       { ...leaf, name: "key", type: "key", multiple: true },
     ]);
-    assert.throws(() => readUsage("[key"), /no \] for its \[/);
+    assert.throws(() => readUsage("[key"), /unclosed \[ in usage line/);
   });
 });

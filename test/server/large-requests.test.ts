@@ -1,11 +1,11 @@
-/** A fake connection that is sending a large request. */
+/** Only a limited number of large requests are received at the same time. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { LargeRequests } from "../../src/server/large-requests.ts";
 
 class Sender {
-  holds = true;
+  hasPartialRequest = true;
   heldBytes = 200_000;
   closed = false;
   isPaused = false;

@@ -91,7 +91,7 @@ suite("warnings about voters", () => {
     assert.equal(warningAt(world), "none");
     world.kill("b");
     await world.pass(1_000);
-    assert.match(warningAt(world), /^a voter is down \(b\); stop no other node/);
+    assert.match(warningAt(world), /^a voter is down \(b\); do not stop another node/);
     await world.within(20_000, () => warningAt(world) === "none");
   });
 

@@ -123,7 +123,7 @@ suite("lists for the console", () => {
       assert.deepEqual(await list({ after: cursor, count: 7 }), all.slice(at + 1, at + 8));
     }
     assert.deepEqual(await list({ state: "failed" }), []);
-    await assert.rejects(list({ after: "{a}0000000000000001" }), /list in the same order/);
+    await assert.rejects(list({ after: "{a}0000000000000001" }), /list with the same sort order/);
   });
 
   test("the schedule list reflects created and deleted schedules", async () => {

@@ -72,7 +72,7 @@ suite("placement status", () => {
     assert.deepEqual(status.warnings, [
       "partition 2 has no reachable replica (down: c, d, e); requests for that data fail",
       "partition 3 has no leader (down: c, d); writes to that data fail",
-      "partitions 0, 1, 4 have too few replicas (down: c, d); stop no other node",
+      "partitions 0, 1, 4 have too few replicas (down: c, d); do not stop another node",
     ]);
   });
 

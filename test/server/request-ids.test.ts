@@ -163,7 +163,8 @@ suite("request ids on every surface (P3)", () => {
         );
         assert.equal(waits.laterCount, 0, "the requests share one wait");
         const texts = replies.map((reply) => textOf(reply));
-        for (const text of texts.slice(0, 50)) assert.match(text, /^-OVERLOADED .*Nothing of/);
+        for (const text of texts.slice(0, 50))
+          assert.match(text, /^-OVERLOADED .*nothing was done/);
         assert.equal(texts[50], first);
         assert.doesNotMatch(texts[51] ?? "-", /^-/);
         assert.match(await line(port, `REQUEST new SET ${key} value`), /^Error: the request ids/);
@@ -179,7 +180,10 @@ suite("request ids on every surface (P3)", () => {
       const url = `${http}/v1/documents/list`;
       const answer = await post(`${http}/replace`, "a", []);
       assert.equal(answer.status, 400);
-      assert.match(await answer.text(), /takes no Idempotency-Key.*PATCH.*Nothing was done/);
+      assert.match(
+        await answer.text(),
+        /does not support Idempotency-Key.*PATCH.*Nothing was changed/,
+      );
       const read = await fetch(url, { headers: { "idempotency-key": "a" } });
       assert.equal(read.status, 404);
       const taken = await post(`${http}/v1/queue.pop`, "a", { queue: "default" });

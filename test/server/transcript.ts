@@ -106,7 +106,7 @@ function answerLines(text: string): readonly string[] {
     }),
   );
   if (shown.at(-1) === "") shown.pop();
-  else shown.push("(the answer is cut)");
+  else shown.push("(the reply is truncated)");
   return shown;
 }
 
@@ -119,7 +119,7 @@ function valueLines(text: string): readonly string[] {
     if (event === "error") return [...lines, `(no answer: ${decoder.errorText})`];
     lines.push(valueText(decoder.value));
   }
-  return lines.pop() === "+(end)" ? lines : [...lines, "(the answer is cut)"];
+  return lines.pop() === "+(end)" ? lines : [...lines, "(the reply is truncated)"];
 }
 
 function valueText(value: RespReply): string {

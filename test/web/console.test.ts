@@ -91,7 +91,7 @@ suite("the console's list of findings", () => {
       "bad #/sessions?kind=cart The handler of cart is paused: ECONNREFUSED",
       "bad #/schedules/kind/cart/daily The schedule daily cannot fire: KINDCLOSED",
       "bad #/schedules 2 more schedules cannot fire",
-      "mild #/queues/returns No worker takes the 1,200 tasks in returns",
+      "mild #/queues/returns No worker for the 1,200 tasks in returns",
       "mild #/queues?only=unattended No worker on 1 more queue",
       "mild #/workflows/order 1 run of order waiting for a worker, for up to 45 s",
       "mild #/sessions?kind=cart&state=stored 4 sessions of cart waiting for a handler, for up to 1 min",

@@ -176,7 +176,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     if (field.type === "payloads")
       count = /^\d+$/.test(String(given[at])) ? 1 + Number(String(given[at])) : 0;
     if (at + count > given.length || count === 0) {
-      return refused(`invalid command: ${field.help} is missing; ${usage}`);
+      return refused(`invalid command: missing ${field.help}; ${usage}`);
     }
     if (field.type === "leases" && count % 2 === 1)
       return refused(`invalid command: a task has no lease; ${usage}`);

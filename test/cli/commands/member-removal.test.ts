@@ -13,7 +13,10 @@ async function remove(world: MemberWorld, name: string, parts: Partial<RemovalPa
       address: "a:1",
       ask: (address, commands) => world.command(address, commands),
       pause: async () => {
-        assert.ok(world.time.monotonicMs() < endMs, `it never ends: ${steps.join("; ")}`);
+        assert.ok(
+          world.time.monotonicMs() < endMs,
+          `the removal did not finish: ${steps.join("; ")}`,
+        );
         await world.pass(200);
       },
       report: (step) => void steps.push(step),
@@ -72,7 +75,7 @@ suite("tracking the removal of a member", () => {
 
   test("a removal fails with the cluster's error, or gives up when there is no majority", async () => {
     const world = await MemberWorld.of("a", "b", "c");
-    await assert.rejects(remove(world, "x"), /name is "x"; the members are a, b, c/);
+    await assert.rejects(remove(world, "x"), /no member is named "x"; the members are a, b, c/);
     await assert.rejects(remove(world, "c"), /--force/);
     world.kill("b");
     world.kill("c");

@@ -68,7 +68,7 @@ suite("verifying document files", () => {
       const path = pathOf(directory);
       rmSync(path, { recursive: true });
       const before = readdirSync(directory.path, { recursive: true });
-      const wanted = new RegExp(`^${path} is missing, .* document notes`);
+      const wanted = new RegExp(`^${path} is missing and holds part of document notes`);
       for (let tries = 0; tries < 2; tries++)
         await assert.rejects(directory.open(), { code: "DATADAMAGED", message: wanted });
       assert.deepEqual(readdirSync(directory.path, { recursive: true }), before);
@@ -83,7 +83,7 @@ suite("verifying document files", () => {
     rmSync(`${directory.document}/order-1`);
     const { damage, notes } = await directory.verify();
     assert.deepEqual(damage, []);
-    assert.match(notes.join(), /order-1.*is missing.*made again from history/);
+    assert.match(notes.join(), /order-1.*is missing.*rebuilt from the history/);
     const node = await directory.open();
     assert.equal((await node.documents.history("notes")).transactions.length, 9);
     assert.equal(

@@ -44,11 +44,11 @@ suite("documents in the configuration", () => {
 
   test("reports an invalid peer with its line, and rejects a duplicate peer", () => {
     const found = problems({ file: "documents:\n  peers:\n    - a:1\n    - b\n    - {c: 1}\n" });
-    assert.match(found[0] ?? "", /^truba\.yaml:4: one of peers is "b"; it must be HOST:PORT/);
-    assert.match(found[1] ?? "", /^truba\.yaml:5: one of peers is a map; it must be HOST:PORT/);
+    assert.match(found[0] ?? "", /^truba\.yaml:4: an item of peers is "b"; it must be HOST:PORT/);
+    assert.match(found[1] ?? "", /^truba\.yaml:5: an item of peers is a map; it must be HOST:PORT/);
     refuses(
       { flags: { documentPeers: "a:1,a:1" } },
-      /^--document-peers: document-peers is "a:1,a:1"; it must be 1 to 256 peers, each once/,
+      /^--document-peers: document-peers is "a:1,a:1"; it must be 1 to 256 distinct peers, separated by commas/,
     );
     assert.deepEqual(peersOf({ file: "documents:\n  peers: a:1, b:2\n" }), ["a:1", "b:2"]);
   });
@@ -56,7 +56,7 @@ suite("documents in the configuration", () => {
   test("a document option may use its full name outside the section, but not both forms", () => {
     assert.deepEqual(peersOf({ file: "document-peers: a:1\n" }), ["a:1"]);
     assert.deepEqual(problems({ file: "document-peers: a:1\ndocuments: {peers: [b:2]}\n" }), [
-      "truba.yaml:2: peers stands at truba.yaml:1 already, by another name",
+      "truba.yaml:2: peers is already set at truba.yaml:1 under another name",
     ]);
     const environment = { TRUBA_DOCUMENT_HISTORY_DAYS: "7" };
     assert.equal(load({ file: days("30"), environment }).values?.documentHistoryDays, 7);
@@ -76,7 +76,7 @@ suite("documents in the configuration", () => {
       'truba.yaml:2: documents has no setting "peer"; did you mean peers?',
       "truba.yaml:3: peer-token-file is empty; it must be a path of 1 to 4,096 bytes",
     ]);
-    refuses({ file: "documents: [a]" }, /documents must be lines of NAME/);
+    refuses({ file: "documents: [a]" }, /documents must consist of NAME: VALUE lines/);
   });
 
   test("the peer secret is read from its own file and never appears in an error", () => {
@@ -85,7 +85,7 @@ suite("documents in the configuration", () => {
     assert.deepEqual(missing, ["truba.yaml:2: /secret does not exist"]);
     assert.equal(load({ file, others: { "/secret": "abc123\n" } }).peerToken, "abc123");
     const found = problems({ file, others: { "/secret": "two words" } });
-    assert.match(found[0] ?? "", /^truba\.yaml:2: \/secret must hold the secret of a token/);
+    assert.match(found[0] ?? "", /^truba\.yaml:2: \/secret must contain only the token's secret/);
     assert.doesNotMatch(found.join(), /two words/);
   });
 });

@@ -22,40 +22,36 @@ suite("the configuration file", () => {
     [
       "a list as a value",
       "a:\n  b\nlisten: [a]\n",
-      /^truba\.yaml:3: "listen" must have one plain value/m,
+      /^truba\.yaml:3: "listen" must be a single value/m,
     ],
     [
       "an alias",
       "name: &x a\ncluster-name: *x\n",
-      /^truba\.yaml:2: "cluster-name" must have one plain/,
+      /^truba\.yaml:2: "cluster-name" must be a single value/,
     ],
-    ["a duplicate key", "name: a\nname: b\n", /^truba\.yaml:2: the name stands here a second time/],
-    ["a list at the top level", "- a\n", /^truba\.yaml:1: must be lines of NAME: VALUE/],
-    ["a string at the top level", "hello", /^truba\.yaml:1: must be lines of NAME: VALUE/],
+    ["a duplicate key", "name: a\nname: b\n", /^truba\.yaml:2: duplicate key/],
+    ["a list at the top level", "- a\n", /^truba\.yaml:1: must consist of NAME: VALUE lines/],
+    ["a string at the top level", "hello", /^truba\.yaml:1: must consist of NAME: VALUE lines/],
     [
       "a map as a key",
       "? {a: b}\n: c\n",
       /^truba\.yaml:1: the name of an option must be plain text/,
     ],
-    ["invalid YAML", 'name: "a\n', /^truba\.yaml:\d: is not proper YAML/],
-    ["an unknown tag", "name: !x a\n", /^truba\.yaml:1: is not proper YAML: Unresolved tag/],
-    ["two documents", "name: a\n---\nname: b\n", /^truba\.yaml:\d: is not proper YAML/],
+    ["invalid YAML", 'name: "a\n', /^truba\.yaml:\d: is not valid YAML/],
+    ["an unknown tag", "name: !x a\n", /^truba\.yaml:1: is not valid YAML: Unresolved tag/],
+    ["two documents", "name: a\n---\nname: b\n", /^truba\.yaml:\d: is not valid YAML/],
     [
       "the config option",
       "config: b.yaml\n",
-      /^truba\.yaml:1: "config" is not an option of the file/,
+      /^truba\.yaml:1: "config" is not a valid option in the configuration file/,
     ],
     [
       "the key __proto__",
       "__proto__: b\n",
-      /^truba\.yaml:1: "__proto__" is not an option of the file/,
+      /^truba\.yaml:1: "__proto__" is not a valid option in the configuration file/,
     ],
-    ["deep nesting", "[".repeat(60_000), /^truba\.yaml: is nested too deep/],
-    [
-      "more than 64 KiB",
-      "#".repeat(65_537),
-      /^truba\.yaml: has 65,537 bytes; at most 65,536 are read/,
-    ],
+    ["deep nesting", "[".repeat(60_000), /^truba\.yaml: is nested too deeply/],
+    ["more than 64 KiB", "#".repeat(65_537), /^truba\.yaml: is 65,537 bytes; the limit is 65,536/],
   ] as const) {
     test(`rejects a configuration file with ${title}`, () => {
       const found = problems({ file });
@@ -72,7 +68,9 @@ suite("the configuration file", () => {
   ] as const) {
     test(`P8: rejects deep nesting by ${title} before the YAML parser runs`, () => {
       const found = problems({ file: piece.repeat(65_536 / piece.length) });
-      assert.deepEqual(found, ["truba.yaml: is nested too deep; it must be lines of NAME: VALUE"]);
+      assert.deepEqual(found, [
+        "truba.yaml: is nested too deeply; it must consist of NAME: VALUE lines",
+      ]);
     });
   }
 
@@ -88,8 +86,8 @@ suite("the configuration file", () => {
 
   test("reports a configuration file that is not UTF-8", () => {
     const text = "# Zürich\npartitions: 8\n";
-    refuses({ file: Buffer.from(text, "latin1") }, /is not UTF-8 from line 1/);
-    refuses({ file: Buffer.from(text, "utf16le") }, /is in UTF-16/);
+    refuses({ file: Buffer.from(text, "latin1") }, /is not valid UTF-8 at line 1/);
+    refuses({ file: Buffer.from(text, "utf16le") }, /is encoded in UTF-16/);
   });
 
   test("accepts a byte order mark and LF, CRLF or CR line endings", () => {
@@ -103,14 +101,14 @@ suite("the configuration file", () => {
 
   test("suggests quotes for a value that starts with a YAML indicator", () => {
     for (const file of ["listen: [::1]:8765", "documents:\n  peers:\n  - [::1]:80"])
-      refuses({ file }, /begins with \[ must stand in quotes$/);
+      refuses({ file }, /begins with \[ must be quoted$/);
   });
 
   test("truba.yaml is optional, but an explicitly named file must exist", () => {
     assert.deepEqual(problems({}), []);
-    assert.deepEqual(problems({ flags: { config: "x.yaml" } }), ["x.yaml: there is no such file"]);
+    assert.deepEqual(problems({ flags: { config: "x.yaml" } }), ["x.yaml: does not exist"]);
     const environment = { TRUBA_CONFIG: "y.yaml" };
-    assert.deepEqual(problems({ environment }), ["y.yaml: there is no such file"]);
+    assert.deepEqual(problems({ environment }), ["y.yaml: does not exist"]);
   });
 
   test("--config overrides TRUBA_CONFIG and the default file", () => {

@@ -45,6 +45,6 @@ suite("configuration flags", () => {
       assert.ok(help.includes(`--${keyOf(name)}`), name);
       assert.ok(help.includes(environmentNameOf(name)), name);
     }
-    assert.ok(help.includes("default 127.0.0.1:8765; TRUBA_LISTEN"));
+    assert.ok(help.includes("default: 127.0.0.1:8765; TRUBA_LISTEN"));
   });
 });

@@ -84,14 +84,14 @@ suite("tokens in the file", () => {
     sha256: ${hash}
 `;
     assert.deepEqual(problems({ file }), [
-      'truba.yaml:2: name of the token is "a b"; it must be 1 to 64 printable ASCII characters without spaces and commas',
+      'truba.yaml:2: name of the token is "a b"; it must be 1 to 64 printable ASCII characters without spaces or commas',
       'truba.yaml:3: role of the token is "boss"; it must be one of read, write, admin, peer',
       'truba.yaml:6: the token has no setting "rolle"; did you mean role?',
       "truba.yaml:5: the token has no role; it must be one of read, write, admin, peer",
       "truba.yaml:5: the token has no sha256; it must be the 64 hexadecimal digits of a SHA-256, as `truba token` prints them",
       "truba.yaml:7: a token must have a name, a role and a sha256",
-      "truba.yaml:11: the name twin is that of another token, at truba.yaml:8",
-      "truba.yaml:11: the sha256 of twin is that of another token, at truba.yaml:8",
+      "truba.yaml:11: the name twin is already used by another token, at truba.yaml:8",
+      "truba.yaml:11: the sha256 of twin is already used by another token, at truba.yaml:8",
     ]);
   });
 
@@ -117,7 +117,7 @@ suite("tokens in the file", () => {
   test("P8: the file may define at most 256 tokens", () => {
     assert.deepEqual(problems({ file: tokensFile(256) }), []);
     assert.deepEqual(problems({ file: tokensFile(257) }), [
-      "truba.yaml:1: there are 257 tokens; at most 256 may be",
+      "truba.yaml:1: there are 257 tokens; the limit is 256",
     ]);
   });
 });
@@ -171,23 +171,23 @@ suite("session kinds in the file", () => {
     assert.deepEqual(problems({ file }), [
       'truba.yaml:3: number of the kind "order" is "0"; it must be a whole number from 1 to 4,294,967,295',
       'truba.yaml:4: delay of the kind "order" is "-1"; it must be a duration from 0s to 3652d12h, such as 500ms, 30s, 1m30s, 2h or 7d; a plain number is seconds',
-      'truba.yaml:5: the kind "a,b" must have a name of 1 to 64 printable ASCII characters without spaces and commas',
+      'truba.yaml:5: the kind "a,b" must have a name of 1 to 64 printable ASCII characters without spaces or commas',
       'truba.yaml:8: silence of the kind "mail" is "0.5"; it must be a duration from 1s to 3652d12h, such as 500ms, 30s, 1m30s, 2h or 7d; a plain number is seconds',
       'truba.yaml:9: length of the kind "mail" is "1e6"; it must be a size from 1 to 16,777,216 bytes, such as 67108864 or 64MiB',
       'truba.yaml:10: the kind "mail" has no setting "repeat"; did you mean repeats?',
-      "truba.yaml:13: the number 3 is that of another kind, at truba.yaml:12",
+      "truba.yaml:13: the number 3 is already used by another kind, at truba.yaml:12",
       'truba.yaml:14: delay of the kind "again" is a list; it must be a duration from 0s to 3652d12h, such as 500ms, 30s, 1m30s, 2h or 7d; a plain number is seconds',
       'truba.yaml:14: the kind "again" has no number; it must be a whole number from 1 to 4,294,967,295',
-      'truba.yaml:15: the kind "plain" must have settings, a number at least',
+      'truba.yaml:15: the kind "plain" must have settings, including at least "number"',
     ]);
   });
 
   test("rejects a duplicate session kind, and settings that are not a map", () => {
     assert.deepEqual(problems({ file: "sessions:\n  a: {number: 1}\n  a: {number: 2}\n" }), [
-      "truba.yaml:3: the name stands here a second time",
+      "truba.yaml:3: duplicate key",
     ]);
     assert.deepEqual(problems({ file: "sessions: [a]\n" }), [
-      "truba.yaml:1: sessions must be lines of KIND: and under each its settings",
+      "truba.yaml:1: sessions must map each kind's name to its settings",
     ]);
     assert.match(
       problems({ file: "a: &x {number: 1}\nsessions: {b: *x}\n" }).join(),
@@ -218,7 +218,7 @@ suite("session kinds in the file", () => {
     assert.deepEqual(problems({ file: kindsFile(256) }), []);
     assert.equal(load({ file: kindsFile(256) }).sections.sessions?.length, 256);
     assert.deepEqual(problems({ file: kindsFile(257) }), [
-      "truba.yaml:1: there are 257 kinds of sessions; at most 256 may be",
+      "truba.yaml:1: there are 257 session kinds; the limit is 256",
     ]);
   });
 
@@ -249,14 +249,14 @@ suite("session kinds in the file", () => {
 suite("TLS files", () => {
   test("tls-cert and tls-key require each other, and tls-client-ca requires both", () => {
     assert.deepEqual(problems({ flags: { tlsCert: "a" } }), [
-      "--tls-cert: tls-cert needs tls-key, the private key of the certificate",
+      "--tls-cert: tls-cert requires tls-key, the certificate's private key",
     ]);
     assert.deepEqual(problems({ flags: { tlsKey: "a" } }), [
-      "--tls-key: tls-key needs tls-cert, the certificate of the key",
+      "--tls-key: tls-key requires tls-cert, the matching certificate",
     ]);
     assert.match(
       problems({ flags: { tlsClientCa: "a" } }).join(),
-      /^--tls-client-ca: .* needs tls-cert and tls-key/,
+      /^--tls-client-ca: .* requires tls-cert and tls-key/,
     );
   });
 
@@ -264,8 +264,8 @@ suite("TLS files", () => {
     const flags = { tlsCert: "a.crt", tlsKey: "a.key", tlsClientCa: "ca" };
     assert.deepEqual(problems({ flags, others: { "a.key": "secret", ca: "" } }), [
       "--tls-cert: a.crt does not exist",
-      "--tls-key: a.key holds nothing in PEM",
-      "--tls-client-ca: ca holds nothing in PEM",
+      "--tls-key: a.key contains no PEM data",
+      "--tls-client-ca: ca contains no PEM data",
     ]);
   });
 
@@ -275,10 +275,10 @@ suite("TLS files", () => {
       flags: { tlsCert: "a", tlsKey: "b", tlsClientCa: "c" },
       others: { a: broken, b: broken, c: "-----BEGIN X-----" },
     });
-    assert.match(found[0] ?? "", /^--tls-cert: a holds a certificate that cannot be read: /);
+    assert.match(found[0] ?? "", /^--tls-cert: a contains a certificate that cannot be read: /);
     assert.equal(
       found[2],
-      "--tls-client-ca: c is cut off: something in it begins and does not end",
+      "--tls-client-ca: c is truncated: a BEGIN line has no matching END line",
     );
   });
 });

@@ -56,14 +56,14 @@ suite("variables in the configuration", () => {
     ["name: ${constructor}", "", /needs the variable constructor/],
     ["name: ${SECRET", "", /:1: name has a \$\{ that is neither/],
     ["name: ${NONE:-${N}}", "", /:1: name has a \$\{ that is neither/],
-    ["queues:\n  ${N}:\n    handler: http://127.0.0.1/", "", /:2: the name "\$\{N\}" has a var/],
+    ["queues:\n  ${N}:\n    handler: http://127.0.0.1/", "", /:2: key "\$\{N\}" contains a var/],
     [withHeaders, "A: SECRET ${NONE}", /:4: f line 1 needs the variable NONE/],
     [withHeaders, "A: ${LINES}", /:4: f line 1 must be NAME: VALUE/],
     ["partitions: ${TOKEN}", "", /:1: partitions is "\$\{TOKEN\}"; it must be a whole number/],
     [queue("handler: http://127.0.0.1/", "timeout: ${TOKEN}"), "", /timeout .* is "\$\{TOKEN\}"/],
     [queue("handler: http://127.0.0.1/", "secret-file: ${TOKEN}"), "", /TOKEN\} does not exist/],
     ["peer-token-file: ${TOKEN}", "", /:1: \$\{TOKEN\} does not exist/],
-    ["peer-token-file: f", "${TOKEN}\n", /:1: f holds a variable/],
+    ["peer-token-file: f", "${TOKEN}\n", /:1: f contains a variable/],
   ] as const)
     test(`rejects the variable in ${JSON.stringify(file)} with the file ${JSON.stringify(f)}`, () => {
       const given = { file, others: { f }, environment: { ...plain, LINES: "SECRET\r\nB: c" } };

@@ -74,11 +74,11 @@ suite("configuration", () => {
     });
     assert.deepEqual(found, [
       'truba.yaml:2: partitions is "many"; it must be a whole number from 1 to 1,024',
-      'truba.yaml:3: "cluster_name" is not an option of the file; did you mean cluster-name?',
+      'truba.yaml:3: "cluster_name" is not a valid option in the configuration file; did you mean cluster-name?',
       'TRUBA_REPLICATION_FACTOR: replication-factor is "9"; it must be a whole number from 1 to 7',
-      "TRUBA_PARTITION: is not an option; did you mean TRUBA_PARTITIONS?",
+      "TRUBA_PARTITION: unknown option; did you mean TRUBA_PARTITIONS?",
       '--log-level: log-level is "loud"; it must be one of debug, info, warn, error, silent',
-      "--lissten: is not an option; did you mean --listen?",
+      "--lissten: unknown option; did you mean --listen?",
     ]);
   });
 
@@ -95,7 +95,7 @@ suite("configuration", () => {
     ]);
     assert.match(problems({ flags: { rebuildAfter: "0" } }).join(), /rebuild-after is "0"/);
     const flags = { placement: "spread", log: "postgres://app@db/shop" };
-    assert.match(problems({ flags }).join(), /placement is for the own log/);
+    assert.match(problems({ flags }).join(), /placement applies only to the built-in log/);
   });
 
   test("an invalid value is reported even if another source overrides it", () => {
@@ -160,7 +160,7 @@ suite("options", () => {
     ]) {
       const found = problems({ flags: { listen } });
       assert.equal(found.length, 1, listen);
-      assert.match(found[0] ?? "", /^--listen: .* no authentication.* --insecure$/);
+      assert.match(found[0] ?? "", /^--listen: .* without authentication.* --insecure$/);
       assert.deepEqual(problems({ flags: { listen, insecure: true } }), []);
       assert.deepEqual(
         problems({ flags: { listen }, environment: { TRUBA_INSECURE: "true" } }),
@@ -182,7 +182,7 @@ suite("options", () => {
   test('a non-loopback HTTP address also requires --insecure, and "off" disables HTTP', () => {
     const found = problems({ flags: { http: "0.0.0.0:80", listen: "0.0.0.0:81" } });
     assert.deepEqual(
-      found.map((text) => text.replace(/ can be reached.*/, "")),
+      found.map((text) => text.replace(/ is reachable.*/, "")),
       ["--listen: 0.0.0.0:81", "--http: 0.0.0.0:80"],
     );
     assert.equal(load({ flags: { http: "off" } }).values?.http, "off");
@@ -304,9 +304,9 @@ suite("options", () => {
 
   test("reports unknown flags with the closest option, and reports stray arguments", () => {
     assert.deepEqual(problems({ unplaced: ["--partitons", "5", "--data-dir=/x", "stray"] }), [
-      "--partitons: is not an option; did you mean --partitions?",
-      "--data-dir: is not an option; did you mean --data?",
-      "stray: is not expected here",
+      "--partitons: unknown option; did you mean --partitions?",
+      "--data-dir: unknown option; did you mean --data?",
+      "stray: unexpected argument",
     ]);
   });
 });

@@ -206,7 +206,7 @@ suite("help", () => {
   test("help for an unknown command fails and suggests the closest one", () => {
     const { text, succeeded } = helpAnswer("queue psh", pipe);
     assert.equal(succeeded, false);
-    assert.equal(text, 'Error: there is no command "queue psh"; did you mean queue push?');
+    assert.equal(text, 'Error: unknown command "queue psh"; did you mean queue push?');
   });
 });
 

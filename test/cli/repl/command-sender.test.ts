@@ -82,7 +82,7 @@ class World {
 
   async until(holds: () => boolean): Promise<void> {
     for (let ms = 0; !holds(); ms++) {
-      assert.ok(ms < 5_000, `waited in vain for ${String(holds)}; told: ${this.told.join()}`);
+      assert.ok(ms < 5_000, `timed out waiting for ${String(holds)}; printed: ${this.told.join()}`);
       await new Promise<void>((resolve) => void this.clock.after(1, resolve));
     }
   }
@@ -263,8 +263,8 @@ suite("the REPL's cluster client", () => {
     const client = await world.connected(1);
     world.cluster.replies.set("RECORD.SET", [
       "-NOTLEADER this node does not lead\r\n",
-      "-UNKNOWNOUTCOME nobody knows\r\n",
-      "-QUEUEFULL it stays so\r\n",
+      "-UNKNOWNOUTCOME the outcome is unknown\r\n",
+      "-QUEUEFULL the queue is full\r\n",
     ]);
     const reply = await set(client);
     assert.ok(reply instanceof RespError && reply.code === "QUEUEFULL");

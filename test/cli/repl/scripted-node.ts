@@ -109,7 +109,7 @@ export class ScriptedNode implements AsyncDisposable {
           if (this.frozen || waits) continue;
           known ||= words[2] === "AUTH" && words[4] === this.cluster.token;
           if (known) this.#do(connection, words);
-          else connection.writeText("-NOAUTH the node wants a token\r\n");
+          else connection.writeText("-NOAUTH a token is required\r\n");
         }
       },
       drained() {},

@@ -33,7 +33,7 @@ suite("shell-style splitting", () => {
     ["a 'b", "a single quote is not closed"],
     ['a "b', "a double quote is not closed"],
     ['a "b\\', "a double quote is not closed"],
-    ["a \\", "nothing follows the last backslash"],
+    ["a \\", "the line ends with a backslash"],
   ] as const) {
     test(`rejects ${JSON.stringify(line)} because ${problem}`, () => {
       assert.deepEqual(splitWords(Buffer.from(line)), { problem });
@@ -52,7 +52,7 @@ suite("shell-style splitting", () => {
   ]) {
     test(`${word} must be in single quotes, because a shell would change it`, () => {
       const words = splitWords(Buffer.from(`queue push emails ${word}`));
-      assert.ok("problem" in words && /single quotes, as '/.test(words.problem));
+      assert.ok("problem" in words && /single quotes, as in '/.test(words.problem));
       if (!word.includes("'")) assert.deepEqual(wordsOf(`'${word}'`), [word]);
     });
   }
@@ -166,18 +166,18 @@ suite("parsing a REPL line", () => {
     [`GET ${key} more`, /^invalid command; usage: GET key$/],
     ["DELETE", /^invalid command; usage: DELETE key$/],
     ["REQUEST r1", /^invalid command; usage: REQUEST id /],
-    [`REQUEST r1 GET ${key}`, /REQUEST is for commands that write/],
+    [`REQUEST r1 GET ${key}`, /REQUEST is allowed only on writes/],
     ["DEL a", /^unknown command "DEL"; did you mean DELETE\?$/],
-    ["FLUSHALL", /^unknown command "FLUSHALL"; help lists what there is$/],
+    ["FLUSHALL", /^unknown command "FLUSHALL"; help lists the commands$/],
     ["qeue push", /^unknown command "qeue"; did you mean queue\?$/],
-    ["queue psh emails", /^unknown command "queue psh"; help queue lists what there is$/],
+    ["queue psh emails", /^unknown command "queue psh"; help queue lists the commands$/],
     ["queue", /^unknown command "queue"; help queue /],
     ["QUEUE.NONE a", /^unknown command "QUEUE.NONE"/],
-    ["queue push emails", /the task's data is missing; usage: queue push queue payload /],
-    ["queue push emails hello COLOUR red", /^unknown word "COLOUR"; usage: /],
-    ["queue push emails hello PRIORITY", /nothing follows PRIORITY/],
-    ["queue peek emails REQUEST r1", /^unknown word "REQUEST"/],
-    ["queue ack emails", /task and lease of each is missing/],
+    ["queue push emails", /missing the task's data; usage: queue push queue payload /],
+    ["queue push emails hello COLOUR red", /^unknown option "COLOUR"; usage: /],
+    ["queue push emails hello PRIORITY", /PRIORITY requires a value/],
+    ["queue peek emails REQUEST r1", /^unknown option "REQUEST"/],
+    ["queue ack emails", /missing pairs of task number and lease number/],
     ["queue ack emails 1 2 3", /a task has no lease/],
     ["queue push 'emails hello", /a single quote is not closed/],
     ["auth", /usage: auth token/],

@@ -44,7 +44,7 @@ describe("shell commands for verbs", () => {
   });
 
   test("help shows flags instead of RESP keywords, and hides options for workers", async () => {
-    assert.match(await outputOf("queue pop --help"), /With --wait it/);
+    assert.match(await outputOf("queue pop --help"), /With --wait, block/);
     assert.doesNotMatch(await outputOf("queue pop --help"), /detached/);
     assert.doesNotMatch(await outputOf("workflow start --help"), /--parent/);
   });

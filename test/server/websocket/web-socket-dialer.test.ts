@@ -111,13 +111,13 @@ suite("dialing a peer", () => {
     await using world = await SocketWorld.start({ tokens });
     const dial = (token?: string) =>
       new WebSocketDialer({ token }).dial(world.peer, asked, never).then(listenTo);
-    await assert.rejects(dial(), /the peer answered 401 NOAUTH: the node wants a token/);
-    await assert.rejects(dial("wrong"), /the peer answered 401 WRONGPASS/);
+    await assert.rejects(dial(), /the peer responded with 401 NOAUTH: a token is required/);
+    await assert.rejects(dial("wrong"), /the peer responded with 401 WRONGPASS/);
     await dial("y");
     const server = createServer((_, response) => response.writeHead(418).end("{not json"));
     const port = await listenLocally(server);
     const other = dialPort(port);
-    await assert.rejects(other, /the peer answered 418$/);
+    await assert.rejects(other, /the peer responded with 418$/);
     server.close();
   });
 
