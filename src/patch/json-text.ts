@@ -32,7 +32,7 @@ export function parseJson(text: string, what: string): Json {
     throw new TrubaError("BADJSON", `${what} is not JSON: ${message}${causeOf(text)}`);
   }
   if (mayBeInfinite.test(text) && !isFiniteJson(value))
-    throw new TrubaError("BADJSON", `${what} has a number in it that is too large for a double`);
+    throw new TrubaError("BADJSON", `${what} contains a number that is too large for a double`);
   return value;
 }
 
