@@ -103,7 +103,7 @@ suite("truba doc", { skip: notBuilt }, () => {
       await good("put", "told", '{"n":1}');
       await good("patch", "told", '[{"op":"replace","path":"/n","value":2}]');
       const history = (await good("history", "told")).split("\n");
-      assert.match(history[0] ?? "", /^Place  Transaction  Time +State  Verdict  Operations$/);
+      assert.match(history[0] ?? "", /^Position  Transaction  Time +State  Verdict  Operations$/);
       assert.match(history[2] ?? "", /^ +2  n1:2 .*final  ok .*"replace"/);
       assert.equal(history[3], "2 in total, 2 final");
       const lines = (await good("history", "told", "--json", "--from", "-1")).trimEnd().split("\n");
@@ -129,7 +129,7 @@ suite("truba doc", { skip: notBuilt }, () => {
         [["evict", "told", "stranger"], 1, /^truba: NOMEMBER stranger /],
         [["put", "told", "12345678901234567890"], 2, /send it as a string/],
         [["put", "told", "nonsense"], 2, /not JSON/],
-        [["put", "told", "1", "--file", "x"], 2, /given twice/],
+        [["put", "told", "1", "--file", "x"], 2, /as an argument or with --file, not both/],
         [["put", "told", "--file", "/nowhere/x"], 2, /--file "\/nowhere\/x" cannot be read/],
         [["history", "told", "--from", "x"], 2, /must be a whole number/],
         [["get"], 2, /missing required argument 'NAME'/],
