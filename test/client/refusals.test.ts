@@ -39,7 +39,11 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => jobs.push("a", { delay: NaN }), "BADVALUE", /delay is NaN/],
     [() => jobs.push("a", { expiry: -1 }), "BADVALUE", /expiry is -1/],
     [() => jobs.push("a", { at: "tomorrow" }), "BADVALUE", /at is "tomorrow"/],
-    [() => jobs.push("a", { at: new Date(), delay: 1 }), "BADVALUE", /one of them/],
+    [
+      () => jobs.push("a", { at: new Date(), delay: 1 }),
+      "BADVALUE",
+      /either a delay or an absolute time \(at\), not both/,
+    ],
     [() => jobs.push("a", { group: "" }), "BADVALUE", /group is 0 bytes/],
     [() => jobs.push("a", { traceparent: "x" }), "BADVALUE", /traceparent is "x"/],
     [() => jobs.pop({ wait: "soon" as never }), "BADVALUE", /wait is "soon"/],

@@ -78,7 +78,11 @@ suite("retryable errors (P3, P7)", () => {
       retryable.toSorted(),
     );
     for (const code of retryable)
-      assert.match(errorTable[code].meaning, /[Nn]othing was|was not executed/, code);
+      assert.match(
+        errorTable[code].meaning,
+        /[Nn]othing was|was not executed|without executing/,
+        code,
+      );
   });
 
   test("an error of the first attempt is passed to the caller unchanged", async () => {

@@ -17,7 +17,10 @@ suite("the log option", () => {
     const warn = t.mock.method(console, "warn", () => {});
     await using db = await open({ memory: true, log: undefined });
     await db.queue("default").push("a task");
-    assert.match(String(warn.mock.calls[0]?.arguments[0]), /log is undefined, .* log: "own"/);
+    assert.match(
+      String(warn.mock.calls[0]?.arguments[0]),
+      /log is undefined, .* set log to .* "own"/,
+    );
   });
 
   test("open warns about PostgreSQL options that are combined with the built-in log", async () => {
