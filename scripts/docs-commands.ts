@@ -46,9 +46,9 @@ export function commandsTable(): string {
 function sectionOf(command: Command): readonly string[] {
   const { name, usage, help, answer, role, arguments: given = [] } = command;
   const facts = [
-    ...(answer === undefined ? [] : [`Answer: ${answer}.`]),
+    ...(answer === undefined ? [] : [`Reply: ${answer}.`]),
     `Role: ${role}.`,
-    ...(command.kind === "write" ? ["May stand in MULTI."] : []),
+    ...(command.kind === "write" ? ["Allowed inside MULTI."] : []),
   ];
   const rows = given.map((each) => `| \`${cell(each.usage)}\` | ${cell(each.help)} |`);
   const described = rows.length === 0 ? [] : ["| Argument | |", "| --- | --- |", ...rows, ""];

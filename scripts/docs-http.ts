@@ -1,4 +1,5 @@
 /** The tables of the HTTP and metrics references, read from a node that runs in memory. */
+import type { ZodType } from "zod";
 import type { ClusterView } from "../src/cluster/cluster-view.ts";
 import { connectionMetrics } from "../src/server/database-state.ts";
 import { jsonSchemaOf } from "../src/server/http/json-schema.ts";
@@ -24,11 +25,13 @@ export async function routesTable(): Promise<string> {
 }
 
 function routeRow({ method, path, role, query, body, once, summary }: Route): string {
-  const namesOf = (schema: Route["query"] | NonNullable<Route["body"]>["json"]): string[] =>
-    schema === undefined ? [] : Object.keys(jsonSchemaOf(schema).properties ?? {});
   const fields = [...namesOf(query).map((name) => `?${name}`), ...namesOf(body?.json)];
   const route = `\`${method} ${path}\`${once === true ? " ¹" : ""}`;
   return `| ${route} | ${role} | ${fields.join(", ")} | ${summary.replaceAll("|", "\\|")} |`;
+}
+
+function namesOf(schema: ZodType | undefined): string[] {
+  return schema === undefined ? [] : Object.keys(jsonSchemaOf(schema).properties ?? {});
 }
 
 /** Every `truba_` metric, sorted by name. */

@@ -125,7 +125,7 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   const restart = (at: number, program: string) => async () => {
     const { code, stdout, stderr } = await cluster.node(at).end("SIGTERM");
     assert.equal(code, 0, stderr);
-    assert.doesNotMatch(stdout + stderr, /has lost|copies differ/);
+    assert.doesNotMatch(stdout + stderr, /has lost|copies differ|replicas have diverged/);
     await cluster.node(at).start({ main: program });
   };
   const command = (...words: string[]) => run([...words, "--address", cluster.node(1).address]);

@@ -120,7 +120,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.trace.say("host", -1, `h${host.number}: ${text}`);
     const isLoss = text.startsWith("the database has lost");
     if (isLoss) this.counts.losses++;
-    if ((isLoss && this.weather.isSynchronous) || text.startsWith("copies differ"))
+    if ((isLoss && this.weather.isSynchronous) || text.startsWith("replicas have diverged"))
       this.violate(new Violation(-1, `host ${host.number} says: ${text}`));
   }
 

@@ -199,7 +199,7 @@ export class Partition implements ProposalTarget {
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
     this.waiters.attachTo(this, this.#stack);
     this.#digest = new DigestCheck(parts.node, (own, text) => {
-      parts.logger.error({ partition: parts.id }, `copies differ: ${text}`);
+      parts.logger.error({ partition: parts.id }, `replicas have diverged: ${text}`);
       this.propose(digestReport(own));
     });
     const shared = {

@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { until } from "../checks.ts";
+import { byRound } from "../round.ts";
 import { deliveryWorld, type Received } from "./delivery-world.ts";
 
 type Settings = Readonly<Record<string, string | number>>;
@@ -92,7 +93,8 @@ for (const source of ["tasks", "sessions"] as const) {
       await until(() => work.done.length === 2 && work.status().up);
     });
 
-    for (const answer of [429, [503, { "retry-after": "0" }], 410, 502, 503, 504] as const) {
+    const answers = [429, [503, { "retry-after": "0" }], 502, 410, 503, 504] as const;
+    for (const answer of answers.slice(0, byRound({ short: 3, long: answers.length }))) {
       test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
         await using work = await workWorld(source, 1);
         work.serve(() => answer as never);

@@ -195,7 +195,7 @@ async function mustAgree(nodes: readonly ServerProcess[]): Promise<void> {
     () => "the digests differ",
   );
   for (const { stdout, stderr } of nodes)
-    assert.doesNotMatch(stdout + stderr, /has lost|copies differ/);
+    assert.doesNotMatch(stdout + stderr, /has lost|replicas have diverged/);
 }
 
 async function digestsOf(node: ServerProcess): Promise<string> {

@@ -239,7 +239,7 @@ class Faults {
 }
 
 async function kill(instance: ProducingInstance): Promise<void> {
-  assert.doesNotMatch(await instance.kill(), /has lost|copies differ/);
+  assert.doesNotMatch(await instance.kill(), /has lost|replicas have diverged/);
 }
 
 /** Frees space in the small queue. Exactly one task is pushed for each acknowledged task. */

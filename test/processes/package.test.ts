@@ -26,6 +26,8 @@ import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures
 /** Includes the bundled packages and the manual. */
 const tarballMaxBytes = 1_500_000;
 
+const readBuilt = (path: string): string => readFileSync(join(packageRoot, path), "utf8");
+
 /** Strict TypeScript over one file, with nothing skipped. Returns the compiler's output. */
 function typeCheck(folder: string, text: string, settings: Readonly<Record<string, unknown>>) {
   writeFileSync(join(folder, "usage.ts"), text);
@@ -281,13 +283,12 @@ suite("the package", { skip: notBuilt }, () => {
   });
 
   test("the SBOM and the licence file list the bundled packages, and no dependency is bundled", () => {
-    const read = (path: string) => readFileSync(join(packageRoot, path), "utf8");
-    const { components } = JSON.parse(read("dist/sbom.cdx.json"));
+    const { components } = JSON.parse(readBuilt("dist/sbom.cdx.json"));
     const names: string[] = components.map(({ name }: { name: string }) => name);
     for (const name of ["fastify", "ajv", "preact"]) assert.ok(names.includes(name), name);
     for (const { name, version } of components)
-      assert.ok(read("dist/licences.md").includes(`\n## ${name} ${version} `), name);
-    const { dependencies } = JSON.parse(read("package.json"));
+      assert.ok(readBuilt("dist/licences.md").includes(`\n## ${name} ${version} `), name);
+    const { dependencies } = JSON.parse(readBuilt("package.json"));
     assert.deepEqual(
       names.filter((name) => name in dependencies),
       [],

@@ -58,7 +58,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         await Promise.all([a, b].map((each) => tasksOf(each).push("a task")));
         return Number(await firstEntry(log)) > 1;
       });
-      assert.doesNotMatch([...a.said, ...b.said].join("\n"), /copies differ/);
+      assert.doesNotMatch([...a.said, ...b.said].join("\n"), /replicas have diverged/);
     }));
 
   suite("nodes on one database", { concurrency: true }, () => {
