@@ -31,7 +31,7 @@ const rounds = (whole) => String(Math.max(1, Math.round(whole * size)));
 
 /** @param {string} by */
 const handovers = (by) => ({
-  title: `Handovers of the data folder by ${by}, ${rounds(20)} rounds`,
+  title: `Handovers of the data directory by ${by}, ${rounds(20)} rounds`,
   args: [...source, "scripts/handover.ts", "--by", by, "--rounds", rounds(20)],
   limitMinutes: 60,
   summary: /^skipped: |^\d+ rounds by |^without an owner/,
@@ -217,7 +217,7 @@ const steps = {
   replace: () => replacements([]),
   "replace-kill": () => replacements(["--kill"]),
   scale: () => ({
-    title: `From 3 nodes to 6 and back under load, two lost for good, ${rounds(5)} rounds`,
+    title: `From 3 nodes to 6 and back under load, two lost permanently, ${rounds(5)} rounds`,
     args: [...source, "scripts/scale-rounds.ts", "--rounds", rounds(5)],
     limitMinutes: 45,
     summary: /^All held/,
@@ -253,8 +253,7 @@ const steps = {
     summary: /^\d+ seeds, /,
   }),
   whole: () => ({
-    title:
-      "What npm test plays in part, whole: a crash at every operation of the disk, seeds played twice",
+    title: "A crash at every disk operation, and seeds run twice",
     args: [
       ...source,
       "test/all.ts",

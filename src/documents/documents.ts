@@ -501,8 +501,8 @@ export class Documents implements DocumentService, DocumentExchange {
     await document.install(base);
     if (!isFree()) return false;
     const { store, damage } = openStore(this.#storeParts(name));
-    const anew = this.#register(name, store);
-    if (damage !== undefined) throw anew.readFailed(damage);
+    const reopened = this.#register(name, store);
+    if (damage !== undefined) throw reopened.readFailed(damage);
     this.#announce(name);
     return true;
   }

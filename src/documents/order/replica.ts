@@ -76,7 +76,7 @@ export class Replica {
   #released = 0;
   /** The lowest key of the batch that caused `belowBase`. */
   #refused: OrderKey | undefined;
-  /** The previous replica's `#refused`. Undo records are kept from that key on. */
+  /** After a rebuild: the key that the old replica could not insert. Undo records start there. */
   #wanted: OrderKey | undefined;
 
   constructor(options: ReplicaOptions) {

@@ -81,7 +81,7 @@ export interface RunTurn {
 
 type Result = RunOutcome | ErrorOutcome;
 
-/** Maps each way to end a run's turn to its session's. A finished run's session is then deleted. */
+/** The session state for each way a run's turn can end. A finished run's session is deleted. */
 const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
   hold: "hold",
   release: "release",
