@@ -17,7 +17,7 @@ const { execute, readSteps, secondsSince } = await import("./runs.mjs");
  * @typedef {import("./runs.mjs").Run & { summary: RegExp }} LongRun */
 
 // Every suite that a step runs inherits this: see test/round.ts.
-process.env["TRUBA_TEST_ROUND"] = "long";
+process.env["TEST_ROUND"] = "long";
 
 const given = process.argv.slice(2);
 const size = numberBehind("--size", 100, 10_000) / 100;

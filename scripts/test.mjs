@@ -6,7 +6,7 @@
  *   npm test -- --only types,unit            some steps
  *   npm test -- --only processes crash       process suites whose path has the word
  *   npm test -- --list                       the names of the steps
- *   TRUBA_TEST_ROUND=long npm test           the long round of each suite
+ *   TEST_ROUND=long npm test           the long round of each suite
  */
 import "./node-version.mjs";
 
@@ -21,7 +21,7 @@ const { skipIn, skipReport } = await import("./skips.mjs");
 const simulation = ["--import", "tsx", "--enable-source-maps"];
 const tests = [...simulation, "--test-reporter=spec"];
 
-const isLong = process.env["TRUBA_TEST_ROUND"] === "long";
+const isLong = process.env["TEST_ROUND"] === "long";
 
 /** Short rounds mostly wait for processes and disks, so three of them share two cores well. */
 const concurrency = Math.min(isLong ? 2 : 3, availableParallelism() + Number(!isLong));

@@ -179,7 +179,7 @@ function play(mutant: Mutant, cwd: string, seeds: readonly string[]): Promise<Ve
 
 function runTests(mutant: Mutant, cwd: string, file: string): Promise<Verdict> {
   const args = ["--import", "tsx", "--test-reporter=tap", file];
-  const env = { ...process.env, TRUBA_TEST_ROUND: "long" };
+  const env = { ...process.env, TEST_ROUND: "long" };
   return new Promise((resolve) => {
     execFile(process.execPath, args, { cwd, env }, (_error, output) => {
       const failed = /not ok \d+ - (.*)/.exec(output)?.[1];

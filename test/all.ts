@@ -21,6 +21,8 @@ const folder = dirname(fileURLToPath(import.meta.url));
 const withProcesses = process.argv.includes("--processes");
 const words = process.argv.slice(2).filter((word) => word !== "--processes");
 const [part = 1, parts = 1] = (process.env["TRUBA_TEST_PART"] ?? "1/1").split("/").map(Number);
+// Child processes would reject it as an unknown option of Truba.
+delete process.env["TRUBA_TEST_PART"];
 
 const named = readdirSync(folder, { recursive: true, encoding: "utf8" })
   .map((file) => file.split(sep).join("/"))

@@ -145,9 +145,12 @@ const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
 /** A taken session's epoch is an operation number, which depends on the reader's own operations. */
 const withoutEpoch = (text: string): string => text.replaceAll(/ epoch \d+ kind/g, " kind");
 
-/** The samples' only error message, which has gained a remedy since they were stored. */
+/** The RESP port appends this remedy to the stored error, so its wording is not stored data. */
 const asToday = (answer: string): string =>
-  answer.replace(/^(-NOQUEUE there is no queue "[^"]*")$/, "$1; QUEUE.CREATE makes one");
+  answer.replace(
+    /^(-NOQUEUE there is no queue "[^"]*")(; QUEUE\.CREATE makes one)?$/,
+    "$1; create it with QUEUE.CREATE",
+  );
 
 async function expectSaid(node: TestNode, said: readonly Said[]): Promise<void> {
   using client = await Client.connect(portOf(node));

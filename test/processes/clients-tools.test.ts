@@ -90,7 +90,7 @@ suite("standard command-line tools", { skip: notBuilt }, () => {
         child.stdin.write(`GET ${key}\r`);
         await shows(/"typed"/);
         child.stdin.write("HELP SET\r");
-        await shows(/summary:\S* Sets a record/);
+        await shows(/summary:\S* Set a record/);
         child.stdin.write("QUIT\r");
         assert.equal((await typed.killAfter(60_000)).code, 0, typed.stdout);
       },

@@ -66,6 +66,6 @@ export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction 
 
 export function noInbox(): TrubaError {
   const text =
-    "tx needs a log in PostgreSQL, reached by open or connect in Node; on Truba's own log, use db.atomic to commit a push together with records";
+    "tx needs a log in PostgreSQL, reached by open or connect in Node; on the built-in log, use db.atomic to commit a push together with records";
   return new TrubaError("NOTSUPPORTED", text);
 }
