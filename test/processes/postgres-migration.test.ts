@@ -15,7 +15,10 @@ const stored = (name: string): string =>
   readFileSync(new URL(`../postgres/${name}.sql`, import.meta.url), "utf8");
 
 async function texts({ db }: Instance, name = "default"): Promise<string[]> {
-  return (await db.queue(name).popMany(10)).map((task) => task.text());
+  const tasks = await db.queue(name).popMany(10);
+  // A task left leased would come back if this instance stalled for `deadAfter`.
+  await Promise.all(tasks.map((task) => task.ack()));
+  return tasks.map((task) => task.text());
 }
 
 suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
