@@ -177,7 +177,7 @@ export class QueueTables {
     return this.#deleted.size === 0 ? undefined : this.#numbered(this.#deleted.first).lowest();
   }
 
-  /** Looks up a queue by number. For a deleted queue, creates a placeholder marked as `gone`. */
+  /** Looks up a queue by number. For a deleted queue, creates a stand-in with `wasDeleted` set. */
   #numbered(number: number): QueueState {
     const known = this.#byNumber.get(number);
     if (known !== undefined) return known;
