@@ -16,13 +16,10 @@ export function skipIn(line) {
 /**
  * The last lines of `npm test`. On a build machine a missing program fails the run, because its
  * suites would otherwise never run anywhere. Such a reason begins with `not installed:`.
- * @param {readonly Skip[]} all
+ * @param {readonly Skip[]} skips
  * @param {{ isCi: boolean }} options
  */
-export function skipReport(all, { isCi }) {
-  const skips = all.filter(({ reason }) => reason !== "long round only");
-  const deferred = all.length - skips.length;
-  const note = deferred > 0 ? [`${deferred} more run only in npm run test:long.`] : [];
+export function skipReport(skips, { isCi }) {
   const reasons = [...new Set(skips.map(({ reason }) => reason))];
   const lines = reasons.flatMap((reason) => [
     `  ${reason}`,
@@ -31,7 +28,7 @@ export function skipReport(all, { isCi }) {
   const fails = isCi && reasons.some((reason) => reason.startsWith("not installed:"));
   const verdict = fails ? ["Failed: with CI=true every program must be installed."] : [];
   return {
-    text: [`Skipped suites and tests: ${skips.length}`, ...lines, ...note, ...verdict].join("\n"),
+    text: [`Skipped suites and tests: ${skips.length}`, ...lines, ...verdict].join("\n"),
     fails,
   };
 }

@@ -8,6 +8,3 @@ const isLong = process.env["TEST_ROUND"] === "long";
 export function byRound<Size>({ short, long }: { short: Size; long: Size }): Size {
   return isLong ? long : short;
 }
-
-/** The `skip` option of a test that is too slow for the short round. */
-export const longRoundOnly = isLong ? false : "long round only";

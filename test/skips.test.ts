@@ -22,13 +22,6 @@ suite("skipped suites", () => {
     );
   });
 
-  test("tests of the long round are counted, not listed", () => {
-    assert.deepEqual(skipReport([{ name: "a", reason: "long round only" }], { isCi: true }), {
-      text: "Skipped suites and tests: 0\n1 more run only in npm run test:long.",
-      fails: false,
-    });
-  });
-
   test("lists skips by name, and fails the run only for a missing program with CI=true", () => {
     const needsRoot = { name: "b", reason: "needs root" };
     const reason = "not installed: nc";

@@ -7,7 +7,6 @@ import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.t
 import { partitionDirectory } from "../../src/node/disk-replicas.ts";
 import { healthError } from "../../src/node/readiness.ts";
 import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
-import { longRoundOnly } from "../round.ts";
 import { World, why, wipe } from "./member-hosts.ts";
 
 const partitions = 4;
@@ -227,26 +226,22 @@ suite("cluster: spread placement", () => {
     await world.expect("first");
   });
 
-  test(
-    "a dead node's replicas are rebuilt elsewhere, and it deletes its old ones when it returns",
-    { skip: longRoundOnly },
-    async () => {
-      const world = await clusterOf(4);
-      await world.settle(3);
-      const [dead, b] = [world.host(0), world.host(1)];
-      dead.end("powerLoss");
-      await world.pass(6_000);
-      assert.deepEqual([world.counts, why(b)], [[3, 3, 3], "ready"]);
-      assert.match(must(healthError(must(b.node))).message, /has 2 of 3 voters up/);
-      await world.settle(4);
-      await world.write(b, "second");
-      assert.equal(storedOn(dead).length, 3);
-      dead.start();
-      await world.until(() => dead.node?.replicas.length === 0 && storedOn(dead).length === 0);
-      await world.settle(3);
-      await world.expect("second");
-    },
-  );
+  test("a dead node's replicas are rebuilt elsewhere, and it deletes its old ones when it returns", async () => {
+    const world = await clusterOf(4);
+    await world.settle(3);
+    const [dead, b] = [world.host(0), world.host(1)];
+    dead.end("powerLoss");
+    await world.pass(6_000);
+    assert.deepEqual([world.counts, why(b)], [[3, 3, 3], "ready"]);
+    assert.match(must(healthError(must(b.node))).message, /has 2 of 3 voters up/);
+    await world.settle(4);
+    await world.write(b, "second");
+    assert.equal(storedOn(dead).length, 3);
+    dead.start();
+    await world.until(() => dead.node?.replicas.length === 0 && storedOn(dead).length === 0);
+    await world.settle(3);
+    await world.expect("second");
+  });
 
   test("a spare node takes over after dead-after, and is ready once the votes have moved", async () => {
     const world = await clusterOf(3, { cluster: { rebuildAfterMs: never } });
@@ -260,24 +255,20 @@ suite("cluster: spread placement", () => {
     }
   });
 
-  test(
-    "a spread cluster removes one member and replaces a wiped one",
-    { skip: longRoundOnly },
-    async () => {
-      const world = await clusterOf(5);
-      await world.settle(2, 3);
-      const [leaving, wiped] = [world.host(0), world.host(1)];
-      await world.remove(world.host(4), leaving);
-      await world.until(() => leaving.wasRemoved && !leaving.isRunning);
-      await world.settle(3);
-      wipe(wiped);
-      world.add(1, {}, [2]);
-      await world.until(() => wiped.isReady, 20_000);
-      assert.equal(must(wiped.node).cluster.nodes().length, 4);
-      await world.settle(3);
-      await world.expect("first");
-    },
-  );
+  test("a spread cluster removes one member and replaces a wiped one", async () => {
+    const world = await clusterOf(5);
+    await world.settle(2, 3);
+    const [leaving, wiped] = [world.host(0), world.host(1)];
+    await world.remove(world.host(4), leaving);
+    await world.until(() => leaving.wasRemoved && !leaving.isRunning);
+    await world.settle(3);
+    wipe(wiped);
+    world.add(1, {}, [2]);
+    await world.until(() => wiped.isReady, 20_000);
+    assert.equal(must(wiped.node).cluster.nodes().length, 4);
+    await world.settle(3);
+    await world.expect("first");
+  });
 
   for (const [replicationFactor, share] of [
     [3, 3],
@@ -314,7 +305,7 @@ suite("cluster: spread placement", () => {
     assert.ok(Math.abs(must(times[0]) - world.time.wallMs()) < 5_000);
   });
 
-  test("lowering the replication factor removes replicas", { skip: longRoundOnly }, async () => {
+  test("lowering the replication factor removes replicas", async () => {
     const world = await clusterOf(4);
     await world.settle(3);
     await world.result(must(world.host(2).node).cluster.setReplicationFactor(1));

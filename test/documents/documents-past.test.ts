@@ -7,7 +7,7 @@ import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
 import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
 import { oneTo } from "../lists.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 
 /** A remote writer that issues transactions without contacting the node. */
 class Elsewhere {
@@ -149,38 +149,34 @@ suite("a transaction that arrives too late for undo", () => {
     await check(again.documents);
   });
 
-  test(
-    "a rebuild during a checkpoint loses no transaction, whenever the rebuild begins",
-    { skip: longRoundOnly },
-    async () => {
-      for (let turns = 0; turns < 16; turns += byRound({ short: 6, long: 1 })) {
-        const world = openWorld();
-        const node = await world.open();
-        const { documents } = node;
-        const late = new Elsewhere("b", "notes");
-        late.write("/late", 1);
-        await nextMillisecond();
-        const patches = (from: number): Promise<unknown> =>
-          Promise.all(
-            Array.from({ length: 600 }, (_, n) => documents.patch("notes", add("/k", from + n))),
-          );
-        await patches(0);
-        assert(await node.checkpoint());
-        await patches(600);
-        const checkpoint = node.checkpoint();
-        for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate);
-        await documents.receive("notes", late.sent, { source: "b", kind: "truba" });
-        assert(await checkpoint, `after ${turns} turns`);
-        await patches(1_200);
-        assert(await node.checkpoint(), `after ${turns} turns, the next one`);
-        const { text, transactions } = await documents.read("notes");
-        assert.equal(transactions, 1_801);
-        await node.stop();
-        await using again = await world.open();
-        assert.equal((await again.documents.read("notes")).text, text);
-      }
-    },
-  );
+  test("a rebuild during a checkpoint loses no transaction, whenever the rebuild begins", async () => {
+    for (let turns = 0; turns < 16; turns += byRound({ short: 6, long: 1 })) {
+      const world = openWorld();
+      const node = await world.open();
+      const { documents } = node;
+      const late = new Elsewhere("b", "notes");
+      late.write("/late", 1);
+      await nextMillisecond();
+      const patches = (from: number): Promise<unknown> =>
+        Promise.all(
+          Array.from({ length: 600 }, (_, n) => documents.patch("notes", add("/k", from + n))),
+        );
+      await patches(0);
+      assert(await node.checkpoint());
+      await patches(600);
+      const checkpoint = node.checkpoint();
+      for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate);
+      await documents.receive("notes", late.sent, { source: "b", kind: "truba" });
+      assert(await checkpoint, `after ${turns} turns`);
+      await patches(1_200);
+      assert(await node.checkpoint(), `after ${turns} turns, the next one`);
+      const { text, transactions } = await documents.read("notes");
+      assert.equal(transactions, 1_801);
+      await node.stop();
+      await using again = await world.open();
+      assert.equal((await again.documents.read("notes")).text, text);
+    }
+  });
 
   test("patches that arrive during a rebuild wait for it", async () => {
     await using node = await openWorld().open();

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { longRoundOnly } from "../round.ts";
 import { assertSettled, MemberWorld } from "./links/member-world.ts";
 
 /** Stops member `a` and restores a copy that lacks its changes `lost1`, `lost2` and `lost`. */
@@ -47,30 +46,26 @@ suite("a member restored from an old copy (D18)", () => {
     await assertSettled([a, b, c], "later", ["lost", "again"]);
   });
 
-  test(
-    "a restored member loses no change if only a stopped member holds its forgotten ones",
-    { skip: longRoundOnly },
-    async () => {
-      await using world = new MemberWorld();
-      const [a, b, c] = await world.three();
-      await a.writeFinal("notes", "copied");
-      await b.stop();
-      const copy = a.copyOfFolder();
-      await a.write("notes", "lost1");
-      await a.write("notes", "lost2");
-      await world.until(() => a.links.isDrained(), 1_000);
-      await a.stop();
-      await c.stop();
-      a.files = copy;
-      await b.start();
-      await a.start();
-      await world.pass(5_000);
-      await a.write("notes", "again");
-      await c.start();
-      await world.pass(15_000);
-      await assertSettled([a, b, c], "notes", all);
-    },
-  );
+  test("a restored member loses no change if only a stopped member holds its forgotten ones", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await a.writeFinal("notes", "copied");
+    await b.stop();
+    const copy = a.copyOfFolder();
+    await a.write("notes", "lost1");
+    await a.write("notes", "lost2");
+    await world.until(() => a.links.isDrained(), 1_000);
+    await a.stop();
+    await c.stop();
+    a.files = copy;
+    await b.start();
+    await a.start();
+    await world.pass(5_000);
+    await a.write("notes", "again");
+    await c.start();
+    await world.pass(15_000);
+    await assertSettled([a, b, c], "notes", all);
+  });
 
   test("a restored member keeps its name if it recovers its transactions before it writes", async () => {
     await using world = new MemberWorld();
@@ -153,22 +148,18 @@ suite("a member that restarts with its data intact (D18)", () => {
     assert.equal(a.documents.sourceOf("notes"), "a");
   });
 
-  test(
-    "changes of two members that restart without the third become final when it returns",
-    { skip: longRoundOnly },
-    async () => {
-      await using world = new MemberWorld();
-      const [a, b, c] = await world.three();
-      await a.writeFinal("notes", "one");
-      for (const machine of [a, b, c]) await machine.stop();
-      world.network.cut("a", "b");
-      for (const machine of [a, b]) await machine.start();
-      await a.write("notes", "ofA");
-      await b.write("notes", "ofB");
-      world.network.heal("a", "b");
-      await c.start();
-      await world.pass(15_000);
-      await assertSettled([a, b, c], "notes", ["one", "ofA", "ofB"]);
-    },
-  );
+  test("changes of two members that restart without the third become final when it returns", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await a.writeFinal("notes", "one");
+    for (const machine of [a, b, c]) await machine.stop();
+    world.network.cut("a", "b");
+    for (const machine of [a, b]) await machine.start();
+    await a.write("notes", "ofA");
+    await b.write("notes", "ofB");
+    world.network.heal("a", "b");
+    await c.start();
+    await world.pass(15_000);
+    await assertSettled([a, b, c], "notes", ["one", "ofA", "ofB"]);
+  });
 });

@@ -13,7 +13,7 @@ import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { keyOf, set } from "./node-world.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 
 type Step =
   | { readonly partition: number; readonly operation: PlainOperation; readonly requestId?: string }
@@ -138,41 +138,37 @@ suite("P1, P3, P7: power loss at every disk operation", () => {
     });
   }
 
-  test(
-    "a second crash at any disk operation of the recovery loses no acknowledged write",
-    { skip: longRoundOnly },
-    async () => {
-      let crashes = 0;
-      for (
-        let operations = 7;
-        ;
-        operations += stride === 1 ? 13 : byRound({ short: 101, long: 27 })
-      ) {
-        const { simulation, finished } = await play(operations, 0);
-        const [chosen, chooser] = must(choosers[operations % choosers.length]);
-        const first = simulation.fork();
-        await simulation.die("kill");
-        if (finished) break;
-        await first.die(chooser);
-        for (let during = 0; ; during++) {
-          const copy = first.fork();
-          await copy.die("kill");
-          copy.files.failAfter(during);
-          const opened = await copy.open();
-          const [nextChosen, next] = must(choosers[during % choosers.length]);
-          if (opened && copy.files.alive) {
-            await copy.die(next);
-            break;
-          }
-          crashes++;
+  test("a second crash at any disk operation of the recovery loses no acknowledged write", async () => {
+    let crashes = 0;
+    for (
+      let operations = 7;
+      ;
+      operations += stride === 1 ? 13 : byRound({ short: 101, long: 27 })
+    ) {
+      const { simulation, finished } = await play(operations, 0);
+      const [chosen, chooser] = must(choosers[operations % choosers.length]);
+      const first = simulation.fork();
+      await simulation.die("kill");
+      if (finished) break;
+      await first.die(chooser);
+      for (let during = 0; ; during++) {
+        const copy = first.fork();
+        await copy.die("kill");
+        copy.files.failAfter(during);
+        const opened = await copy.open();
+        const [nextChosen, next] = must(choosers[during % choosers.length]);
+        if (opened && copy.files.alive) {
           await copy.die(next);
-          await recover(
-            copy,
-            `after ${operations} operations ${chosen}, then in recovery after ${during} ${nextChosen}`,
-          );
+          break;
         }
+        crashes++;
+        await copy.die(next);
+        await recover(
+          copy,
+          `after ${operations} operations ${chosen}, then in recovery after ${during} ${nextChosen}`,
+        );
       }
-      assert.ok(crashes > byRound({ short: 20, long: 100 }), `only ${crashes} crashes`);
-    },
-  );
+    }
+    assert.ok(crashes > byRound({ short: 20, long: 100 }), `only ${crashes} crashes`);
+  });
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { attemptRounds } from "./fixtures/attempt-rounds.ts";
 import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
 
@@ -40,12 +40,8 @@ suite("counting attempts with real processes", { skip: notBuilt }, () => {
     });
   }
 
-  test(
-    "only poison tasks die during throttling and a rolling restart",
-    { skip: longRoundOnly },
-    async () => {
-      const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });
-      assert.match(summary, /396 tasks done/);
-    },
-  );
+  test("only poison tasks die during throttling and a rolling restart", async () => {
+    const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });
+    assert.match(summary, /396 tasks done/);
+  });
 });

@@ -9,7 +9,6 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open } from "../../src/index.ts";
 import { freshLog } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { longRoundOnly } from "../round.ts";
 import { sameDigests } from "./fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -119,76 +118,60 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     await assertFilled(copy);
   });
 
-  test(
-    "restores backups that were taken over HTTP and from the library's stream",
-    { skip: longRoundOnly },
-    async () => {
-      await using db = await open(place());
-      await fill(db);
-      const { url } = await db.listen({ port: 0 });
-      for (const source of [
-        () => db.backup(),
-        async () => (await fetch(`${url}/v1/backup`)).body,
-      ]) {
-        const file = place();
-        await fs.promises.writeFile(file, (await source()) ?? "");
-        await assertRestores(file);
-      }
-    },
-  );
-
-  test(
-    "backs up a killed node's directory without changing it, and rejects one in use",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start();
-      await fillNode(server);
+  test("restores backups that were taken over HTTP and from the library's stream", async () => {
+    await using db = await open(place());
+    await fill(db);
+    const { url } = await db.listen({ port: 0 });
+    for (const source of [() => db.backup(), async () => (await fetch(`${url}/v1/backup`)).body]) {
       const file = place();
-      await fails(["backup", file, "--data", server.data], /back it up with --address/);
-      await server.kill();
-      const files = fingerprint(server.data);
-      await succeeds(["backup", file, "--data", server.data]);
-      assert.equal(fingerprint(server.data), files);
+      await fs.promises.writeFile(file, (await source()) ?? "");
       await assertRestores(file);
-    },
-  );
+    }
+  });
 
-  test(
-    "backs up a cluster through a follower, and restores it under the old node names",
-    { skip: longRoundOnly },
-    async () => {
-      const file = place();
-      {
-        await using cluster = await ProcessCluster.start();
-        const leader = await cluster.leader();
-        const { address } = cluster.nodes.find((node) => node !== leader) ?? leader;
-        await using db = await connect(address, { discover: false });
-        await fill(db);
-        await succeeds(["backup", file, "--address", address]);
-      }
-      await using cluster = new ProcessCluster();
-      await succeeds(["restore", file, "--data", join(cluster.directory.path, "data-1")]);
-      for (const name of ["n1", "n2", "n3"]) await cluster.add({ flags: ["--name", name] });
-      await cluster.whole();
-      for (const [at, { address }] of cluster.nodes.entries()) {
-        await using db = await connect(address, { discover: false });
-        const notes = db.document("notes");
-        const isCurrent = async () =>
-          Object.keys((await notes.get()).value ?? {}).length === at + 1;
-        await eventually(
-          () => isCurrent().catch(() => false),
-          () => `the document does not reach ${address}`,
-        );
-        await assertFilled(db, { documents: false });
-        await notes.patch(add(`/n${at}`, at), { until: "final" });
-      }
-      await sameDigests(cluster);
-    },
-  );
+  test("backs up a killed node's directory without changing it, and rejects one in use", async () => {
+    await using server = await ServerProcess.start();
+    await fillNode(server);
+    const file = place();
+    await fails(["backup", file, "--data", server.data], /back it up with --address/);
+    await server.kill();
+    const files = fingerprint(server.data);
+    await succeeds(["backup", file, "--data", server.data]);
+    assert.equal(fingerprint(server.data), files);
+    await assertRestores(file);
+  });
+
+  test("backs up a cluster through a follower, and restores it under the old node names", async () => {
+    const file = place();
+    {
+      await using cluster = await ProcessCluster.start();
+      const leader = await cluster.leader();
+      const { address } = cluster.nodes.find((node) => node !== leader) ?? leader;
+      await using db = await connect(address, { discover: false });
+      await fill(db);
+      await succeeds(["backup", file, "--address", address]);
+    }
+    await using cluster = new ProcessCluster();
+    await succeeds(["restore", file, "--data", join(cluster.directory.path, "data-1")]);
+    for (const name of ["n1", "n2", "n3"]) await cluster.add({ flags: ["--name", name] });
+    await cluster.whole();
+    for (const [at, { address }] of cluster.nodes.entries()) {
+      await using db = await connect(address, { discover: false });
+      const notes = db.document("notes");
+      const isCurrent = async () => Object.keys((await notes.get()).value ?? {}).length === at + 1;
+      await eventually(
+        () => isCurrent().catch(() => false),
+        () => `the document does not reach ${address}`,
+      );
+      await assertFilled(db, { documents: false });
+      await notes.patch(add(`/n${at}`, at), { until: "final" });
+    }
+    await sameDigests(cluster);
+  });
 
   test(
     "shows a backup's progress on a terminal, and refuses to write the backup to one",
-    { skip: longRoundOnly || noTerminal },
+    { skip: noTerminal },
     async () => {
       await using server = await ServerProcess.start();
       await using toFile = new PseudoTerminal(["backup", place(), "--address", server.address]);
@@ -199,144 +182,128 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     },
   );
 
-  test(
-    "rejects truncated, damaged and newer backups, and a non-empty target directory",
-    { skip: longRoundOnly },
-    async () => {
-      const good = await filledBackup();
-      const bytes = fs.readFileSync(good);
-      const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 2, at, at + 1);
-      for (const [bad, message] of [
-        [bytes.subarray(0, -1), /is truncated/],
-        [changed(bytes.length >> 1), /is damaged at byte \d+/],
-        [changed(8), /format 3.*install a newer version/],
-      ] as const) {
-        const [file, parent] = [place(), place()];
-        fs.writeFileSync(file, bad);
-        await fails(["backup", "verify", file], message);
-        await fails(["restore", file, "--data", join(parent, "data")], message);
-        assert.ok(!fs.existsSync(parent));
-      }
-      await fails(["restore", good, "--data", dirname(good)], /is not empty: it contains "x"/);
-      assert.deepEqual(fs.readdirSync(dirname(good)), ["x"]);
-    },
-  );
+  test("rejects truncated, damaged and newer backups, and a non-empty target directory", async () => {
+    const good = await filledBackup();
+    const bytes = fs.readFileSync(good);
+    const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 2, at, at + 1);
+    for (const [bad, message] of [
+      [bytes.subarray(0, -1), /is truncated/],
+      [changed(bytes.length >> 1), /is damaged at byte \d+/],
+      [changed(8), /format 3.*install a newer version/],
+    ] as const) {
+      const [file, parent] = [place(), place()];
+      fs.writeFileSync(file, bad);
+      await fails(["backup", "verify", file], message);
+      await fails(["restore", file, "--data", join(parent, "data")], message);
+      assert.ok(!fs.existsSync(parent));
+    }
+    await fails(["restore", good, "--data", dirname(good)], /is not empty: it contains "x"/);
+    assert.deepEqual(fs.readdirSync(dirname(good)), ["x"]);
+  });
 
-  test(
-    "kill -9 of a backup or its node leaves no partial file that passes verification",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start();
-      await fillNode(server, 1_000);
-      for (const victims = ["command", "node"]; victims.length > 0;) {
-        const [victim, file] = [victims[0], place()];
-        fs.writeFileSync(file, "yesterday");
-        await using backup = begin(["backup", file, "--address", server.address]);
-        const others = () =>
-          fs
-            .readdirSync(dirname(file))
-            .flatMap((name) => (name === "x" ? [] : join(dirname(file), name)));
-        while (backup.child.exitCode === null && !others().some(hasBegun)) await sleep(1);
-        await (victim === "node" ? server.kill() : backup.end("SIGKILL"));
-        await backup.ended;
-        if (fs.statSync(file).size !== "yesterday".length) {
-          // The kill came too late.
-          await succeeds(["backup", "verify", file]);
-          if (!server.isRunning) await server.start();
-          continue;
-        }
-        victims.shift();
-        assert.notEqual((await backup.ended).code, 0);
-        assert.equal(others().length, victim === "node" ? 0 : 1);
-        for (const partial of others()) await fails(["backup", "verify", partial], /is truncated/);
+  test("kill -9 of a backup or its node leaves no partial file that passes verification", async () => {
+    await using server = await ServerProcess.start();
+    await fillNode(server, 1_000);
+    for (const victims = ["command", "node"]; victims.length > 0;) {
+      const [victim, file] = [victims[0], place()];
+      fs.writeFileSync(file, "yesterday");
+      await using backup = begin(["backup", file, "--address", server.address]);
+      const others = () =>
+        fs
+          .readdirSync(dirname(file))
+          .flatMap((name) => (name === "x" ? [] : join(dirname(file), name)));
+      while (backup.child.exitCode === null && !others().some(hasBegun)) await sleep(1);
+      await (victim === "node" ? server.kill() : backup.end("SIGKILL"));
+      await backup.ended;
+      if (fs.statSync(file).size !== "yesterday".length) {
+        // The kill came too late.
+        await succeeds(["backup", "verify", file]);
+        if (!server.isRunning) await server.start();
+        continue;
       }
-    },
-  );
+      victims.shift();
+      assert.notEqual((await backup.ended).code, 0);
+      assert.equal(others().length, victim === "node" ? 0 : 1);
+      for (const partial of others()) await fails(["backup", "verify", partial], /is truncated/);
+    }
+  });
 
-  test(
-    "after kill -9 of a restore, no node starts on the directory until it is repeated",
-    { skip: longRoundOnly },
-    async () => {
-      const file = await filledBackup(100);
-      const bytes = fs.readFileSync(file);
-      const data = place();
-      // Standard input stays open, so the restore blocks after these bytes.
-      for (const sent of [bytes.length >> 1, bytes.length]) {
-        await using restore = begin(["restore", "-", "--data", data]);
-        await new Promise((resolve) => restore.child.stdin.write(bytes.subarray(0, sent), resolve));
-        await restore.end("SIGKILL");
-        const { code, stderr } = await runServe({ data });
-        assert.match(stderr, /restore/);
-        assert.notEqual(code, 0);
-      }
-      await succeeds(["restore", file, "--data", data]);
-      await using db = await open(data);
-      await assertFilled(db, { tasks: 100 });
-    },
-  );
+  test("after kill -9 of a restore, no node starts on the directory until it is repeated", async () => {
+    const file = await filledBackup(100);
+    const bytes = fs.readFileSync(file);
+    const data = place();
+    // Standard input stays open, so the restore blocks after these bytes.
+    for (const sent of [bytes.length >> 1, bytes.length]) {
+      await using restore = begin(["restore", "-", "--data", data]);
+      await new Promise((resolve) => restore.child.stdin.write(bytes.subarray(0, sent), resolve));
+      await restore.end("SIGKILL");
+      const { code, stderr } = await runServe({ data });
+      assert.match(stderr, /restore/);
+      assert.notEqual(code, 0);
+    }
+    await succeeds(["restore", file, "--data", data]);
+    await using db = await open(data);
+    await assertFilled(db, { tasks: 100 });
+  });
 });
 
-suite(
-  "backups and PostgreSQL",
-  { skip: longRoundOnly || noPostgres || notBuilt, concurrency: 2 },
-  () => {
-    let server: PostgresServer;
-    before(async () => (server = await PostgresServer.create()));
-    after(() => server[Symbol.asyncDispose]());
-    const flagsOf = (schema: string) => ["--log", server.url, "--log-schema", schema];
+suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }, () => {
+  let server: PostgresServer;
+  before(async () => (server = await PostgresServer.create()));
+  after(() => server[Symbol.asyncDispose]());
+  const flagsOf = (schema: string) => ["--log", server.url, "--log-schema", schema];
 
-    test("restores a local backup into PostgreSQL, and moves the data back in three ways", async () => {
-      const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
-      const log = flagsOf(schema);
-      await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
-      await fails(["restore", first, "--data", place(), ...log], /already contains a cluster/, 2);
-      const files = [place(), place(), place()] as const;
-      {
-        await using node = await ServerProcess.start({ data, flags: log, http: anyPort });
-        await using db = await connect(node.address);
-        await assertFilled(db);
-        await db.queue("default").push(large);
-        await succeeds(["backup", files[0], "--address", node.address]);
-        const { stderr } = await succeeds(["backup", files[1], ...log]);
-        assert.match(stderr, /warning: documents are not stored in the database/);
-      }
-      await succeeds(["backup", files[2], "--data", data, ...log]);
-      for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
-      const other = place();
-      const { stdout } = await succeeds(["restore", files[1], "--data", other]);
-      assert.match(stdout, /: 8 partitions/);
-      await using folder = await open(other);
-      await assertFilled(folder, { documents: false, tasks: 4 });
-      // An instance with an empty data directory loads everything from the database.
-      await using db = await open(place(), {
-        log: server.url,
-        logSchema: schema,
-        logger: silentLogger,
-      });
-      await assertFilled(db, { documents: false, tasks: 4 });
-    });
-
-    test("a rejected or killed restore leaves the database unchanged", async () => {
-      const bytes = fs.readFileSync(await filledBackup(100));
-      const [file, data, { schema }] = [place(), place(), freshLog(server)];
-      const words = ["--data", data, ...flagsOf(schema)];
-      const tables = `SELECT count(*) FROM pg_tables WHERE schemaname = '${schema}'`;
-      fs.writeFileSync(file, bytes.subarray(0, -1));
-      await fails(["restore", file, ...words], /is truncated/);
-      await fails(["backup", place(), ...flagsOf(schema)], /contains no Truba log/);
-      fs.writeFileSync(file, bytes);
-      // Counts locks on schemas that other transactions cannot see yet.
-      const uncommitted =
-        "SELECT count(*) FROM pg_locks WHERE classid = 'pg_namespace'::regclass AND objid NOT IN (SELECT oid FROM pg_namespace)";
-      await using restore = begin(["restore", file, ...words]);
-      while (restore.child.exitCode === null && (await server.sql(uncommitted)) === "0");
-      await restore.end("SIGKILL");
-      const isCommitted = (await server.sql(tables)) !== "0";
-      if (!fs.existsSync(join(data, "node.json"))) await succeeds(["restore", file, ...words]);
-      else assert.ok(isCommitted);
-      await using node = await ServerProcess.start({ data, flags: flagsOf(schema) });
+  test("restores a local backup into PostgreSQL, and moves the data back in three ways", async () => {
+    const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
+    const log = flagsOf(schema);
+    await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
+    await fails(["restore", first, "--data", place(), ...log], /already contains a cluster/, 2);
+    const files = [place(), place(), place()] as const;
+    {
+      await using node = await ServerProcess.start({ data, flags: log, http: anyPort });
       await using db = await connect(node.address);
-      await assertFilled(db, { tasks: 100 });
+      await assertFilled(db);
+      await db.queue("default").push(large);
+      await succeeds(["backup", files[0], "--address", node.address]);
+      const { stderr } = await succeeds(["backup", files[1], ...log]);
+      assert.match(stderr, /warning: documents are not stored in the database/);
+    }
+    await succeeds(["backup", files[2], "--data", data, ...log]);
+    for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
+    const other = place();
+    const { stdout } = await succeeds(["restore", files[1], "--data", other]);
+    assert.match(stdout, /: 8 partitions/);
+    await using folder = await open(other);
+    await assertFilled(folder, { documents: false, tasks: 4 });
+    // An instance with an empty data directory loads everything from the database.
+    await using db = await open(place(), {
+      log: server.url,
+      logSchema: schema,
+      logger: silentLogger,
     });
-  },
-);
+    await assertFilled(db, { documents: false, tasks: 4 });
+  });
+
+  test("a rejected or killed restore leaves the database unchanged", async () => {
+    const bytes = fs.readFileSync(await filledBackup(100));
+    const [file, data, { schema }] = [place(), place(), freshLog(server)];
+    const words = ["--data", data, ...flagsOf(schema)];
+    const tables = `SELECT count(*) FROM pg_tables WHERE schemaname = '${schema}'`;
+    fs.writeFileSync(file, bytes.subarray(0, -1));
+    await fails(["restore", file, ...words], /is truncated/);
+    await fails(["backup", place(), ...flagsOf(schema)], /contains no Truba log/);
+    fs.writeFileSync(file, bytes);
+    // Counts locks on schemas that other transactions cannot see yet.
+    const uncommitted =
+      "SELECT count(*) FROM pg_locks WHERE classid = 'pg_namespace'::regclass AND objid NOT IN (SELECT oid FROM pg_namespace)";
+    await using restore = begin(["restore", file, ...words]);
+    while (restore.child.exitCode === null && (await server.sql(uncommitted)) === "0");
+    await restore.end("SIGKILL");
+    const isCommitted = (await server.sql(tables)) !== "0";
+    if (!fs.existsSync(join(data, "node.json"))) await succeeds(["restore", file, ...words]);
+    else assert.ok(isCommitted);
+    await using node = await ServerProcess.start({ data, flags: flagsOf(schema) });
+    await using db = await connect(node.address);
+    await assertFilled(db, { tasks: 100 });
+  });
+});

@@ -10,7 +10,6 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { longRoundOnly } from "../round.ts";
 import { Client, keyOf, textOf } from "./fixtures/client.ts";
 import { openLines } from "./fixtures/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
@@ -141,7 +140,7 @@ suite("a follower in a cluster of three nodes", { skip: notBuilt }, () => {
   });
 });
 
-suite("a cluster", { skip: longRoundOnly || notBuilt }, () => {
+suite("a cluster", { skip: notBuilt }, () => {
   test("P1 P2 P3: load on every surface survives kills of leaders and followers, and pauses", async () => {
     const { operations, tasks } = await runClusterRounds({
       rounds: [

@@ -5,7 +5,6 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { type Truba, json, queue } from "../../src/client/public-names.ts";
 import type { Activity } from "../../src/protocol/node-status.ts";
-import { longRoundOnly } from "../round.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -57,128 +56,115 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     assert.equal(await ui.page.locator("main img").count(), 0);
   });
 
-  test(
-    "pages through dead tasks, and shows the count before reviving or purging all",
-    { skip: longRoundOnly },
-    async () => {
-      const { db, ui } = shared;
-      const payloads = Array.from({ length: 30 }, (_, at) => `task ${at}`);
-      const numbers = await deadTasks(db, "many", payloads, "broken");
-      await ui.visit("queues/many?state=dead");
-      await ui.seesRows("Tasks", numbers.slice(0, 25));
-      await ui.link("Next").click();
-      await ui.seesRows("Tasks", numbers.slice(25));
-      assert.equal(await ui.link("Next").count(), 0);
-      await ui.button("Revive all").click();
-      await ui.submit("Revive 30 tasks");
-      await ui.reports("Revived 30 tasks.");
+  test("pages through dead tasks, and shows the count before reviving or purging all", async () => {
+    const { db, ui } = shared;
+    const payloads = Array.from({ length: 30 }, (_, at) => `task ${at}`);
+    const numbers = await deadTasks(db, "many", payloads, "broken");
+    await ui.visit("queues/many?state=dead");
+    await ui.seesRows("Tasks", numbers.slice(0, 25));
+    await ui.link("Next").click();
+    await ui.seesRows("Tasks", numbers.slice(25));
+    assert.equal(await ui.link("Next").count(), 0);
+    await ui.button("Revive all").click();
+    await ui.submit("Revive 30 tasks");
+    await ui.reports("Revived 30 tasks.");
 
-      await db.queue("many").push("later", { delay: "1h" });
-      await ui.link("Delayed 1").click();
-      await ui.button("Purge").click();
-      await ui.sees("30 waiting tasks and 1 delayed task of many");
-      await checkPage(ui.page, "purge");
-      await ui.submit("Close");
-      assert.equal((await db.queue("many").count()).waiting, 30);
-      await ui.button("Purge").click();
-      await ui.submit("Purge 31 tasks");
-      await ui.reports("Purged 31 tasks.");
+    await db.queue("many").push("later", { delay: "1h" });
+    await ui.link("Delayed 1").click();
+    await ui.button("Purge").click();
+    await ui.sees("30 waiting tasks and 1 delayed task of many");
+    await checkPage(ui.page, "purge");
+    await ui.submit("Close");
+    assert.equal((await db.queue("many").count()).waiting, 30);
+    await ui.button("Purge").click();
+    await ui.submit("Purge 31 tasks");
+    await ui.reports("Purged 31 tasks.");
 
-      await deadTasks(db, "hopeless", ["a", "b"], "broken");
-      await db.queue("hopeless").push("stays");
-      await ui.visit("queues/hopeless?state=dead");
-      await ui.button("Purge").click();
-      await ui.submit("Purge 2 tasks");
-      await ui.reports("Purged 2 tasks.");
-      assert.deepEqual(await db.queue("hopeless").count(), {
-        waiting: 1,
-        delayed: 0,
-        leased: 0,
-        dead: 0,
-      });
-    },
-  );
+    await deadTasks(db, "hopeless", ["a", "b"], "broken");
+    await db.queue("hopeless").push("stays");
+    await ui.visit("queues/hopeless?state=dead");
+    await ui.button("Purge").click();
+    await ui.submit("Purge 2 tasks");
+    await ui.reports("Purged 2 tasks.");
+    assert.deepEqual(await db.queue("hopeless").count(), {
+      waiting: 1,
+      delayed: 0,
+      leased: 0,
+      dead: 0,
+    });
+  });
 
-  test(
-    "creates a queue, and pushes, moves and cancels a task",
-    { skip: longRoundOnly },
-    async () => {
-      const { db, ui } = shared;
-      await db.queue(queue("{shop}other", { priorities: "any" })).create();
-      await ui.visit("queues");
-      await ui.button("Create a queue").click();
-      await ui.page.getByLabel("Type").selectOption("priority");
-      await ui.submit("Create", { Name: "{shop}orders" });
-      await ui.button("Push a task").click();
-      await ui.submit("Push", { Payload: "größe 🍐", Priority: "9007199254740993", Delay: "soon" });
-      await ui.sees('Delay is "soon"; it must be a duration such as');
-      await checkPage(ui.page, "push");
-      await ui.submit("Push", { Delay: "1h" });
-      await ui.reports("Pushed task");
-      const pushed = must((await db.queue("{shop}orders").peek({ state: "delayed" }))[0]);
-      assert.equal(new TextDecoder().decode(pushed.value), "größe 🍐");
-      assert.equal(pushed.priority, 9_007_199_254_740_993n);
+  test("creates a queue, and pushes, moves and cancels a task", async () => {
+    const { db, ui } = shared;
+    await db.queue(queue("{shop}other", { priorities: "any" })).create();
+    await ui.visit("queues");
+    await ui.button("Create a queue").click();
+    await ui.page.getByLabel("Type").selectOption("priority");
+    await ui.submit("Create", { Name: "{shop}orders" });
+    await ui.button("Push a task").click();
+    await ui.submit("Push", { Payload: "größe 🍐", Priority: "9007199254740993", Delay: "soon" });
+    await ui.sees('Delay is "soon"; it must be a duration such as');
+    await checkPage(ui.page, "push");
+    await ui.submit("Push", { Delay: "1h" });
+    await ui.reports("Pushed task");
+    const pushed = must((await db.queue("{shop}orders").peek({ state: "delayed" }))[0]);
+    assert.equal(new TextDecoder().decode(pushed.value), "größe 🍐");
+    assert.equal(pushed.priority, 9_007_199_254_740_993n);
 
-      const { task } = pushed;
-      await ui.link("Delayed 1").click();
-      await ui.button(`Move task ${task}`).click();
-      await ui.submit("Move", { "To queue": "{shop}missing" });
-      await ui.sees("NOQUEUE");
-      await ui.submit("Move", { "To queue": "{shop}other", Priority: "3", Delay: "0" });
-      await ui.reports(`Moved task ${task} to {shop}other.`);
-      assert.equal((await db.queue("{shop}other").peek())[0]?.priority, 3);
+    const { task } = pushed;
+    await ui.link("Delayed 1").click();
+    await ui.button(`Move task ${task}`).click();
+    await ui.submit("Move", { "To queue": "{shop}missing" });
+    await ui.sees("NOQUEUE");
+    await ui.submit("Move", { "To queue": "{shop}other", Priority: "3", Delay: "0" });
+    await ui.reports(`Moved task ${task} to {shop}other.`);
+    assert.equal((await db.queue("{shop}other").peek())[0]?.priority, 3);
 
-      await ui.visit("queues/{shop}other");
-      await ui.page.getByLabel("Task number").fill(String(task));
-      await ui.button("Find").click();
-      await ui.page.getByRole("heading", { name: `Task ${task}` }).waitFor();
-      await ui.button(`Cancel task ${task}`).click();
-      await ui.submit("Cancel 1 task");
-      await ui.sees("The queue has no such task");
-      assert.equal(await ui.button(`Cancel task ${task}`).count(), 0);
-    },
-  );
+    await ui.visit("queues/{shop}other");
+    await ui.page.getByLabel("Task number").fill(String(task));
+    await ui.button("Find").click();
+    await ui.page.getByRole("heading", { name: `Task ${task}` }).waitFor();
+    await ui.button(`Cancel task ${task}`).click();
+    await ui.submit("Cancel 1 task");
+    await ui.sees("The queue has no such task");
+    assert.equal(await ui.button(`Cancel task ${task}`).count(), 0);
+  });
 
-  test(
-    "pauses, alters and deletes a queue, and keeps a setting that was changed concurrently",
-    { skip: longRoundOnly },
-    async () => {
-      const { db, ui } = shared;
-      const tasks = db.queue(queue("tuned", { maxSize: 10 }));
-      await tasks.create();
-      await tasks.push("x");
-      await ui.visit("queues/tuned?state=settings");
-      await ui.button("Pause").click();
-      await ui.reports("Paused tuned.");
-      assert.equal((await tasks.stats()).paused, true);
-      await ui.button("Resume").click();
-      await ui.reports("Resumed tuned.");
+  test("pauses, alters and deletes a queue, and keeps a setting that was changed concurrently", async () => {
+    const { db, ui } = shared;
+    const tasks = db.queue(queue("tuned", { maxSize: 10 }));
+    await tasks.create();
+    await tasks.push("x");
+    await ui.visit("queues/tuned?state=settings");
+    await ui.button("Pause").click();
+    await ui.reports("Paused tuned.");
+    assert.equal((await tasks.stats()).paused, true);
+    await ui.button("Resume").click();
+    await ui.reports("Resumed tuned.");
 
-      await ui.button("Edit the settings").click();
-      await checkPage(ui.page, "queue-settings");
-      await tasks.alter({ maxDeliveries: 7 });
-      await ui.submit("Save", {
-        Lease: "1m30s",
-        "Max tasks": "",
-        "Max payload": "1KiB",
-        "Rate limit": "5",
-      });
-      await ui.reports("Saved the settings");
-      const { paused, leaseMs, maxSize, maxPayloadBytes, rate, maxDeliveries } =
-        await tasks.stats();
-      assert.deepEqual(
-        [paused, leaseMs, maxSize, maxPayloadBytes, rate, maxDeliveries],
-        [false, 90_000, null, 1_024, 5, 7],
-      );
+    await ui.button("Edit the settings").click();
+    await checkPage(ui.page, "queue-settings");
+    await tasks.alter({ maxDeliveries: 7 });
+    await ui.submit("Save", {
+      Lease: "1m30s",
+      "Max tasks": "",
+      "Max payload": "1KiB",
+      "Rate limit": "5",
+    });
+    await ui.reports("Saved the settings");
+    const { paused, leaseMs, maxSize, maxPayloadBytes, rate, maxDeliveries } = await tasks.stats();
+    assert.deepEqual(
+      [paused, leaseMs, maxSize, maxPayloadBytes, rate, maxDeliveries],
+      [false, 90_000, null, 1_024, 5, 7],
+    );
 
-      await ui.button("Delete the queue").click();
-      await ui.submit("Delete the queue and 1 task");
-      await ui.reports("Deleted the queue tuned.");
-      await assert.rejects(tasks.stats(), { code: "NOQUEUE" });
-    },
-  );
+    await ui.button("Delete the queue").click();
+    await ui.submit("Delete the queue and 1 task");
+    await ui.reports("Deleted the queue tuned.");
+    await assert.rejects(tasks.stats(), { code: "NOQUEUE" });
+  });
 
-  test("shows a task's progress and then its result", { skip: longRoundOnly }, async () => {
+  test("shows a task's progress and then its result", async () => {
     const { db, ui } = shared;
     const reports = db.queue(queue("reports", { result: json<{ url: string }>(), keep: "1h" }));
     await reports.create();
@@ -203,47 +189,39 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await checkPage(ui.page, "queue-history");
   });
 
-  test(
-    "searches, sorts and pages queues, and keeps the search and order over a reload",
-    { skip: longRoundOnly },
-    async () => {
-      const { db, ui } = shared;
-      const names = Array.from({ length: 30 }, (_, at) => `region-${10 + at}`);
-      for (const name of names) await db.queue(name).create();
-      for (const name of ["region-31", "region-12", "region-31"]) await db.queue(name).push("x");
-      await ui.visit("queues");
-      await checkPage(ui.page, "queues");
-      await ui.page.getByLabel("Search by name").pressSequentially("REGION");
-      await ui.seesRows("Queues", names.slice(0, 25));
-      await ui.link("Next").click();
-      await ui.seesRows("Queues", names.slice(25));
-      await ui.link("Waiting").click();
-      const idle = names.filter((name) => name !== "region-31" && name !== "region-12");
-      const sorted = ["region-31", "region-12", ...idle].slice(0, 25);
-      await ui.seesRows("Queues", sorted);
-      await ui.page.reload();
-      await ui.seesRows("Queues", sorted);
-      assert.equal(await ui.page.getByLabel("Search by name").inputValue(), "REGION");
-      await ui.link("Paused").click();
-      await ui.sees("No queue matches");
-    },
-  );
+  test("searches, sorts and pages queues, and keeps the search and order over a reload", async () => {
+    const { db, ui } = shared;
+    const names = Array.from({ length: 30 }, (_, at) => `region-${10 + at}`);
+    for (const name of names) await db.queue(name).create();
+    for (const name of ["region-31", "region-12", "region-31"]) await db.queue(name).push("x");
+    await ui.visit("queues");
+    await checkPage(ui.page, "queues");
+    await ui.page.getByLabel("Search by name").pressSequentially("REGION");
+    await ui.seesRows("Queues", names.slice(0, 25));
+    await ui.link("Next").click();
+    await ui.seesRows("Queues", names.slice(25));
+    await ui.link("Waiting").click();
+    const idle = names.filter((name) => name !== "region-31" && name !== "region-12");
+    const sorted = ["region-31", "region-12", ...idle].slice(0, 25);
+    await ui.seesRows("Queues", sorted);
+    await ui.page.reload();
+    await ui.seesRows("Queues", sorted);
+    assert.equal(await ui.page.getByLabel("Search by name").inputValue(), "REGION");
+    await ui.link("Paused").click();
+    await ui.sees("No queue matches");
+  });
 
-  test(
-    "the overview charts work that was done before the page was opened",
-    { skip: longRoundOnly },
-    async () => {
-      const { ui } = shared;
-      const { origin } = new URL(ui.page.url());
-      await eventually(async () => {
-        const { tasks } = (await (await fetch(`${origin}/v1/activity`)).json()) as Activity;
-        return tasks.done.some((count) => count > 0);
-      });
-      await ui.visit("");
-      for (const title of ["Throughput", "Failures", "Backlog"]) {
-        const name = await ui.page.getByRole("img", { name: title }).getAttribute("aria-label");
-        assert.match(name ?? "", /at its highest: tasks [0.]*[1-9]/);
-      }
-    },
-  );
+  test("the overview charts work that was done before the page was opened", async () => {
+    const { ui } = shared;
+    const { origin } = new URL(ui.page.url());
+    await eventually(async () => {
+      const { tasks } = (await (await fetch(`${origin}/v1/activity`)).json()) as Activity;
+      return tasks.done.some((count) => count > 0);
+    });
+    await ui.visit("");
+    for (const title of ["Throughput", "Failures", "Backlog"]) {
+      const name = await ui.page.getByRole("img", { name: title }).getAttribute("aria-label");
+      assert.match(name ?? "", /at its highest: tasks [0.]*[1-9]/);
+    }
+  });
 });

@@ -9,7 +9,6 @@ import {
   session as kind,
   workflow,
 } from "../../src/client/public-names.ts";
-import { longRoundOnly } from "../round.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -24,65 +23,61 @@ suite(
   () => {
     const shared = sharedConsole();
 
-    test(
-      "shows a failed run's timeline, retries it, and sends the signal that it waits for",
-      { skip: longRoundOnly },
-      async () => {
-        const { db, ui } = shared;
-        const orders = db.workflows(workflow("order", { input: json<{ sku: string }>() }));
-        let charges = 0;
-        let isJammed = true;
-        await using _worker = orders.work(quiet, async (ctx) => {
-          await ctx.step(
-            "charge",
-            () => (++charges < 3 ? Promise.reject(new Error("bank is busy")) : 120),
-            { backoff: { first: 20 } },
-          );
-          await ctx.step("pack", () =>
-            isJammed ? Promise.reject(new FatalError(markup)) : "packed",
-          );
-          return ctx.waitFor("approved", { timeout: "1h" });
-        });
-        const id = "a/b?c#d 100%";
-        await ui.visit("workflows/order");
-        await ui.button("Start a run").click();
-        await ui.submit("Start", { Input: "{sku}", Id: id });
-        await ui.sees('Input is "{sku}"; it must be JSON');
-        await ui.submit("Start", { Input: '{"sku": "pear"}' });
-        await assert.rejects(async () => {
-          await ui.reports("Started the run");
-          await orders.result(id);
-        }, /onerror/);
-
-        await ui.visit("workflows");
-        await checkPage(ui.page, "workflows");
-        await ui.link("Overview").click();
-        await ui.link("1 failed run of order").focus();
-        // A finding that appears above the focused one must not take over the focus.
-        await db.queue("default").push("x");
-        await (await db.queue("default").pop())?.nack({ dead: true });
-        await ui.sees("1 dead task in default");
-        await ui.page.keyboard.press("Enter");
-        await ui.seesRows("Runs", [id]);
-        await checkPage(ui.page, "runs");
-        await ui.link(id).click();
-        const steps = ui.page.getByRole("region", { name: "Timeline" }).locator("ol > li");
-        await steps.nth(1).getByText(markup).waitFor();
-        assert.match(
-          await steps.first().innerText(),
-          /^charge step\sdone\s[\d.]+ m?s 3 attempts\s.*bank is busy/s,
+    test("shows a failed run's timeline, retries it, and sends the signal that it waits for", async () => {
+      const { db, ui } = shared;
+      const orders = db.workflows(workflow("order", { input: json<{ sku: string }>() }));
+      let charges = 0;
+      let isJammed = true;
+      await using _worker = orders.work(quiet, async (ctx) => {
+        await ctx.step(
+          "charge",
+          () => (++charges < 3 ? Promise.reject(new Error("bank is busy")) : 120),
+          { backoff: { first: 20 } },
         );
-        isJammed = false;
-        await ui.button("Retry").click();
-        await ui.sees(/the signal approved; times out in (1 h|60 min)/);
-        await checkPage(ui.page, "run");
-        await ui.button("Signal").click();
-        await ui.submit("Send", { Value: '{"by": "ann"}' });
-        assert.deepEqual(await orders.result(id), { by: "ann" });
-        await ui.page.getByRole("group", { name: "Result", exact: true }).waitFor();
-        assert.equal(charges, 3);
-      },
-    );
+        await ctx.step("pack", () =>
+          isJammed ? Promise.reject(new FatalError(markup)) : "packed",
+        );
+        return ctx.waitFor("approved", { timeout: "1h" });
+      });
+      const id = "a/b?c#d 100%";
+      await ui.visit("workflows/order");
+      await ui.button("Start a run").click();
+      await ui.submit("Start", { Input: "{sku}", Id: id });
+      await ui.sees('Input is "{sku}"; it must be JSON');
+      await ui.submit("Start", { Input: '{"sku": "pear"}' });
+      await assert.rejects(async () => {
+        await ui.reports("Started the run");
+        await orders.result(id);
+      }, /onerror/);
+
+      await ui.visit("workflows");
+      await checkPage(ui.page, "workflows");
+      await ui.link("Overview").click();
+      await ui.link("1 failed run of order").focus();
+      // A finding that appears above the focused one must not take over the focus.
+      await db.queue("default").push("x");
+      await (await db.queue("default").pop())?.nack({ dead: true });
+      await ui.sees("1 dead task in default");
+      await ui.page.keyboard.press("Enter");
+      await ui.seesRows("Runs", [id]);
+      await checkPage(ui.page, "runs");
+      await ui.link(id).click();
+      const steps = ui.page.getByRole("region", { name: "Timeline" }).locator("ol > li");
+      await steps.nth(1).getByText(markup).waitFor();
+      assert.match(
+        await steps.first().innerText(),
+        /^charge step\sdone\s[\d.]+ m?s 3 attempts\s.*bank is busy/s,
+      );
+      isJammed = false;
+      await ui.button("Retry").click();
+      await ui.sees(/the signal approved; times out in (1 h|60 min)/);
+      await checkPage(ui.page, "run");
+      await ui.button("Signal").click();
+      await ui.submit("Send", { Value: '{"by": "ann"}' });
+      assert.deepEqual(await orders.result(id), { by: "ann" });
+      await ui.page.getByRole("group", { name: "Result", exact: true }).waitFor();
+      assert.equal(charges, 3);
+    });
 
     test("lists runs newest first, finds one by id, and cancels and removes it", async () => {
       const { db, ui } = shared;
@@ -110,7 +105,7 @@ suite(
       await assert.rejects(naps.get("nap-9"), { code: "NORUN" });
     });
 
-    test("retries a dead session, signals it and removes it", { skip: longRoundOnly }, async () => {
+    test("retries a dead session, signals it and removes it", async () => {
       const { db, ui } = shared;
       const carts = db.sessions(kind("cart", { repeats: 1 }));
       await carts.create();
@@ -142,93 +137,85 @@ suite(
       await ui.sees("There are no sessions");
     });
 
-    test(
-      "runs, pauses, resumes and deletes a schedule, and reports one that cannot fire",
-      { skip: longRoundOnly },
-      async () => {
-        const { db, ui } = shared;
-        const reports = db.queue(queue("reports", { maxSize: 1 }));
-        await reports.create();
-        await reports.schedules.create("nightly", "sales", {
-          cron: "0 3 * * *",
-          timeZone: "Europe/Berlin",
-        });
-        await ui.visit("schedules");
-        await ui.button("Run now: nightly").click();
-        await ui.reports(/Pushed task \d+ to reports/);
-        assert.equal(text((await reports.peek())[0]?.value), "sales");
-        await ui.button("Run now: nightly").click();
-        await ui.reports("QUEUEFULL");
-        await ui.button("Pause: nightly").click();
-        await ui.reports("Paused the schedule nightly.");
-        assert.equal((await reports.schedules.get("nightly")).state, "paused");
-        await ui.button("Resume: nightly").click();
-        await ui.reports("Resumed the schedule nightly.");
-        assert.equal((await reports.schedules.get("nightly")).state, "active");
+    test("runs, pauses, resumes and deletes a schedule, and reports one that cannot fire", async () => {
+      const { db, ui } = shared;
+      const reports = db.queue(queue("reports", { maxSize: 1 }));
+      await reports.create();
+      await reports.schedules.create("nightly", "sales", {
+        cron: "0 3 * * *",
+        timeZone: "Europe/Berlin",
+      });
+      await ui.visit("schedules");
+      await ui.button("Run now: nightly").click();
+      await ui.reports(/Pushed task \d+ to reports/);
+      assert.equal(text((await reports.peek())[0]?.value), "sales");
+      await ui.button("Run now: nightly").click();
+      await ui.reports("QUEUEFULL");
+      await ui.button("Pause: nightly").click();
+      await ui.reports("Paused the schedule nightly.");
+      assert.equal((await reports.schedules.get("nightly")).state, "paused");
+      await ui.button("Resume: nightly").click();
+      await ui.reports("Resumed the schedule nightly.");
+      assert.equal((await reports.schedules.get("nightly")).state, "active");
 
-        await reports.schedules.create("often", "x", { cron: "* * * * * *" });
-        await ui.sees("QUEUEFULL");
-        await ui.seesRows("Schedules", ["nightly", "often"]);
-        await checkPage(ui.page, "schedules");
-        await ui.link("Overview").click();
-        await ui.link("The schedule often cannot fire: QUEUEFULL").click();
-        await ui.sees("It keeps retrying");
-        await checkPage(ui.page, "schedule");
-        await ui.button("Delete: often").click();
-        await ui.submit("Delete 1 schedule");
-        await ui.seesRows("Schedules", ["nightly"]);
-      },
-    );
+      await reports.schedules.create("often", "x", { cron: "* * * * * *" });
+      await ui.sees("QUEUEFULL");
+      await ui.seesRows("Schedules", ["nightly", "often"]);
+      await checkPage(ui.page, "schedules");
+      await ui.link("Overview").click();
+      await ui.link("The schedule often cannot fire: QUEUEFULL").click();
+      await ui.sees("It keeps retrying");
+      await checkPage(ui.page, "schedule");
+      await ui.button("Delete: often").click();
+      await ui.submit("Delete 1 schedule");
+      await ui.seesRows("Schedules", ["nightly"]);
+    });
 
-    test(
-      "edits or deletes a record only if its version is unchanged, and keeps its expiry",
-      { skip: longRoundOnly },
-      async () => {
-        const { db, ui } = shared;
-        const records = db.records();
-        for (let at = 0; at < 120; at++) await records.set(`stock:${at}`, "1");
-        await ui.visit("records");
-        await checkPage(ui.page, "records");
-        await ui.button("Create a record").click();
-        await ui.submit("Create", { Key: "stock:7" });
-        await ui.sees("The record stock:7 exists.");
-        await ui.submit("Create", {
-          Key: "..",
-          Value: '{"count":9007199254740993}',
-          "Expires in": "1h",
-        });
-        await ui.sees('"count": 9007199254740993');
-        await checkPage(ui.page, "record");
-        await ui.button("Edit").click();
-        await ui.submit("Save", { Value: "mine" });
-        await ui.sees("mine");
-        await ui.sees(/in (1 h|60 min)/);
+    test("edits or deletes a record only if its version is unchanged, and keeps its expiry", async () => {
+      const { db, ui } = shared;
+      const records = db.records();
+      for (let at = 0; at < 120; at++) await records.set(`stock:${at}`, "1");
+      await ui.visit("records");
+      await checkPage(ui.page, "records");
+      await ui.button("Create a record").click();
+      await ui.submit("Create", { Key: "stock:7" });
+      await ui.sees("The record stock:7 exists.");
+      await ui.submit("Create", {
+        Key: "..",
+        Value: '{"count":9007199254740993}',
+        "Expires in": "1h",
+      });
+      await ui.sees('"count": 9007199254740993');
+      await checkPage(ui.page, "record");
+      await ui.button("Edit").click();
+      await ui.submit("Save", { Value: "mine" });
+      await ui.sees("mine");
+      await ui.sees(/in (1 h|60 min)/);
 
-        for (const [button, submit] of [
-          ["Edit", "Save"],
-          ["Delete", "Delete 1 record"],
-        ] as const) {
-          await ui.button(button).click();
-          const { version } = await records.set("..", `theirs before ${button}`);
-          // The view must show the new version, while the dialog keeps the old one.
-          await ui.sees(`theirs before ${button}`);
-          await ui.submit(submit);
-          await ui.sees(`another client has written version ${version}`);
-          await ui.submit("Close");
-        }
-        await ui.button("Delete").click();
-        await ui.submit("Delete 1 record");
-        await ui.reports("Deleted the record");
-        assert.equal(await records.get(".."), undefined);
+      for (const [button, submit] of [
+        ["Edit", "Save"],
+        ["Delete", "Delete 1 record"],
+      ] as const) {
+        await ui.button(button).click();
+        const { version } = await records.set("..", `theirs before ${button}`);
+        // The view must show the new version, while the dialog keeps the old one.
+        await ui.sees(`theirs before ${button}`);
+        await ui.submit(submit);
+        await ui.sees(`another client has written version ${version}`);
+        await ui.submit("Close");
+      }
+      await ui.button("Delete").click();
+      await ui.submit("Delete 1 record");
+      await ui.reports("Deleted the record");
+      assert.equal(await records.get(".."), undefined);
 
-        await records.set("lines", "a\r\nb");
-        await ui.page.getByLabel("Part of a key").fill("ine");
-        await ui.link("lines").click();
-        await ui.button("Edit").click();
-        await ui.submit("Save");
-        await ui.reports("Saved the record lines.");
-        assert.equal(text((await records.get("lines"))?.value), "a\r\nb");
-      },
-    );
+      await records.set("lines", "a\r\nb");
+      await ui.page.getByLabel("Part of a key").fill("ine");
+      await ui.link("lines").click();
+      await ui.button("Edit").click();
+      await ui.submit("Save");
+      await ui.reports("Saved the record lines.");
+      assert.equal(text((await records.get("lines"))?.value), "a\r\nb");
+    });
   },
 );

@@ -7,7 +7,6 @@ import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
-import { longRoundOnly } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { commitOffset, fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
 import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
@@ -28,8 +27,6 @@ interface DamageCase {
   readonly damage: (node: StoppedNode) => void;
   /** The expected error. If absent, the node must start. */
   readonly refused?: RegExp;
-  /** Whether the short round runs this case too. That round has only the base `clean`. */
-  readonly isShort?: true;
 }
 
 const rows: readonly DamageCase[] = [
@@ -56,7 +53,6 @@ const rows: readonly DamageCase[] = [
     title: "row 4: drops a final seal whose commit record is invalid, and loses no write",
     base: "clean",
     damage: (node) => node.flipLog(node.last, commitOffset(node.last) + 20),
-    isShort: true,
   },
   {
     title: "row 5: drops the last batch if it has a damaged record and a valid commit",
@@ -74,7 +70,6 @@ const rows: readonly DamageCase[] = [
     base: "clean",
     damage: (node) => node.flipLog(node.middle, must(node.middle.records[0]).offset + 80),
     refused: /entry of group \d, index \d+, term 1.*row 7\)/,
-    isShort: true,
   },
   {
     title: "row 8: rejects a batch with an unexpected sequence number",
@@ -210,7 +205,7 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
   const bases = new TemporaryDirectory();
   before(async () => {
     await makeClean(join(bases.path, "clean"));
-    if (longRoundOnly === false) await makeKilled(join(bases.path, "killed"));
+    await makeKilled(join(bases.path, "killed"));
   });
   after(() => bases[Symbol.dispose]());
 
@@ -224,12 +219,9 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
     else await mustRefuse(data, refused);
   }
 
-  for (const damaged of rows)
-    test(damaged.title, { skip: !damaged.isShort && longRoundOnly }, () => tryStart(damaged));
+  for (const damaged of rows) test(damaged.title, () => tryStart(damaged));
   for (const damaged of others)
-    test(`refuses to start with ${damaged.title}, and names it`, { skip: longRoundOnly }, () =>
-      tryStart(damaged),
-    );
+    test(`refuses to start with ${damaged.title}, and names it`, () => tryStart(damaged));
 });
 
 /** Expects exit code 1, a matching error and unchanged files, also from `truba log verify`. */

@@ -6,7 +6,6 @@ import { suite, test } from "node:test";
 import { parse } from "yaml";
 import { must } from "../../src/base/assert.ts";
 import { closedPort } from "../resources.ts";
-import { longRoundOnly } from "../round.ts";
 import { composeNodes, deployText, repository } from "./fixtures/deploy-files.ts";
 import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
 import { missing, notBuilt } from "./fixtures/program.ts";
@@ -21,35 +20,31 @@ const { groups } = parse(deployText("alerts.yaml")) as { groups: { rules: AlertR
 const rules = groups.flatMap((group) => group.rules);
 
 suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
-  test(
-    "the Compose file's nodes form a cluster and export the metrics that the alerts use",
-    { skip: longRoundOnly },
-    async () => {
-      await using deployment = await Deployment.install(composeNodes());
-      const handler = `http://127.0.0.1:${await closedPort()}`;
-      const sections = `sessions:\n  checkout:\n    number: 1\n    handler: ${handler}\n`;
-      for (const node of deployment.nodes)
-        appendFileSync(node.mapped(must(node.plan.environment["TRUBA_CONFIG"])), sections);
-      await assertLifecycle(deployment);
-      await using db = await deployment.node(0).connect();
-      await db.workflows("order").start();
+  test("the Compose file's nodes form a cluster and export the metrics that the alerts use", async () => {
+    await using deployment = await Deployment.install(composeNodes());
+    const handler = `http://127.0.0.1:${await closedPort()}`;
+    const sections = `sessions:\n  checkout:\n    number: 1\n    handler: ${handler}\n`;
+    for (const node of deployment.nodes)
+      appendFileSync(node.mapped(must(node.plan.environment["TRUBA_CONFIG"])), sections);
+    await assertLifecycle(deployment);
+    await using db = await deployment.node(0).connect();
+    await db.workflows("order").start();
 
-      const headers = { authorization: `Bearer ${deployment.token("metrics")}` };
-      const response = await fetch(`http://${deployment.node(0).http}/metrics`, { headers });
-      const samples = (await response.text()).split("\n");
-      for (const { alert, expr } of rules) {
-        for (const [, name = "", label = ""] of expr.matchAll(/(truba_\w+)(?:\{(.*?)\})?/g)) {
-          const found = samples.filter((line) => line.split(/[ {]/)[0] === name);
-          assert.ok(
-            found.some((line) => line.includes(label)),
-            `${alert}: no ${name}{${label}}`,
-          );
-          for (const kept of /by \(job, (.*?)\)/.exec(expr)?.slice(1) ?? [])
-            assert.ok(found[0]?.includes(`${kept}="`), `${alert}: ${name} has no label ${kept}`);
-        }
+    const headers = { authorization: `Bearer ${deployment.token("metrics")}` };
+    const response = await fetch(`http://${deployment.node(0).http}/metrics`, { headers });
+    const samples = (await response.text()).split("\n");
+    for (const { alert, expr } of rules) {
+      for (const [, name = "", label = ""] of expr.matchAll(/(truba_\w+)(?:\{(.*?)\})?/g)) {
+        const found = samples.filter((line) => line.split(/[ {]/)[0] === name);
+        assert.ok(
+          found.some((line) => line.includes(label)),
+          `${alert}: no ${name}{${label}}`,
+        );
+        for (const kept of /by \(job, (.*?)\)/.exec(expr)?.slice(1) ?? [])
+          assert.ok(found[0]?.includes(`${kept}="`), `${alert}: ${name} has no label ${kept}`);
       }
-    },
-  );
+    }
+  });
 
   test("each alert has a test, and appears in the runbook section that it links to", () => {
     const runbook = readFileSync(join(repository, "docs/operations/runbook.md"), "utf8");

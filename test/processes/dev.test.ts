@@ -6,7 +6,6 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
@@ -57,73 +56,61 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     for (const pid of pids) assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
   });
 
-  test(
-    "dev --demo produces failures that a retry repairs, and stops quietly",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const port = await freePorts();
-      const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
-      await using terminal = new PseudoTerminal(line.split(" "));
-      await eventually(
-        () => terminal.output.includes("Stop it with Ctrl-C."),
-        () => terminal.output,
-      );
-      assert.ok(terminal.output.startsWith(`The console is at http://127.0.0.1:${port + 3}/`));
-      {
-        await using db = await connect(`127.0.0.1:${port}`);
-        const [emails, orders] = [db.queue("emails"), db.workflows("order")];
-        const patience = { signal: AbortSignal.timeout(30_000) };
-        await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
-        const { id } = must((await orders.list({ state: "failed" }))[0]);
-        await orders.retry(id);
+  test("dev --demo produces failures that a retry repairs, and stops quietly", async () => {
+    using directory = new TemporaryDirectory();
+    const port = await freePorts();
+    const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
+    await using terminal = new PseudoTerminal(line.split(" "));
+    await eventually(
+      () => terminal.output.includes("Stop it with Ctrl-C."),
+      () => terminal.output,
+    );
+    assert.ok(terminal.output.startsWith(`The console is at http://127.0.0.1:${port + 3}/`));
+    {
+      await using db = await connect(`127.0.0.1:${port}`);
+      const [emails, orders] = [db.queue("emails"), db.workflows("order")];
+      const patience = { signal: AbortSignal.timeout(30_000) };
+      await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
+      const { id } = must((await orders.list({ state: "failed" }))[0]);
+      await orders.retry(id);
 
-        await eventually(async () => (await emails.count()).dead > 0);
-        const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
-        assert.match(failures?.[0]?.reason ?? "", /mail/);
-        await emails.revive({ task });
-        await emails.result(task, patience);
+      await eventually(async () => (await emails.count()).dead > 0);
+      const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
+      assert.match(failures?.[0]?.reason ?? "", /mail/);
+      await emails.revive({ task });
+      await emails.result(task, patience);
 
-        await db.queue("reminders").delete();
-        assert.equal(await orders.result(id, patience), "shipped");
-      }
-      terminal.type("\u0003");
-      assert.equal(await terminal.ended(), 0, terminal.output);
-      assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
-      const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
-      assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
-    },
-  );
+      await db.queue("reminders").delete();
+      assert.equal(await orders.result(id, patience), "shipped");
+    }
+    terminal.type("\u0003");
+    assert.equal(await terminal.ended(), 0, terminal.output);
+    assert.match(terminal.output, /Ctrl-C\.\s+shop \| .*"reminders".*\s+\^C$/);
+    const pid = Number(/^node-1 .* (\d+)$/m.exec(terminal.screen.text)?.[1]);
+    assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
+  });
 
-  test(
-    "dev --demo asks for TRUBA_TOKEN when tokens are configured",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const port = await freePorts();
-      const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
-      writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
-      const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;
-      const { code, stderr } = await run(line.split(" "), { directory: directory.path });
-      assert.match(stderr, /the demo did not start: .*NOAUTH.*set TRUBA_TOKEN/);
-      assert.equal(code, 1);
-      assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
-    },
-  );
+  test("dev --demo asks for TRUBA_TOKEN when tokens are configured", async () => {
+    using directory = new TemporaryDirectory();
+    const port = await freePorts();
+    const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
+    writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
+    const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;
+    const { code, stderr } = await run(line.split(" "), { directory: directory.path });
+    assert.match(stderr, /the demo did not start: .*NOAUTH.*set TRUBA_TOKEN/);
+    assert.equal(code, 1);
+    assert.deepEqual(readdirSync(directory.path).toSorted(), ["data-demo", "truba.yaml"]);
+  });
 
-  test(
-    "dev rejects an invalid flag by name, with exit code 2",
-    { skip: longRoundOnly },
-    async () => {
-      for (const [flag, text] of [
-        ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
-        ["--name=a", /"--name=a" is not allowed here; truba dev sets it separately for each node/],
-        ["--partitions=0", /^node-1 \|.*--partitions/m],
-      ] as const) {
-        const { code, stderr } = await run(["dev", flag]);
-        assert.match(stderr, text);
-        assert.equal(code, 2);
-      }
-    },
-  );
+  test("dev rejects an invalid flag by name, with exit code 2", async () => {
+    for (const [flag, text] of [
+      ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
+      ["--name=a", /"--name=a" is not allowed here; truba dev sets it separately for each node/],
+      ["--partitions=0", /^node-1 \|.*--partitions/m],
+    ] as const) {
+      const { code, stderr } = await run(["dev", flag]);
+      assert.match(stderr, text);
+      assert.equal(code, 2);
+    }
+  });
 });

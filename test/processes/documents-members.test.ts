@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
@@ -52,33 +52,29 @@ suite("documents in a cluster", { skip: notBuilt }, () => {
     await converged(cluster, keys);
   });
 
-  test(
-    "D18: a member restored from an old copy loses neither earlier nor new changes",
-    { skip: longRoundOnly },
-    async () => {
-      await using cluster = await ProcessCluster.start();
-      const [one, two, node] = [cluster.node(0), cluster.node(1), cluster.node(2)];
-      const copy = `${node.data}-copy`;
-      await add(node, "copied", { until: "final" });
-      await node.end("SIGTERM");
-      cpSync(node.data, copy, { recursive: true });
-      await node.start();
-      await add(node, "forgotten", { until: "final" });
-      for (const each of cluster.nodes) await each.kill();
-      rmSync(node.data, { recursive: true });
-      renameSync(copy, node.data);
-      await node.start();
-      const body = JSON.stringify([{ op: "add", path: "/alone", value: true }]);
-      const headers = { "content-type": "application/json-patch+json" };
-      const answer = await fetch(`${node.url}/v1/documents/notes`, {
-        method: "PATCH",
-        headers,
-        body,
-      });
-      assert.equal(answer.status, 200);
-      await Promise.all([one.start(), two.start()]);
-      await add(one, "later", { until: "final" });
-      await converged(cluster, ["copied", "forgotten", "alone", "later"]);
-    },
-  );
+  test("D18: a member restored from an old copy loses neither earlier nor new changes", async () => {
+    await using cluster = await ProcessCluster.start();
+    const [one, two, node] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    const copy = `${node.data}-copy`;
+    await add(node, "copied", { until: "final" });
+    await node.end("SIGTERM");
+    cpSync(node.data, copy, { recursive: true });
+    await node.start();
+    await add(node, "forgotten", { until: "final" });
+    for (const each of cluster.nodes) await each.kill();
+    rmSync(node.data, { recursive: true });
+    renameSync(copy, node.data);
+    await node.start();
+    const body = JSON.stringify([{ op: "add", path: "/alone", value: true }]);
+    const headers = { "content-type": "application/json-patch+json" };
+    const answer = await fetch(`${node.url}/v1/documents/notes`, {
+      method: "PATCH",
+      headers,
+      body,
+    });
+    assert.equal(answer.status, 200);
+    await Promise.all([one.start(), two.start()]);
+    await add(one, "later", { until: "final" });
+    await converged(cluster, ["copied", "forgotten", "alone", "later"]);
+  });
 });

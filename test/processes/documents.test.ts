@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import {
   PlainPeer,
   converged,
@@ -63,57 +63,49 @@ suite("documents in several processes (P6)", { skip: notBuilt }, () => {
     assert.equal(words.size, held.a.length + held.b.length, "a change was applied twice");
   });
 
-  test(
-    "D8: a chain of nodes reports converged only while both ends agree, also after restarts",
-    { skip: longRoundOnly },
-    async () => {
-      await using a = await documentNode("a");
-      await using b = await documentNode("b", { peers: [a.host] });
-      await using c = await documentNode("c", { peers: [b.host] });
-      await a.replace(add("/x", 1));
-      await a.agrees("converged");
-      await c.agrees("converged");
-      await c.kill();
-      await a.replace(add("/x", 2));
-      const isThere = async (): Promise<boolean> =>
-        (await a.status()).members.some(
-          ({ source, vclock }) => source === "b" && vclock?.["a"] === 2,
-        );
-      await eventually(isThere, () => "a knows that b has it");
-      assert.equal((await a.status()).agreement, "catching up");
-      await a.kill();
-      await a.start();
-      await b.agrees("catching up");
-      await a.agrees("not heard");
-      await c.start();
-      for (const node of [a, b, c]) await node.agrees("converged");
+  test("D8: a chain of nodes reports converged only while both ends agree, also after restarts", async () => {
+    await using a = await documentNode("a");
+    await using b = await documentNode("b", { peers: [a.host] });
+    await using c = await documentNode("c", { peers: [b.host] });
+    await a.replace(add("/x", 1));
+    await a.agrees("converged");
+    await c.agrees("converged");
+    await c.kill();
+    await a.replace(add("/x", 2));
+    const isThere = async (): Promise<boolean> =>
+      (await a.status()).members.some(
+        ({ source, vclock }) => source === "b" && vclock?.["a"] === 2,
+      );
+    await eventually(isThere, () => "a knows that b has it");
+    assert.equal((await a.status()).agreement, "catching up");
+    await a.kill();
+    await a.start();
+    await b.agrees("catching up");
+    await a.agrees("not heard");
+    await c.start();
+    for (const node of [a, b, c]) await node.agrees("converged");
 
-      // A verdict becomes final across the chain within seconds.
-      await c.replace(add("/y", 1));
-      await converged([a, b, c]);
-      const started = performance.now();
-      const { final, verdict } = JSON.parse(await a.patch([add("/z", 1)], "default?wait=stable"));
-      assert.deepEqual({ final, verdict }, { final: true, verdict: { kind: "ok" } });
-      assert.ok(performance.now() - started < 10_000);
-    },
-  );
+    // A verdict becomes final across the chain within seconds.
+    await c.replace(add("/y", 1));
+    await converged([a, b, c]);
+    const started = performance.now();
+    const { final, verdict } = JSON.parse(await a.patch([add("/z", 1)], "default?wait=stable"));
+    assert.deepEqual({ final, verdict }, { final: true, verdict: { kind: "ok" } });
+    assert.ok(performance.now() - started < 10_000);
+  });
 
-  test(
-    "a node that is paused for longer than a heartbeat interval catches up afterwards",
-    { skip: longRoundOnly },
-    async () => {
-      await using both = await pair();
-      const { a, b } = both;
-      await a.replace(add("/x", 0));
-      await converged([a, b]);
-      b.signal("SIGSTOP");
-      for (let at = 1; at <= 20; at++) await a.replace({ op: "replace", path: "/x", value: at });
-      await sleep(2_000);
-      b.signal("SIGCONT");
-      assert.deepEqual(await converged([a, b]), { x: 20 });
-      for (const node of [a, b]) assert.equal((await node.end("SIGTERM")).code, 0);
-    },
-  );
+  test("a node that is paused for longer than a heartbeat interval catches up afterwards", async () => {
+    await using both = await pair();
+    const { a, b } = both;
+    await a.replace(add("/x", 0));
+    await converged([a, b]);
+    b.signal("SIGSTOP");
+    for (let at = 1; at <= 20; at++) await a.replace({ op: "replace", path: "/x", value: at });
+    await sleep(2_000);
+    b.signal("SIGCONT");
+    assert.deepEqual(await converged([a, b]), { x: 20 });
+    for (const node of [a, b]) assert.equal((await node.end("SIGTERM")).code, 0);
+  });
 });
 
 suite("plain peers of the exercise", { skip: notBuilt }, () => {
@@ -133,81 +125,65 @@ suite("plain peers of the exercise", { skip: notBuilt }, () => {
     });
   }
 
-  test(
-    "D12: a plain peer that dials in receives the whole log and later transactions",
-    { skip: longRoundOnly },
-    async () => {
-      await using a = await documentNode("a");
-      await a.replace({ op: "replace", path: "/0", value: [] });
-      await a.replace(add("/0/-", "Hello"));
-      await using plain = await PlainPeer.start("plain", [a.host]);
-      await a.replace(add("/0/-", "World"));
-      await eventually(
-        async () => JSON.stringify(await plain.document()) === '{"0":["Hello","World"]}',
-      );
-      const [link] = await a.links();
-      assert.deepEqual([link?.kind, link?.direction, link?.state], ["plain", "accepted", "up"]);
-    },
-  );
+  test("D12: a plain peer that dials in receives the whole log and later transactions", async () => {
+    await using a = await documentNode("a");
+    await a.replace({ op: "replace", path: "/0", value: [] });
+    await a.replace(add("/0/-", "Hello"));
+    await using plain = await PlainPeer.start("plain", [a.host]);
+    await a.replace(add("/0/-", "World"));
+    await eventually(
+      async () => JSON.stringify(await plain.document()) === '{"0":["Hello","World"]}',
+    );
+    const [link] = await a.links();
+    assert.deepEqual([link?.kind, link?.direction, link?.state], ["plain", "accepted", "up"]);
+  });
 
-  test(
-    "a plain peer that ignores pings and close frames stays linked and delays no shutdown",
-    { skip: longRoundOnly },
-    async () => {
-      await using plain = await PlainPeer.start("plain");
-      await using a = await documentNode("a", { peers: [plain.address] });
-      await eventually(async () => (await a.links())[0]?.state === "up");
-      const since = (await a.links())[0]?.sinceMs;
-      await sleep(12_000);
-      const [link] = await a.links();
-      assert.deepEqual([link?.state, link?.sinceMs], ["up", since]);
-      // A stop that waited for this peer would exceed --shutdown-seconds, and exit with 1.
-      assert.equal((await a.end("SIGTERM")).code, 0);
-    },
-  );
+  test("a plain peer that ignores pings and close frames stays linked and delays no shutdown", async () => {
+    await using plain = await PlainPeer.start("plain");
+    await using a = await documentNode("a", { peers: [plain.address] });
+    await eventually(async () => (await a.links())[0]?.state === "up");
+    const since = (await a.links())[0]?.sinceMs;
+    await sleep(12_000);
+    const [link] = await a.links();
+    assert.deepEqual([link?.state, link?.sinceMs], ["up", since]);
+    // A stop that waited for this peer would exceed --shutdown-seconds, and exit with 1.
+    assert.equal((await a.end("SIGTERM")).code, 0);
+  });
 
-  test(
-    "D12: a plain peer relays transactions between two nodes, keeping order and verdicts",
-    { skip: longRoundOnly },
-    async () => {
-      const port = await freePort();
-      const relay = `127.0.0.1:${port}`;
-      // Neither node lists the other as a peer.
-      await using a = await documentNode("a", { peers: [relay] });
-      await using b = await documentNode("b", { peers: [relay] });
-      await using plain = await PlainPeer.start("plain", [a.host, b.host], { port });
-      await a.replace(add("/list", []));
-      await b.holds('{"list":[]}');
-      await Promise.all([
-        a.replace(add("/list/-", "a")),
-        b.replace(add("/list/-", "b")),
-        plain.replace(add("/list/-", "plain")),
-      ]);
-      const held = (await converged([a, b])) as { list: string[] };
-      assert.deepEqual(held.list.toSorted(), ["a", "b", "plain"]);
-    },
-  );
+  test("D12: a plain peer relays transactions between two nodes, keeping order and verdicts", async () => {
+    const port = await freePort();
+    const relay = `127.0.0.1:${port}`;
+    // Neither node lists the other as a peer.
+    await using a = await documentNode("a", { peers: [relay] });
+    await using b = await documentNode("b", { peers: [relay] });
+    await using plain = await PlainPeer.start("plain", [a.host, b.host], { port });
+    await a.replace(add("/list", []));
+    await b.holds('{"list":[]}');
+    await Promise.all([
+      a.replace(add("/list/-", "a")),
+      b.replace(add("/list/-", "b")),
+      plain.replace(add("/list/-", "plain")),
+    ]);
+    const held = (await converged([a, b])) as { list: string[] };
+    assert.deepEqual(held.list.toSorted(), ["a", "b", "plain"]);
+  });
 
-  test(
-    "reports a plain peer that reuses ids after a restart, and keeps the known transactions",
-    { skip: longRoundOnly },
-    async () => {
-      const port = await freePort();
-      await using before = await PlainPeer.start("plain", [], { port });
-      await using a = await documentNode("a", { peers: [before.address] });
-      await before.replace(add("/x", "first"));
-      await before.replace(add("/y", "second"));
-      await a.holds('{"x":"first","y":"second"}');
-      await before.end("SIGKILL");
-      await using after = await PlainPeer.start("plain", [], { port });
-      await after.replace(add("/x", "other"));
-      await eventually(async () =>
-        /with the existing Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
-      );
-      assert.equal(await a.text(), '{"x":"first","y":"second"}');
-      await after.replace(add("/y", "other"));
-      await after.replace(add("/z", "third"));
-      await a.holds('{"x":"first","y":"second","z":"third"}');
-    },
-  );
+  test("reports a plain peer that reuses ids after a restart, and keeps the known transactions", async () => {
+    const port = await freePort();
+    await using before = await PlainPeer.start("plain", [], { port });
+    await using a = await documentNode("a", { peers: [before.address] });
+    await before.replace(add("/x", "first"));
+    await before.replace(add("/y", "second"));
+    await a.holds('{"x":"first","y":"second"}');
+    await before.end("SIGKILL");
+    await using after = await PlainPeer.start("plain", [], { port });
+    await after.replace(add("/x", "other"));
+    await eventually(async () =>
+      /with the existing Id 1 of plain/.test((await a.links())[0]?.trouble ?? ""),
+    );
+    assert.equal(await a.text(), '{"x":"first","y":"second"}');
+    await after.replace(add("/y", "other"));
+    await after.replace(add("/z", "third"));
+    await a.holds('{"x":"first","y":"second","z":"third"}');
+  });
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -152,72 +152,58 @@ suite("a failing disk (P7)", { skip }, () => {
     });
   }
 
-  test(
-    "after a failed sync, no pipelining connection gets an OK following its first error",
-    { skip: longRoundOnly },
-    async () => {
-      await using node = await faultyNode();
-      const { shim, server } = node;
-      const clients = await Promise.all(Array.from({ length: 8 }, () => server.connect()));
-      shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
-      const acknowledged: string[] = [];
-      await Promise.all(
-        clients.map(async (client, lane) => {
-          for (let i = 0, failed = false; !failed; i += 32) {
-            const keys = Array.from({ length: 32 }, (_, at) =>
-              keyOf(100_000 * (lane + 1) + i + at),
-            );
-            const commands = keys.map((key) => ["SET", key, value(key, 200)]);
-            const answers = await Promise.allSettled(client.pipeline(commands));
-            for (const [at, answer] of answers.entries()) {
-              const ok = answer.status === "fulfilled" && textOf(answer.value) === "OK";
-              assert.ok(!ok || !failed, "an OK followed an error");
-              if (ok) acknowledged.push(keys[at] ?? "");
-              else failed = true;
-            }
+  test("after a failed sync, no pipelining connection gets an OK following its first error", async () => {
+    await using node = await faultyNode();
+    const { shim, server } = node;
+    const clients = await Promise.all(Array.from({ length: 8 }, () => server.connect()));
+    shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
+    const acknowledged: string[] = [];
+    await Promise.all(
+      clients.map(async (client, lane) => {
+        for (let i = 0, failed = false; !failed; i += 32) {
+          const keys = Array.from({ length: 32 }, (_, at) => keyOf(100_000 * (lane + 1) + i + at));
+          const commands = keys.map((key) => ["SET", key, value(key, 200)]);
+          const answers = await Promise.allSettled(client.pipeline(commands));
+          for (const [at, answer] of answers.entries()) {
+            const ok = answer.status === "fulfilled" && textOf(answer.value) === "OK";
+            assert.ok(!ok || !failed, "an OK followed an error");
+            if (ok) acknowledged.push(keys[at] ?? "");
+            else failed = true;
           }
-        }),
-      );
-      assert.equal((await server.ended).code, 70);
-      using reader = await node.restart();
-      await mustHold(reader, acknowledged, 200);
-    },
-  );
+        }
+      }),
+    );
+    assert.equal((await server.ended).code, 70);
+    using reader = await node.restart();
+    await mustHold(reader, acknowledged, 200);
+  });
 
-  test(
-    "EIO during startup exits with 1, and the next start finds all data",
-    { skip: longRoundOnly },
-    async () => {
-      await using node = await faultyNode();
-      const { shim, server, client } = node;
-      const keys = await writeUntil(client, 20, 100);
-      await server.end("SIGKILL");
-      shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
-      await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*EIO/);
-      using reader = await node.restart();
-      await mustHold(reader, keys, 100);
-    },
-  );
+  test("EIO during startup exits with 1, and the next start finds all data", async () => {
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
+    const keys = await writeUntil(client, 20, 100);
+    await server.end("SIGKILL");
+    shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
+    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*EIO/);
+    using reader = await node.restart();
+    await mustHold(reader, keys, 100);
+  });
 
-  test(
-    "EIO during a checkpoint keeps the node running, and the log keeps the data",
-    { skip: longRoundOnly },
-    async () => {
-      await using node = await faultyNode();
-      const { shim, server, client } = node;
-      shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
-      const { acknowledged, refused } = await writeMany(server, 2_400, 16_384);
-      assert.deepEqual([...refused], []);
-      assert.ok(
-        shim.done.length > 0,
-        "the log went on to another segment, so a checkpoint was tried",
-      );
-      assert.match(textOf(await client.call("SAVE")), /^-ERR /);
-      using reader = await node.restart();
-      await mustHold(reader, acknowledged, 16_384);
-      assert.equal(textOf(await reader.call("SAVE")), "OK");
-    },
-  );
+  test("EIO during a checkpoint keeps the node running, and the log keeps the data", async () => {
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
+    shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
+    const { acknowledged, refused } = await writeMany(server, 2_400, 16_384);
+    assert.deepEqual([...refused], []);
+    assert.ok(
+      shim.done.length > 0,
+      "the log went on to another segment, so a checkpoint was tried",
+    );
+    assert.match(textOf(await client.call("SAVE")), /^-ERR /);
+    using reader = await node.restart();
+    await mustHold(reader, acknowledged, 16_384);
+    assert.equal(textOf(await reader.call("SAVE")), "OK");
+  });
 });
 
 async function writeUntil(client: Client, count: number, bytes: number): Promise<string[]> {
@@ -239,61 +225,53 @@ suite("a full disk (P8)", { skip }, () => {
     { title: "no free space in statfs", faults: [{ call: "statfs", fault: "full", part: "wal" }] },
   ];
   for (const { title, faults } of cases) {
-    test(
-      `with ${title}, writes get DISKFULL until space is freed, and reads continue`,
-      { skip: longRoundOnly },
-      async () => {
-        await using node = await faultyNode();
-        const { shim, server, client } = node;
-        shim.set(faults);
-        const { acknowledged, answer } = await writeUntilRefused(client, 1_000, 16_384);
-        assert.match(answer, /^-DISKFULL .*retry after \d+ ms/);
-        await sleep(1_200);
-        assert.match(await answerOf(client, "SET", keyOf(1), "x"), /^-DISKFULL /);
-        await mustHold(client, acknowledged, 16_384);
-        const status = await run(["status", "--address", server.address]);
-        assert.match(status.stdout, /Condition +disk full/);
-
-        shim.set([]);
-        await eventually(
-          async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
-          () => "writes do not resume",
-          10_000,
-        );
-        await server.end("SIGTERM");
-        using reader = await node.restart();
-        await mustHold(reader, acknowledged, 16_384);
-        assert.equal(textOf(await reader.call("GET", keyOf(1))), "x");
-      },
-    );
-  }
-
-  test(
-    "a write that hits ENOSPC inside the log waits for space, while others get DISKFULL",
-    { skip: longRoundOnly },
-    async () => {
+    test(`with ${title}, writes get DISKFULL until space is freed, and reads continue`, async () => {
       await using node = await faultyNode();
       const { shim, server, client } = node;
-      using other = await server.connect();
-      const before = await writeUntil(client, 10, 1_000);
-      shim.set([
-        { call: "pwrite", times: 1, fault: "short", part: ".wal" },
-        { call: "pwrite", skip: 1, fault: "ENOSPC", part: ".wal" },
-      ]);
-      const waiting = answerOf(client, "SET", keyOf(1), value(keyOf(1), 1_000));
-      await eventually(async () => shim.done.some((line) => line.includes("ENOSPC")));
-      assert.match(await answerOf(other, "SET", keyOf(2), "x"), /^-DISKFULL /);
-      assert.match(await answerOf(other, "DEL", keyOf(2)), /^-DISKFULL /);
-      await mustHold(other, before, 1_000);
+      shim.set(faults);
+      const { acknowledged, answer } = await writeUntilRefused(client, 1_000, 16_384);
+      assert.match(answer, /^-DISKFULL .*retry after \d+ ms/);
+      await sleep(1_200);
+      assert.match(await answerOf(client, "SET", keyOf(1), "x"), /^-DISKFULL /);
+      await mustHold(client, acknowledged, 16_384);
+      const status = await run(["status", "--address", server.address]);
+      assert.match(status.stdout, /Condition +disk full/);
+
       shim.set([]);
-      assert.equal(await waiting, "OK");
       await eventually(
-        async () => (await answerOf(other, "SET", keyOf(2), value(keyOf(2), 1_000))) === "OK",
+        async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
+        () => "writes do not resume",
+        10_000,
       );
+      await server.end("SIGTERM");
       using reader = await node.restart();
-      await mustHold(reader, [...before, keyOf(1), keyOf(2)], 1_000);
-    },
-  );
+      await mustHold(reader, acknowledged, 16_384);
+      assert.equal(textOf(await reader.call("GET", keyOf(1))), "x");
+    });
+  }
+
+  test("a write that hits ENOSPC inside the log waits for space, while others get DISKFULL", async () => {
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
+    using other = await server.connect();
+    const before = await writeUntil(client, 10, 1_000);
+    shim.set([
+      { call: "pwrite", times: 1, fault: "short", part: ".wal" },
+      { call: "pwrite", skip: 1, fault: "ENOSPC", part: ".wal" },
+    ]);
+    const waiting = answerOf(client, "SET", keyOf(1), value(keyOf(1), 1_000));
+    await eventually(async () => shim.done.some((line) => line.includes("ENOSPC")));
+    assert.match(await answerOf(other, "SET", keyOf(2), "x"), /^-DISKFULL /);
+    assert.match(await answerOf(other, "DEL", keyOf(2)), /^-DISKFULL /);
+    await mustHold(other, before, 1_000);
+    shim.set([]);
+    assert.equal(await waiting, "OK");
+    await eventually(
+      async () => (await answerOf(other, "SET", keyOf(2), value(keyOf(2), 1_000))) === "OK",
+    );
+    using reader = await node.restart();
+    await mustHold(reader, [...before, keyOf(1), keyOf(2)], 1_000);
+  });
 
   test("a full disk still allows pops and deletes, and accepts writes once space is freed", async () => {
     await using node = await faultyNode();
@@ -312,26 +290,22 @@ suite("a full disk (P8)", { skip }, () => {
     await eventually(async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK");
   });
 
-  test(
-    "a first start on a full disk fails with DISKFULL and exit code 1",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const shim = new FaultShim(directory.path);
-      await using server = new ServerProcess({
-        directory: directory.path,
-        environment: shim.environment,
-      });
-      shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
-      await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
-      shim.set([]);
-      await server.start();
-      assert.equal((await server.end("SIGTERM")).code, 0);
-    },
-  );
+  test("a first start on a full disk fails with DISKFULL and exit code 1", async () => {
+    using directory = new TemporaryDirectory();
+    const shim = new FaultShim(directory.path);
+    await using server = new ServerProcess({
+      directory: directory.path,
+      environment: shim.environment,
+    });
+    shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
+    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
+    shim.set([]);
+    await server.start();
+    assert.equal((await server.end("SIGTERM")).code, 0);
+  });
 });
 
-suite("short writes", { skip: longRoundOnly || skip }, () => {
+suite("short writes", { skip }, () => {
   test("the log, runs and manifests stay complete when every pwrite writes only half its bytes", async () => {
     await using node = await faultyNode();
     const { shim, server, client } = node;

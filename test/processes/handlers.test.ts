@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { longRoundOnly } from "../round.ts";
 import { handlerSecret } from "./fixtures/delivering-nodes.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { handlerRounds } from "./fixtures/handler-rounds.ts";
@@ -64,19 +63,11 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     assert.equal((await node.end("SIGTERM")).code, 0);
   });
 
-  test(
-    "each session takes effect once, and never early, when the only node is killed",
-    { skip: longRoundOnly },
-    async (t) => {
-      t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
-    },
-  );
+  test("each session takes effect once, and never early, when the only node is killed", async (t) => {
+    t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
+  });
 
-  test(
-    "the other nodes finish each session once when the leader is killed mid-session",
-    { skip: longRoundOnly },
-    async (t) => {
-      t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));
-    },
-  );
+  test("the other nodes finish each session once when the leader is killed mid-session", async (t) => {
+    t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));
+  });
 });

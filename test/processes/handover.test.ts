@@ -8,7 +8,6 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { longRoundOnly } from "../round.ts";
 import {
   Container,
   Handover,
@@ -72,43 +71,35 @@ function mustHold(tasks: readonly string[], acknowledged: readonly string[]): vo
 }
 
 suite("ownership of a data directory", { skip: notBuilt }, () => {
-  test(
-    "the second of two node:cluster workers is rejected with DATALOCKED",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const worker = pusherIn(directory);
-      const app = join(directory.path, "app.mjs");
-      writeFileSync(
-        app,
-        `import cluster from "node:cluster";
+  test("the second of two node:cluster workers is rejected with DATALOCKED", async () => {
+    using directory = new TemporaryDirectory();
+    const worker = pusherIn(directory);
+    const app = join(directory.path, "app.mjs");
+    writeFileSync(
+      app,
+      `import cluster from "node:cluster";
       cluster.setupPrimary({ exec: ${JSON.stringify(worker)}, args: ["w"] });
       const first = cluster.fork();
       setTimeout(() => cluster.fork().on("exit", () => first.kill("SIGINT")), 1500);`,
-      );
-      await using cluster = new Program([app], directory.path);
-      await cluster.ended;
-      assert.equal(cluster.said(/^(opened)$/gm).length, 1, cluster.text);
-      assert.match(cluster.text, /refused DATALOCKED .* in use by process \d+ on /);
-      mustHold(await tasksIn(directory.path), cluster.said(/^done (.*)$/gm));
-    },
-  );
+    );
+    await using cluster = new Program([app], directory.path);
+    await cluster.ended;
+    assert.equal(cluster.said(/^(opened)$/gm).length, 1, cluster.text);
+    assert.match(cluster.text, /refused DATALOCKED .* in use by process \d+ on /);
+    mustHold(await tasksIn(directory.path), cluster.said(/^done (.*)$/gm));
+  });
 
-  test(
-    "node:cluster workers hand over the directory when they are replaced under load",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const handover = new Handover(directory.path);
-      await replaceWorkers(handover, 1);
-      const { owners } = await handover.judge();
-      assert.ok(owners >= 2);
-    },
-  );
+  test("node:cluster workers hand over the directory when they are replaced under load", async () => {
+    using directory = new TemporaryDirectory();
+    const handover = new Handover(directory.path);
+    await replaceWorkers(handover, 1);
+    const { owners } = await handover.judge();
+    assert.ok(owners >= 2);
+  });
 
   test(
     "containers hand over a shared volume under load, also after kill -9",
-    { skip: longRoundOnly || noContainers },
+    { skip: noContainers },
     async () => {
       using directory = new TemporaryDirectory();
       const handover = new Handover(directory.path);
@@ -139,7 +130,7 @@ suite("ownership of a data directory", { skip: notBuilt }, () => {
 
   test(
     "two volumes that are mounted at the same path are locked separately",
-    { skip: longRoundOnly || noContainers },
+    { skip: noContainers },
     async () => {
       using directory = new TemporaryDirectory();
       const file = pusherIn(directory);
@@ -175,15 +166,12 @@ suite("ownership of a data directory", { skip: notBuilt }, () => {
     }
   });
 
-  test(
-    "an open data directory can be copied, and each copy opens",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const file = join(directory.path, "idle.mjs");
-      writeFileSync(
-        file,
-        `import { existsSync } from "node:fs";
+  test("an open data directory can be copied, and each copy opens", async () => {
+    using directory = new TemporaryDirectory();
+    const file = join(directory.path, "idle.mjs");
+    writeFileSync(
+      file,
+      `import { existsSync } from "node:fs";
       import { setTimeout as wait } from "node:timers/promises";
       import { open } from ${library};
       const db = await open("data");
@@ -191,42 +179,37 @@ suite("ownership of a data directory", { skip: notBuilt }, () => {
       // It is idle once its spare segment is filled.
       while (!existsSync("data/wal/spare-2")) await wait(5);
       console.log("ready");`,
-      );
-      await using owner = new Program([file], directory.path);
-      await owner.says(/ready/);
-      const inFolder = { cwd: directory.path };
-      execFileSync("cp", ["-a", "data", "by-cp"], inFolder);
-      mkdirSync(join(directory.path, "by-tar"));
-      execFileSync("sh", ["-c", "tar c -C data . | tar x -C by-tar"], inFolder);
-      cpSync(join(directory.path, "data"), join(directory.path, "by-node"), { recursive: true });
-      for (const copy of ["by-cp", "by-tar", "by-node"])
-        assert.equal((await tasksIn(directory.path, copy)).length, 50, copy);
-    },
-  );
+    );
+    await using owner = new Program([file], directory.path);
+    await owner.says(/ready/);
+    const inFolder = { cwd: directory.path };
+    execFileSync("cp", ["-a", "data", "by-cp"], inFolder);
+    mkdirSync(join(directory.path, "by-tar"));
+    execFileSync("sh", ["-c", "tar c -C data . | tar x -C by-tar"], inFolder);
+    cpSync(join(directory.path, "data"), join(directory.path, "by-node"), { recursive: true });
+    for (const copy of ["by-cp", "by-tar", "by-node"])
+      assert.equal((await tasksIn(directory.path, copy)).length, 50, copy);
+  });
 });
 
 suite("truba serve on a directory that is in use", { skip: notBuilt }, () => {
-  test(
-    "serve waits for --wait-for-data, and then fails with DATALOCKED",
-    { skip: longRoundOnly },
-    async () => {
-      using directory = new TemporaryDirectory();
-      const data = join(directory.path, "data");
-      await using first = await ServerProcess.start({ data });
-      const flags = ["--wait-for-data", "1"];
-      const refused = await runServe({ data, flags });
-      assert.equal(refused.code, 1);
-      assert.match(refused.stderr, /waiting for the lock to be released/);
-      assert.match(refused.stderr, /truba: DATALOCKED: .* in use by process \d+ on /);
-      const verified = await run(["log", "verify", "--data", data]);
-      assert.match(verified.stderr, /warning: .* in use by process \d+ on /);
+  test("serve waits for --wait-for-data, and then fails with DATALOCKED", async () => {
+    using directory = new TemporaryDirectory();
+    const data = join(directory.path, "data");
+    await using first = await ServerProcess.start({ data });
+    const flags = ["--wait-for-data", "1"];
+    const refused = await runServe({ data, flags });
+    assert.equal(refused.code, 1);
+    assert.match(refused.stderr, /waiting for the lock to be released/);
+    assert.match(refused.stderr, /truba: DATALOCKED: .* in use by process \d+ on /);
+    const verified = await run(["log", "verify", "--data", data]);
+    assert.match(verified.stderr, /warning: .* in use by process \d+ on /);
 
-      const waiting = ServerProcess.start({ data, environment: { TRUBA_WAIT_FOR_DATA: "60" } });
-      assert.equal((await first.end("SIGTERM")).code, 0);
-      await using second = await waiting;
-      assert.equal((await second.end("SIGTERM")).code, 0);
-    },
-  );
+    const waiting = ServerProcess.start({ data, environment: { TRUBA_WAIT_FOR_DATA: "60" } });
+    assert.equal((await first.end("SIGTERM")).code, 0);
+    await using second = await waiting;
+    assert.equal((await second.end("SIGTERM")).code, 0);
+  });
 
   test("serve uses a directory that contains foreign files, and logs their names", async () => {
     using directory = new TemporaryDirectory();

@@ -10,7 +10,7 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { encodeRequest } from "../../src/protocol/resp-request-writer.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { digestsOf, keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, ServerProcess } from "./fixtures/program.ts";
@@ -128,7 +128,7 @@ function garbage(random: SeededRandom): Buffer {
   return text.subarray(0, randomBelow(random, text.length + 1));
 }
 
-suite("slow clients", { skip: longRoundOnly || notBuilt }, () => {
+suite("slow clients", { skip: notBuilt }, () => {
   test("a client that stops reading blocks no other, uses little memory and loses no reply", async () => {
     await using server = await ServerProcess.start();
     using client = await server.connect();
@@ -177,7 +177,7 @@ function tooFewFiles(): string | false {
   return `at most ${limit} open files; 10,000 connections need more (ulimit -n)`;
 }
 
-suite("many connections", { skip: longRoundOnly || notBuilt || tooFewFiles() }, () => {
+suite("many connections", { skip: notBuilt || tooFewFiles() }, () => {
   test("the node serves thousands of simultaneous connections in bounded memory", async (t) => {
     await using server = await ServerProcess.start();
     const restingBytes = server.residentBytes();

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Truba, TrubaError, connect, open } from "../../src/index.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
 
@@ -30,24 +29,20 @@ async function workOff(db: Truba, count: number): Promise<void> {
 }
 
 suite("the memory limit", { skip: notBuilt }, () => {
-  test(
-    "P8: a server stays below --max-memory, reports when it is full, and recovers",
-    { skip: longRoundOnly },
-    async () => {
-      const flags = ["--max-memory", "320MiB"];
-      await using server = await ServerProcess.start({ flags, http: anyPort });
-      await using db = await connect(server.address);
-      const count = await fill(db);
-      assert.ok(count * payload.length > 50 * mib, `only ${count} tasks fit`);
-      assert.ok(server.residentBytes() < 320 * mib);
-      const status = await run(["status", "--address", server.address]);
-      assert.match(status.stdout, /Max memory.*320/);
-      assert.match(await (await fetch(`${server.url}/metrics`)).text(), /^truba_memory_full 1$/m);
-      await server.kill();
-      await server.start();
-      await workOff(db, count);
-    },
-  );
+  test("P8: a server stays below --max-memory, reports when it is full, and recovers", async () => {
+    const flags = ["--max-memory", "320MiB"];
+    await using server = await ServerProcess.start({ flags, http: anyPort });
+    await using db = await connect(server.address);
+    const count = await fill(db);
+    assert.ok(count * payload.length > 50 * mib, `only ${count} tasks fit`);
+    assert.ok(server.residentBytes() < 320 * mib);
+    const status = await run(["status", "--address", server.address]);
+    assert.match(status.stdout, /Max memory.*320/);
+    assert.match(await (await fetch(`${server.url}/metrics`)).text(), /^truba_memory_full 1$/m);
+    await server.kill();
+    await server.start();
+    await workOff(db, count);
+  });
 
   test("an embedded database rejects pushes at maxMemory, and too small a limit is an error", async () => {
     await using db = await open({ memory: true, maxMemory: 32 * mib });

@@ -8,7 +8,6 @@ import { createInterface } from "node:readline";
 import { suite, test } from "node:test";
 import { promisify } from "node:util";
 import { TemporaryDirectory } from "../resources.ts";
-import { longRoundOnly } from "../round.ts";
 
 const example = join(import.meta.dirname, "..", "..", "examples", "order.ts");
 const command = ["--import", import.meta.resolve("tsx"), example];
@@ -34,25 +33,17 @@ suite("examples/order.ts", () => {
     ]);
   });
 
-  test(
-    "the order example resumes after kill -9, charges once and undoes an unapproved order",
-    { skip: longRoundOnly },
-    async () => {
-      using folder = new TemporaryDirectory();
-      const child = spawn(process.execPath, command, { cwd: folder.path, timeout: 60_000 });
-      const ended = once(child, "exit");
-      for await (const line of createInterface(child.stdout))
-        if (line === "reserved a pear") child.kill("SIGKILL");
-      await ended;
-      // The kill may come before the reservation is recorded. In that case the step runs again.
-      assert.deepEqual(
-        (await printed(folder.path)).filter((line) => line !== "reserved a pear"),
-        [
-          "released a pear",
-          "refunded 120 cents",
-          "order-7 rolled back (Error: nobody approved it)",
-        ],
-      );
-    },
-  );
+  test("the order example resumes after kill -9, charges once and undoes an unapproved order", async () => {
+    using folder = new TemporaryDirectory();
+    const child = spawn(process.execPath, command, { cwd: folder.path, timeout: 60_000 });
+    const ended = once(child, "exit");
+    for await (const line of createInterface(child.stdout))
+      if (line === "reserved a pear") child.kill("SIGKILL");
+    await ended;
+    // The kill may come before the reservation is recorded. In that case the step runs again.
+    assert.deepEqual(
+      (await printed(folder.path)).filter((line) => line !== "reserved a pear"),
+      ["released a pear", "refunded 120 cents", "order-7 rolled back (Error: nobody approved it)"],
+    );
+  });
 });

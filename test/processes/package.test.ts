@@ -9,7 +9,6 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { publint } from "publint";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
-import { longRoundOnly } from "../round.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
 import { browserUsage, bundlePage, page, usage } from "./fixtures/package-usage.ts";
@@ -122,7 +121,7 @@ suite("the package", { skip: notBuilt }, () => {
     assert.deepEqual(messages, []);
   });
 
-  test("attw resolves the types as ES modules", { skip: longRoundOnly }, () => {
+  test("attw resolves the types as ES modules", () => {
     const manifest = fileURLToPath(import.meta.resolve("@arethetypeswrong/cli/package.json"));
     const attw = join(dirname(manifest), "dist", "index.js");
     const { code, output } = runNode(packageRoot, attw, packed.tarball, "--profile", "esm-only");
@@ -134,9 +133,6 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(failed, undefined, failed);
       await run();
     });
-
-  const installedInLongRound = (title: string, run: () => void | Promise<void>): void =>
-    installed(title, run, { skip: longRoundOnly });
 
   suite("in an empty project", () => {
     installed("runs from an ES module, and passes strict type checks with `nodenext`", () => {
@@ -151,19 +147,19 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(ran.output, "NOQUEUE true hello function\n");
     });
 
-    installedInLongRound("passes the same type checks with `bundler` resolution", () => {
+    installed("passes the same type checks with `bundler` resolution", () => {
       const settings = { module: "preserve", moduleResolution: "bundler" };
       const checked = typeCheck(folder, usage, settings);
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installedInLongRound("infers the types of workflows", () => {
+    installed("infers the types of workflows", () => {
       const paths = { zod: [ofRepository("zod", "index.d.ts")] };
       const checked = typeCheck(folder, typedUsage, { module: "nodenext", paths });
       assert.equal(checked.code, 0, checked.output);
     });
 
-    installedInLongRound("reports a wrong argument as a type error", () => {
+    installed("reports a wrong argument as a type error", () => {
       const wrong = usage.replace("// @ts-expect-error a number is no task", "");
       const { code, output } = typeCheck(folder, wrong, { module: "nodenext" });
       assert.equal(code, 1);

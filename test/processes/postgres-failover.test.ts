@@ -10,7 +10,6 @@ import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
 import { freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
 import { playRounds } from "../postgres/rounds.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 
@@ -38,51 +37,45 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
     assert.deepEqual(textsOf((await ask(store)).entries), ["batch 1"]);
   });
 
-  test(
-    "reports the writes that are lost with an asynchronous standby, and the nodes converge",
-    { skip: longRoundOnly },
-    async () => {
-      await using primary = await PostgresServer.create();
-      await using standby = await primary.standby();
-      await assert.rejects(instance(freshLog(standby)), {
-        code: "BADCONFIG",
-        message: `127.0.0.1:${standby.port} is a read-only standby; use the primary's address, or list all hosts`,
-      });
-      const log = freshLog({ url: urlOf([primary.port, standby.port]) });
-      await using a = await instance(log);
-      await using b = await instance(log);
-      assert.match(a.said.join("\n"), /has no synchronous standby/);
-      await a.db.queue("default").push("kept");
-      const written = await primary.sql("SELECT pg_current_wal_flush_lsn()");
-      await standby.until(`SELECT pg_last_wal_replay_lsn() >= '${written}'`, "true");
-      await standby.stop();
-      for (let i = 0; i < 5; i++) await a.db.queue("default").push("lost");
-      assert.equal((await b.db.queue("default").count()).waiting, 6);
-      await b.node.checkpoint();
-      await primary.stop();
-      await standby.start();
-      await standby.sql("SELECT pg_promote()");
-      await eventually(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
-      assert.match(
-        a.said.join("\n"),
-        /has lost acknowledged writes .* at least 5 made through this node/,
-      );
-      assert.equal(b.node.cluster.database?.lostOperations, 0);
-      await a.db.queue("default").push("new");
-      const tasks = await b.db.queue("default").popMany(10);
-      assert.deepEqual(
-        tasks.map(({ value }) => textOf(value)),
-        ["kept", "new"],
-      );
-      await eventually(
-        () => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest,
-      );
-    },
-  );
+  test("reports the writes that are lost with an asynchronous standby, and the nodes converge", async () => {
+    await using primary = await PostgresServer.create();
+    await using standby = await primary.standby();
+    await assert.rejects(instance(freshLog(standby)), {
+      code: "BADCONFIG",
+      message: `127.0.0.1:${standby.port} is a read-only standby; use the primary's address, or list all hosts`,
+    });
+    const log = freshLog({ url: urlOf([primary.port, standby.port]) });
+    await using a = await instance(log);
+    await using b = await instance(log);
+    assert.match(a.said.join("\n"), /has no synchronous standby/);
+    await a.db.queue("default").push("kept");
+    const written = await primary.sql("SELECT pg_current_wal_flush_lsn()");
+    await standby.until(`SELECT pg_last_wal_replay_lsn() >= '${written}'`, "true");
+    await standby.stop();
+    for (let i = 0; i < 5; i++) await a.db.queue("default").push("lost");
+    assert.equal((await b.db.queue("default").count()).waiting, 6);
+    await b.node.checkpoint();
+    await primary.stop();
+    await standby.start();
+    await standby.sql("SELECT pg_promote()");
+    await eventually(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
+    assert.match(
+      a.said.join("\n"),
+      /has lost acknowledged writes .* at least 5 made through this node/,
+    );
+    assert.equal(b.node.cluster.database?.lostOperations, 0);
+    await a.db.queue("default").push("new");
+    const tasks = await b.db.queue("default").popMany(10);
+    assert.deepEqual(
+      tasks.map(({ value }) => textOf(value)),
+      ["kept", "new"],
+    );
+    await eventually(() => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest);
+  });
 
   test(
     "P1 P3: killing a node or the database, or a promotion, loses and duplicates no task",
-    { skip: longRoundOnly || notBuilt },
+    { skip: notBuilt },
     async (t) => {
       const { tasks } = await playRounds({
         rounds: 1,

@@ -18,7 +18,6 @@ import { payloadsOf } from "../node/requests-world.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../postgres/transactions.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, notBuilt, run } from "./fixtures/program.ts";
 
@@ -126,90 +125,78 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     assert.deepEqual(texts, [...numbers(3), ...numbers(3)]);
   });
 
-  test(
-    "each push is restored once when another instance drains the inbox during the backup",
-    { skip: longRoundOnly },
-    async () => {
-      const log = freshLog(server);
-      await using drainer = await instance(log, { partitions: 4 });
-      await using it = await instance(log, { partitions: 4 });
-      const queues = ["a", "b", "c", "d", "e", "f", "g", "h"];
-      for (const name of queues) await drainer.db.queue(name).create();
-      await using client = await begun(server);
-      await client.query("COMMIT");
-      const load = { committed: 0, isOver: false };
-      const pushing = (async () => {
-        for (; !load.isOver && load.committed < 7_900; load.committed += 8)
-          await client.query(`SELECT ${log.schema}.push(chr(97 + n), (${load.committed} + n)::text)
+  test("each push is restored once when another instance drains the inbox during the backup", async () => {
+    const log = freshLog(server);
+    await using drainer = await instance(log, { partitions: 4 });
+    await using it = await instance(log, { partitions: 4 });
+    const queues = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    for (const name of queues) await drainer.db.queue(name).create();
+    await using client = await begun(server);
+    await client.query("COMMIT");
+    const load = { committed: 0, isOver: false };
+    const pushing = (async () => {
+      for (; !load.isOver && load.committed < 7_900; load.committed += 8)
+        await client.query(`SELECT ${log.schema}.push(chr(97 + n), (${load.committed} + n)::text)
           FROM generate_series(0, 7) n`);
-      })();
-      const backups: { backup: Buffer; count: number }[] = [];
-      try {
-        await eventually(() => load.committed > 0);
-        while (backups.length < 6)
-          backups.push({ count: load.committed, backup: await backupOf(it) });
-      } finally {
-        load.isOver = true;
-        await pushing;
-      }
-      for (const { backup, count } of backups) {
-        const found = (await restoredTexts(backup, ...queues)).map(Number).sort((a, b) => a - b);
-        assert.equal(new Set(found).size, found.length);
-        assert.deepEqual(found.slice(0, count).map(String), numbers(count));
-      }
-    },
-  );
+    })();
+    const backups: { backup: Buffer; count: number }[] = [];
+    try {
+      await eventually(() => load.committed > 0);
+      while (backups.length < 6)
+        backups.push({ count: load.committed, backup: await backupOf(it) });
+    } finally {
+      load.isOver = true;
+      await pushing;
+    }
+    for (const { backup, count } of backups) {
+      const found = (await restoredTexts(backup, ...queues)).map(Number).sort((a, b) => a - b);
+      assert.equal(new Set(found).size, found.length);
+      assert.deepEqual(found.slice(0, count).map(String), numbers(count));
+    }
+  });
 
-  test(
-    "a failover while the inbox is read fails the backup, and the next backup succeeds",
-    { skip: longRoundOnly },
-    async () => {
-      await using primary = await PostgresServer.create();
-      await using standby = await primary.standby();
-      const { schema } = freshLog(primary);
-      await using it = await instance({ url: urlOf([primary.port, standby.port]), schema });
-      await pushNumbers({ url: primary.url, schema }, "later", 5);
-      await untilRows({ url: primary.url, schema }, 5, "error IS NOT NULL");
-      const { log } = must(it.node.partitions[0]);
-      afterFirstPage(it, async () => {
-        const { term } = log.status();
-        // A clean stop loses no entry, so the node keeps its state.
-        await primary.stop();
-        await standby.sql("SELECT pg_promote()");
-        await eventually(() => log.leadingTerm > term);
-      });
-      await assert.rejects(backupOf(it), {
-        code: "STOPPED",
-        message: /reconnected .* retry the backup/,
-      });
-      assert.equal(rowsIn(await backupOf(it)), 5);
-    },
-  );
+  test("a failover while the inbox is read fails the backup, and the next backup succeeds", async () => {
+    await using primary = await PostgresServer.create();
+    await using standby = await primary.standby();
+    const { schema } = freshLog(primary);
+    await using it = await instance({ url: urlOf([primary.port, standby.port]), schema });
+    await pushNumbers({ url: primary.url, schema }, "later", 5);
+    await untilRows({ url: primary.url, schema }, 5, "error IS NOT NULL");
+    const { log } = must(it.node.partitions[0]);
+    afterFirstPage(it, async () => {
+      const { term } = log.status();
+      // A clean stop loses no entry, so the node keeps its state.
+      await primary.stop();
+      await standby.sql("SELECT pg_promote()");
+      await eventually(() => log.leadingTerm > term);
+    });
+    await assert.rejects(backupOf(it), {
+      code: "STOPPED",
+      message: /reconnected .* retry the backup/,
+    });
+    assert.equal(rowsIn(await backupOf(it)), 5);
+  });
 
-  test(
-    "a restore into PostgreSQL brings back all pages of rows, in order and unclaimed",
-    { skip: longRoundOnly },
-    async () => {
-      const [log, target] = [freshLog(server), freshLog(server)];
-      await using it = await instance(log, { maxLevel: 1 });
-      const count = limits.backupInboxPageMaxCount + 10;
-      await pushNumbers(log, "jobs", count);
-      await server.sql(`SELECT ${log.schema}.push('jobs', repeat('é', 524288), priority => 7);
+  test("a restore into PostgreSQL brings back all pages of rows, in order and unclaimed", async () => {
+    const [log, target] = [freshLog(server), freshLog(server)];
+    await using it = await instance(log, { maxLevel: 1 });
+    const count = limits.backupInboxPageMaxCount + 10;
+    await pushNumbers(log, "jobs", count);
+    await server.sql(`SELECT ${log.schema}.push('jobs', repeat('é', 524288), priority => 7);
       INSERT INTO ${log.schema}.inbox (id, verb, target, options, payload, error) VALUES
         (gen_random_uuid(), 'session.new', 'k"\\é', '{ "tag": "\\u0000" }', NULL, 'NOKIND k'),
         (gen_random_uuid(), 'queue.push', 'NULL', '{}', '', NULL)`);
-      await restoreInto(target, await backupOf(it));
-      const contents = ({ schema }: Log): Promise<string> =>
-        server.sql(`SELECT count(*) || md5(string_agg((id, verb, target, options, payload)::text, ''
+    await restoreInto(target, await backupOf(it));
+    const contents = ({ schema }: Log): Promise<string> =>
+      server.sql(`SELECT count(*) || md5(string_agg((id, verb, target, options, payload)::text, ''
         ORDER BY number)) FROM ${schema}.inbox WHERE position IS NULL`);
-      assert.equal(await contents(target), await contents(log));
-      await using next = await instance(target);
-      await next.db.queue(queue("jobs", { priorities: "any" })).create();
-      await finishUpgrade(next.node);
-      await untilRows(target, 2);
-      assert.equal((await next.db.queue("jobs").count()).waiting, count + 1);
-    },
-  );
+    assert.equal(await contents(target), await contents(log));
+    await using next = await instance(target);
+    await next.db.queue(queue("jobs", { priorities: "any" })).create();
+    await finishUpgrade(next.node);
+    await untilRows(target, 2);
+    assert.equal((await next.db.queue("jobs").count()).waiting, count + 1);
+  });
 
   test("a refused workflow start is restored as a row, and starts its run once the id is free", async () => {
     const [log, target] = [freshLog(server), freshLog(server)];
@@ -265,7 +252,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
 
   test(
     "backup and restore count the inbox rows, and restore warns of refused ones",
-    { skip: longRoundOnly || notBuilt },
+    { skip: notBuilt },
     async () => {
       using directory = new TemporaryDirectory();
       const [file = "", data = ""] = ["file", "data"].map((name) => join(directory.path, name));

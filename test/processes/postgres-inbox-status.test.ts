@@ -5,7 +5,6 @@ import { limits } from "../../src/base/limits.ts";
 import { inboxInfo, inboxMetrics, inboxWarnings } from "../../src/server/inbox-status.ts";
 import { type Instance, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
-import { longRoundOnly } from "../round.ts";
 import { checkPage, closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
@@ -52,7 +51,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
 
     await context.test(
       "the console shows refused rows and escapes their targets",
-      { skip: longRoundOnly || noChromium },
+      { skip: noChromium },
       async () => {
         await using browser = await launch();
         const page = await openPage(browser, node.url);

@@ -9,7 +9,6 @@ import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../postgres/transactions.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
 
@@ -257,7 +256,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
 
   test(
     "a connected client pushes with tx even while the server is down",
-    { skip: longRoundOnly || notBuilt },
+    { skip: notBuilt },
     async () => {
       const log = freshLog(server);
       using folder = new TemporaryDirectory();
@@ -310,7 +309,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.pop({ wait: "30s" }))?.text(), "waits");
   });
 
-  test("the transaction guide's examples run as documented", { skip: longRoundOnly }, async () => {
+  test("the transaction guide's examples run as documented", async () => {
     const page = readFileSync(
       new URL("../../docs/guides/transactions.md", import.meta.url),
       "utf8",
@@ -328,37 +327,33 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
   });
 
-  test(
-    "a lone worker gets tasks in the commit that claims them, without starving a second one",
-    { skip: longRoundOnly },
-    async () => {
-      await using a = await started();
-      const { log } = a;
-      const handledBy: Instance[] = [];
-      const work = (at: Instance) => at.db.queue("jobs").work(() => void handledBy.push(at));
-      const pushInTurn = async (count: number): Promise<void> => {
-        for (handledBy.length = 0; handledBy.length < count;) {
-          const wanted = handledBy.length + 1;
-          await server.sql(`SELECT ${log.schema}.push('jobs', 'marker')`);
-          await eventually(() => handledBy.length === wanted);
-          await untilRows(log, 0);
-        }
-      };
-      work(a);
-      await pushInTurn(12);
-      // The entries of one round trip have the same mark.
-      const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
+  test("a lone worker gets tasks in the commit that claims them, without starving a second one", async () => {
+    await using a = await started();
+    const { log } = a;
+    const handledBy: Instance[] = [];
+    const work = (at: Instance) => at.db.queue("jobs").work(() => void handledBy.push(at));
+    const pushInTurn = async (count: number): Promise<void> => {
+      for (handledBy.length = 0; handledBy.length < count;) {
+        const wanted = handledBy.length + 1;
+        await server.sql(`SELECT ${log.schema}.push('jobs', 'marker')`);
+        await eventually(() => handledBy.length === wanted);
+        await untilRows(log, 0);
+      }
+    };
+    work(a);
+    await pushInTurn(12);
+    // The entries of one round trip have the same mark.
+    const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
       JOIN ${log.schema}.entries next USING (mark)
       WHERE position('marker' IN claim.batch) > 0 AND next.position > claim.position`);
-      assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
-      await using b = await instance(log);
-      work(b);
-      for (let round = 0; !handledBy.includes(b); round++) {
-        assert.ok(round < 25, "the second worker gets no task");
-        await pushInTurn(8);
-      }
-    },
-  );
+    assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
+    await using b = await instance(log);
+    work(b);
+    for (let round = 0; !handledBy.includes(b); round++) {
+      assert.ok(round < 25, "the second worker gets no task");
+      await pushInTurn(8);
+    }
+  });
 
   test("a waiting row that an operator is deleting delays no other row", async () => {
     const first = await started();

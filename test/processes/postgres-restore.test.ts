@@ -9,7 +9,6 @@ import { Client } from "pg";
 import { shop } from "../contract/log-store.ts";
 import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
 /** If set, every restore pauses this many seconds after each statement. */
@@ -77,64 +76,55 @@ suite("restoring a schema dump", { skip: noPostgres, concurrency: true }, () => 
     ["with --clean in one transaction", "--clean", "-1X"],
     ["after DROP SCHEMA", "--no-comments", "-X"],
   ] as const) {
-    const skip = way !== "with --clean" && longRoundOnly;
-    test(
-      `a restore ${way} succeeds under load, and the instances adopt its state`,
-      { skip },
-      async () => {
-        const log = freshLog(server);
-        await using a = await instance(log);
-        await using b = await instance(log);
-        await a.db.queue("load").create();
-        await dump(a, log);
-        await a.db.queue("default").push("after the dump");
-        const statements = await statementsOf(log, restoreFlags);
-        if (restoreFlags !== "--clean") statements.unshift(`DROP SCHEMA ${log.schema} CASCADE;\n`);
-        {
-          await using _a = load(a);
-          await using _b = load(b);
-          const paused = statements.map((text) => `${text}SELECT pg_sleep(${pause(text)});\n`);
-          await psql(log, paused.join(""), psqlFlags);
-        }
-        await using fresh = await instance(log);
-        for (const each of [a, b, fresh]) await hasTheDump(each);
-      },
-    );
-  }
-
-  test(
-    "calls and starts between two statements of a restore fail without disturbing it",
-    { skip: longRoundOnly },
-    async (t) => {
+    test(`a restore ${way} succeeds under load, and the instances adopt its state`, async () => {
       const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      await a.db.queue("load").create();
+      await dump(a, log);
+      await a.db.queue("default").push("after the dump");
+      const statements = await statementsOf(log, restoreFlags);
+      if (restoreFlags !== "--clean") statements.unshift(`DROP SCHEMA ${log.schema} CASCADE;\n`);
       {
-        await using a = await instance(log);
-        await dump(a, log);
-      }
-      const stores = Array.from({ length: 3 }, () => storeOf(log));
-      t.after(() => stores.forEach((store) => store.close()));
-      const statements = await statementsOf(log, "--clean");
-      const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
-      const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
-      const [first] = stores;
-      await Promise.all(stores.map((store) => store.open(shop)));
-      const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
-      const place = { log: 0, key, offset: 0 };
-      // These connections see nothing of the restore until its tables exist.
-      await psql(log, statements.slice(0, firstRows).join(""));
-      for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
-        const calls = stores.map(({ checkpoints }, n) => {
-          if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
-          return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
-        });
-        await Promise.all(calls.map((call) => assert.rejects(call, `before statement ${at}`)));
-        await assert.rejects(instance(log), { code: "NOQUORUM", message: /is incomplete/ });
-        await psql(log, text);
+        await using _a = load(a);
+        await using _b = load(b);
+        const paused = statements.map((text) => `${text}SELECT pg_sleep(${pause(text)});\n`);
+        await psql(log, paused.join(""), psqlFlags);
       }
       await using fresh = await instance(log);
-      await hasTheDump(fresh);
-    },
-  );
+      for (const each of [a, b, fresh]) await hasTheDump(each);
+    });
+  }
+
+  test("calls and starts between two statements of a restore fail without disturbing it", async (t) => {
+    const log = freshLog(server);
+    {
+      await using a = await instance(log);
+      await dump(a, log);
+    }
+    const stores = Array.from({ length: 3 }, () => storeOf(log));
+    t.after(() => stores.forEach((store) => store.close()));
+    const statements = await statementsOf(log, "--clean");
+    const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
+    const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
+    const [first] = stores;
+    await Promise.all(stores.map((store) => store.open(shop)));
+    const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
+    const place = { log: 0, key, offset: 0 };
+    // These connections see nothing of the restore until its tables exist.
+    await psql(log, statements.slice(0, firstRows).join(""));
+    for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
+      const calls = stores.map(({ checkpoints }, n) => {
+        if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
+        return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
+      });
+      await Promise.all(calls.map((call) => assert.rejects(call, `before statement ${at}`)));
+      await assert.rejects(instance(log), { code: "NOQUORUM", message: /is incomplete/ });
+      await psql(log, text);
+    }
+    await using fresh = await instance(log);
+    await hasTheDump(fresh);
+  });
 
   test("a start fails while a restore locks the tables, and leaves no connection waiting", async () => {
     const log = freshLog(server);

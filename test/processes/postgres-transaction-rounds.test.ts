@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noPostgres } from "../postgres/postgres-server.ts";
 import { playTransactionRounds } from "../postgres/transaction-rounds.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { notBuilt } from "./fixtures/program.ts";
 
 test(
   "each committed row gets one task while instances and the database are killed",
-  { skip: longRoundOnly || noPostgres || notBuilt },
+  { skip: noPostgres || notBuilt },
   async (t) => {
     const transactions = byRound({ short: 120, long: 300 });
     const { committed, rolledBack } = await playTransactionRounds({

@@ -16,7 +16,6 @@ import { batch } from "../contract/shared-log.ts";
 import { inboxUnderTest } from "../postgres/inbox-under-test.ts";
 import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
 let server: PostgresServer;
@@ -127,21 +126,17 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await assert.rejects(held.ack(), { code: "LEASELOST" });
     });
 
-    test(
-      "a graceful stop releases the node's leases immediately and unregisters the node",
-      { skip: longRoundOnly },
-      async () => {
-        const log = freshLog(server);
-        await using a = await instance(log);
-        await using b = await instance(log);
-        await tasksOf(b).push("held");
-        await tasksOf(b).pop({ lease: "1h" });
-        await b.node.drain();
-        assert.equal(await waiting(a), 1);
-        await b.db.close();
-        assert.equal(await server.sql(`SELECT count(*) FROM ${log.schema}.nodes`), "1");
-      },
-    );
+    test("a graceful stop releases the node's leases immediately and unregisters the node", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      await tasksOf(b).push("held");
+      await tasksOf(b).pop({ lease: "1h" });
+      await b.node.drain();
+      assert.equal(await waiting(a), 1);
+      await b.db.close();
+      assert.equal(await server.sql(`SELECT count(*) FROM ${log.schema}.nodes`), "1");
+    });
 
     test("short-lived instances leave no writers behind in the state", async () => {
       const log = freshLog(server);

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { redisArguments } from "../../bench/redis.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
-import { longRoundOnly } from "../round.ts";
 import { Client, textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -117,23 +116,19 @@ suite("comparison with redis-server", { skip: notBuilt || missing("redis-server"
       assert.deepEqual([theirs[i]?.at(-1), ours[i]?.at(-1)], wanted, script.slice(0, 80));
   });
 
-  test(
-    "P2: followers reply like Redis over RESP3, and WATCH loses no update across three nodes",
-    { skip: longRoundOnly },
-    async () => {
-      const followers = [
-        await cluster.add({ flags: ["--name", "n2"] }),
-        await cluster.add({ flags: ["--name", "n3"] }),
-      ] as const;
-      await cluster.whole();
-      const some = sameScripts.filter((script, i) => i % 4 === 0 || script.includes("other"));
-      await compare(some, { port: followers[0].port, otherPort: followers[1].port, version: "3" });
-      using client = await Client.connect(followers[0].port);
-      await client.call("SET", "n", "0");
-      await Promise.all(cluster.nodes.map((node) => count(node.port)));
-      assert.equal(textOf(await client.call("GET", "n")), "60");
-    },
-  );
+  test("P2: followers reply like Redis over RESP3, and WATCH loses no update across three nodes", async () => {
+    const followers = [
+      await cluster.add({ flags: ["--name", "n2"] }),
+      await cluster.add({ flags: ["--name", "n3"] }),
+    ] as const;
+    await cluster.whole();
+    const some = sameScripts.filter((script, i) => i % 4 === 0 || script.includes("other"));
+    await compare(some, { port: followers[0].port, otherPort: followers[1].port, version: "3" });
+    using client = await Client.connect(followers[0].port);
+    await client.call("SET", "n", "0");
+    await Promise.all(cluster.nodes.map((node) => count(node.port)));
+    assert.equal(textOf(await client.call("GET", "n")), "60");
+  });
 });
 
 test("a node never advertises the wildcard address to clients", { skip: notBuilt }, async () => {

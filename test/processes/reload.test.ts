@@ -11,7 +11,6 @@ import { connect as connectTls } from "node:tls";
 import { Webhook } from "standardwebhooks";
 import { connect } from "../../src/embedded/connect.ts";
 import { Certificates, type Issued, noOpenssl } from "../certificates.ts";
-import { longRoundOnly } from "../round.ts";
 import { textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -109,55 +108,51 @@ suite("truba reload", { skip: notBuilt || noOpenssl }, () => {
     assert.doesNotMatch(stdout + node.stderr, /-secret\b|whsec_|key-[ab]|PRIVATE/);
   });
 
-  test(
-    "reload rotates a cluster's secret and CA node by node while writes continue",
-    { skip: longRoundOnly },
-    async () => {
-      using certificates = new Certificates();
-      const {
-        authority,
-        server,
-        stranger,
-        strangeClient: successor,
-        client,
-        directory,
-      } = certificates;
-      install(certificates, server, authority);
-      certificates.file("secret", "old");
-      certificates.file("truba.yaml", `${tlsYaml}peer-token-file: secret\n${tokensYaml(admin)}`);
-      await using cluster = new ProcessCluster();
-      const first = await cluster.add({ directory });
-      const second = await cluster.add({ directory });
-      const trust = (own: Issued) => ({
-        token: admin.secret,
-        tls: {
-          authorities: authority.certificate + stranger.certificate,
-          certificate: own.certificate,
-          key: own.key,
-        },
-      });
-      await using db = await connect(second.address, trust(client));
-      const steps = [
-        ["old\nnew", server, authority, stranger],
-        ["new\nold", successor, authority, stranger],
-        ["new", successor, stranger],
-      ] as const;
-      for (const [secrets, own, ...authorities] of steps) {
-        certificates.file("secret", secrets);
-        install(certificates, own, ...authorities);
-        for (const node of cluster.nodes) {
-          assert.ok(Array.isArray(await call(node, "TRUBA.RELOAD")));
-          await db.queue("default").push(secrets);
-        }
+  test("reload rotates a cluster's secret and CA node by node while writes continue", async () => {
+    using certificates = new Certificates();
+    const {
+      authority,
+      server,
+      stranger,
+      strangeClient: successor,
+      client,
+      directory,
+    } = certificates;
+    install(certificates, server, authority);
+    certificates.file("secret", "old");
+    certificates.file("truba.yaml", `${tlsYaml}peer-token-file: secret\n${tokensYaml(admin)}`);
+    await using cluster = new ProcessCluster();
+    const first = await cluster.add({ directory });
+    const second = await cluster.add({ directory });
+    const trust = (own: Issued) => ({
+      token: admin.secret,
+      tls: {
+        authorities: authority.certificate + stranger.certificate,
+        certificate: own.certificate,
+        key: own.key,
+      },
+    });
+    await using db = await connect(second.address, trust(client));
+    const steps = [
+      ["old\nnew", server, authority, stranger],
+      ["new\nold", successor, authority, stranger],
+      ["new", successor, stranger],
+    ] as const;
+    for (const [secrets, own, ...authorities] of steps) {
+      certificates.file("secret", secrets);
+      install(certificates, own, ...authorities);
+      for (const node of cluster.nodes) {
+        assert.ok(Array.isArray(await call(node, "TRUBA.RELOAD")));
+        await db.queue("default").push(secrets);
       }
-      // Only links made with the new secret and certificates can carry this change.
-      await db.document("notes").put({ a: 1 }, { until: "final" });
-      await assert.rejects(connect(first.address, { ...trust(client), timeout: 500 }));
+    }
+    // Only links made with the new secret and certificates can carry this change.
+    await db.document("notes").put({ a: 1 }, { until: "final" });
+    await assert.rejects(connect(first.address, { ...trust(client), timeout: 500 }));
 
-      await second.kill();
-      await second.start();
-      assert.equal(await call(second, "SET", "step", "restarted"), "OK");
-      assert.equal(textOf(await call(first, "GET", "step")), "restarted");
-    },
-  );
+    await second.kill();
+    await second.start();
+    assert.equal(await call(second, "SET", "step", "restarted"), "OK");
+    assert.equal(textOf(await call(first, "GET", "step")), "restarted");
+  });
 });

@@ -4,7 +4,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { after, before, suite, test } from "node:test";
 import { closedPort } from "../resources.ts";
-import { longRoundOnly } from "../round.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { main, notBuilt, begin, runTool, ServerProcess } from "./fixtures/program.ts";
 
@@ -97,22 +96,18 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 0);
   });
 
-  test(
-    "skips a byte-order mark and comments, and rejects UTF-16 without running anything",
-    { skip: longRoundOnly },
-    async () => {
-      const lines = `\ufeff# as an editor saves it\r\nSET ${key} first\r\nGET ${key}\r\n`;
-      const { code, stdout } = await piped(port(), lines);
-      assert.match(stdout.toString(), /^(Created|Updated) \(1 replicas\)\nfirst\n$/);
-      assert.equal(code, 0);
-      for (const mark of ["", "\ufeff"]) {
-        const wide = await piped(port(), Buffer.from(`${mark}DELETE ${key}\r\n`, "utf16le"));
-        assert.deepEqual([wide.code, wide.stdout.length], [2, 0]);
-        assert.match(wide.stderr, /UTF-16; save them as UTF-8/);
-      }
-      assert.equal((await piped(port(), `GET ${key}\n`)).stdout.toString(), "first\n");
-    },
-  );
+  test("skips a byte-order mark and comments, and rejects UTF-16 without running anything", async () => {
+    const lines = `\ufeff# as an editor saves it\r\nSET ${key} first\r\nGET ${key}\r\n`;
+    const { code, stdout } = await piped(port(), lines);
+    assert.match(stdout.toString(), /^(Created|Updated) \(1 replicas\)\nfirst\n$/);
+    assert.equal(code, 0);
+    for (const mark of ["", "\ufeff"]) {
+      const wide = await piped(port(), Buffer.from(`${mark}DELETE ${key}\r\n`, "utf16le"));
+      assert.deepEqual([wide.code, wide.stdout.length], [2, 0]);
+      assert.match(wide.stderr, /UTF-16; save them as UTF-8/);
+    }
+    assert.equal((await piped(port(), `GET ${key}\n`)).stdout.toString(), "first\n");
+  });
 
   test("accepts the largest value, rejects an overlong line, and runs the next command", async () => {
     const longest = "x".repeat(1_048_576);
@@ -126,59 +121,47 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
     assert.equal(code, 1);
   });
 
-  test(
-    "-c runs one command, whose value may contain line breaks",
-    { skip: longRoundOnly },
-    async () => {
-      const set = await piped([...port(), "-c", `SET ${key} a\nb`], "");
-      assert.deepEqual([set.stdout.toString(), set.code], ["Created (1 replicas)\n", 0]);
-      const get = await piped([...port(), "-c", `GET ${key}`], "ignored\n");
-      assert.deepEqual([get.stdout.toString(), get.code], ["a\nb\n", 0]);
-      const bad = await piped([...port(), "-c", "FOO"], "");
-      assert.equal(bad.code, 1);
-      await piped([...port(), "-c", `DELETE ${key}`], "");
-    },
-  );
+  test("-c runs one command, whose value may contain line breaks", async () => {
+    const set = await piped([...port(), "-c", `SET ${key} a\nb`], "");
+    assert.deepEqual([set.stdout.toString(), set.code], ["Created (1 replicas)\n", 0]);
+    const get = await piped([...port(), "-c", `GET ${key}`], "ignored\n");
+    assert.deepEqual([get.stdout.toString(), get.code], ["a\nb\n", 0]);
+    const bad = await piped([...port(), "-c", "FOO"], "");
+    assert.equal(bad.code, 1);
+    await piped([...port(), "-c", `DELETE ${key}`], "");
+  });
 
   test("exit ends the REPL without running the remaining lines", async () => {
     const { code, stdout } = await piped(port(), `GET ${key}\nexit\nFOO\n`);
     assert.deepEqual([stdout.toString(), code], ["Not found\n", 0]);
   });
 
-  test(
-    "exits with 2 for wrong usage, and with 3 when no node is reachable",
-    { skip: longRoundOnly },
-    async () => {
-      for (const args of [["--none"], ["-P", "0"], ["-P", "x"], ["-H", "a b"], ["--cert", "a"]]) {
-        const { code, stdout, stderr } = await piped(args, "");
-        assert.equal(code, 2, stderr);
-        assert.equal(stdout.length, 0);
-      }
-      const closed = await closedPort();
-      const { code, stdout, stderr } = await piped(["-P", String(closed)], `GET ${key}\n`);
-      assert.equal(code, 3);
+  test("exits with 2 for wrong usage, and with 3 when no node is reachable", async () => {
+    for (const args of [["--none"], ["-P", "0"], ["-P", "x"], ["-H", "a b"], ["--cert", "a"]]) {
+      const { code, stdout, stderr } = await piped(args, "");
+      assert.equal(code, 2, stderr);
       assert.equal(stdout.length, 0);
-      assert.match(
-        stderr,
-        new RegExp(`^truba: cannot reach a node at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
-      );
-    },
-  );
+    }
+    const closed = await closedPort();
+    const { code, stdout, stderr } = await piped(["-P", String(closed)], `GET ${key}\n`);
+    assert.equal(code, 3);
+    assert.equal(stdout.length, 0);
+    assert.match(
+      stderr,
+      new RegExp(`^truba: cannot reach a node at 127\\.0\\.0\\.1:${closed}: .*ECONNREFUSED`),
+    );
+  });
 
-  test(
-    "exits with 3 when the node dies between two commands",
-    { skip: longRoundOnly },
-    async () => {
-      await using other = await ServerProcess.start();
-      await using repl = begin(["repl", "-P", String(other.port)]);
-      repl.child.stdin.write(`GET ${key}\n`);
-      await eventually(() => repl.stdout === "Not found\n");
-      await other.kill();
-      repl.child.stdin.end(`GET ${key}\n`);
-      const { code, stdout } = await repl.ended;
-      assert.deepEqual([stdout, code], ["Not found\nFailed to read an entry\n", 3]);
-    },
-  );
+  test("exits with 3 when the node dies between two commands", async () => {
+    await using other = await ServerProcess.start();
+    await using repl = begin(["repl", "-P", String(other.port)]);
+    repl.child.stdin.write(`GET ${key}\n`);
+    await eventually(() => repl.stdout === "Not found\n");
+    await other.kill();
+    repl.child.stdin.end(`GET ${key}\n`);
+    const { code, stdout } = await repl.ended;
+    assert.deepEqual([stdout, code], ["Not found\nFailed to read an entry\n", 3]);
+  });
 
   test(
     "exits quietly when the reader of its output closes the pipe",

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { longRoundOnly } from "../round.ts";
 import { notBuilt, run } from "./fixtures/program.ts";
 import { noTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
@@ -33,61 +32,49 @@ suite("truba repl: queues and sessions", { skip: notBuilt || noTerminal }, () =>
     await terminal.ask("queue pop nowhere", /^Error: .*nowhere/);
   });
 
-  test(
-    "Ctrl-C interrupts a waiting pop, and releases the tasks that were leased",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      const terminal = await place.terminalAtPrompt(server.port);
-      await terminal.ask("queue push default one", /task/);
-      await terminal.ask("queue pop default LEASE 600", /one$/);
-      terminal.type("queue pop default WAIT 60\r");
-      await terminal.showsBehind("queue pop default WAIT 60\n");
-      terminal.type("\u0003");
-      await terminal.answers("Error: interrupted");
-      const again = await terminal.ask("queue pop default WAIT 5", /one$/);
-      assert.match(again, / 2 +\d{4}-/, "its second delivery");
-    },
-  );
+  test("Ctrl-C interrupts a waiting pop, and releases the tasks that were leased", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = await place.terminalAtPrompt(server.port);
+    await terminal.ask("queue push default one", /task/);
+    await terminal.ask("queue pop default LEASE 600", /one$/);
+    terminal.type("queue pop default WAIT 60\r");
+    await terminal.showsBehind("queue pop default WAIT 60\n");
+    terminal.type("\u0003");
+    await terminal.answers("Error: interrupted");
+    const again = await terminal.ask("queue pop default WAIT 5", /one$/);
+    assert.match(again, / 2 +\d{4}-/, "its second delivery");
+  });
 
-  test(
-    "a waiting pop receives a task that another client pushes",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      const terminal = await place.terminalAtPrompt(server.port);
-      const other = await place.terminalAtPrompt(server.port);
-      await other.ask("queue create default", /created/);
-      terminal.type("queue pop default WAIT 60\r");
-      await terminal.showsBehind("queue pop default WAIT 60\n");
-      await other.ask("queue push default news", /task/);
-      await terminal.answers(/news$/);
-    },
-  );
+  test("a waiting pop receives a task that another client pushes", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = await place.terminalAtPrompt(server.port);
+    const other = await place.terminalAtPrompt(server.port);
+    await other.ask("queue create default", /created/);
+    terminal.type("queue pop default WAIT 60\r");
+    await terminal.showsBehind("queue pop default WAIT 60\n");
+    await other.ask("queue push default news", /task/);
+    await terminal.answers(/news$/);
+  });
 
-  test(
-    "creates, appends to, stores, takes and deletes a session",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve({ settings: "sessions:\n  order:\n    number: 1\n" });
-      const terminal = await place.terminalAtPrompt(server.port);
-      await terminal.ask("session kinds", /^kind .*\norder /);
-      const opened = await terminal.ask('session new order DATA "first step"', /^session {2}\{/);
-      const [session = "", epoch = ""] = groupsOf(/^session +(\S+)\nepoch +(\d+)$/.exec(opened));
-      const handle = `${session} ${epoch}`;
-      await terminal.ask(`session append ${handle} second`, /^records count {2}2\nbytes +16$/);
-      await terminal.ask(`session get ${session}`, /record 1 +first step\nrecord 2 +second$/);
-      await terminal.ask(`session store ${handle} AFTER 0`, /^status {2}stored\ndue at {2}2/);
-      await terminal.ask(`session delete ${handle}`, /^Error: /);
-      const taken = await terminal.ask("session take order WAIT 5", /record 2 +second$/);
-      const [newEpoch = ""] = groupsOf(/epoch +(\d+)/.exec(taken));
-      await terminal.ask(`session delete ${session} ${newEpoch}`, "deleted  yes");
-      await terminal.ask("session list", "No sessions");
-    },
-  );
+  test("creates, appends to, stores, takes and deletes a session", async () => {
+    await using place = new Place();
+    const server = await place.serve({ settings: "sessions:\n  order:\n    number: 1\n" });
+    const terminal = await place.terminalAtPrompt(server.port);
+    await terminal.ask("session kinds", /^kind .*\norder /);
+    const opened = await terminal.ask('session new order DATA "first step"', /^session {2}\{/);
+    const [session = "", epoch = ""] = groupsOf(/^session +(\S+)\nepoch +(\d+)$/.exec(opened));
+    const handle = `${session} ${epoch}`;
+    await terminal.ask(`session append ${handle} second`, /^records count {2}2\nbytes +16$/);
+    await terminal.ask(`session get ${session}`, /record 1 +first step\nrecord 2 +second$/);
+    await terminal.ask(`session store ${handle} AFTER 0`, /^status {2}stored\ndue at {2}2/);
+    await terminal.ask(`session delete ${handle}`, /^Error: /);
+    const taken = await terminal.ask("session take order WAIT 5", /record 2 +second$/);
+    const [newEpoch = ""] = groupsOf(/epoch +(\d+)/.exec(taken));
+    await terminal.ask(`session delete ${session} ${newEpoch}`, "deleted  yes");
+    await terminal.ask("session list", "No sessions");
+  });
 });
 
 suite("truba repl: authentication and TLS", { skip: notBuilt }, () => {
@@ -114,7 +101,7 @@ suite("truba repl: authentication and TLS", { skip: notBuilt }, () => {
 
   test(
     "the REPL connects over TLS only if it trusts the node's CA",
-    { skip: longRoundOnly || noOpenssl },
+    { skip: noOpenssl },
     async () => {
       await using place = new Place();
       using certificates = new Certificates();
@@ -136,7 +123,7 @@ suite("truba repl: authentication and TLS", { skip: notBuilt }, () => {
 
   test(
     "the REPL presents a client certificate to a node that requires one",
-    { skip: longRoundOnly || noOpenssl },
+    { skip: noOpenssl },
     async () => {
       await using place = new Place();
       using certificates = new Certificates();

@@ -4,7 +4,6 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { longRoundOnly } from "../round.ts";
 import { textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -39,188 +38,159 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     assert.equal(terminal.screen.text, `${shown}\n`);
   });
 
-  test(
-    "treats Redis options after a value as part of the value, and prints a note",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      const terminal = place.terminal(server.port);
-      await terminal.prompted();
-      const note = `Note: "EX 60" is part of the value, which is the rest of the line; use redis-cli to set a record with options`;
-      terminal.type(`SET ${key} hello EX 60\r`);
-      await terminal.answers(`Created (1 replicas)\n${note}`);
-    },
-  );
+  test("treats Redis options after a value as part of the value, and prints a note", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = place.terminal(server.port);
+    await terminal.prompted();
+    const note = `Note: "EX 60" is part of the value, which is the rest of the line; use redis-cli to set a record with options`;
+    terminal.type(`SET ${key} hello EX 60\r`);
+    await terminal.answers(`Created (1 replicas)\n${note}`);
+  });
 
-  test(
-    "reproduces the Warehouse transcript on three nodes, while two die and one returns",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const flags = ["--cluster-name", "Warehouse 13", "--replication-factor", "2"];
-      await using cluster = await ProcessCluster.start({ flags });
-      const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
-      const terminal = await place.terminalAtPrompt(first.port);
-      const dialogue = [
-        `SET 12345 ${value}`,
-        `SET ${key} ${value}`,
-        `GET ${key}`,
-        `DELETE ${key}`,
-        `GET ${key}`,
-      ];
-      // Restore the space after each empty prompt, which the manual omits.
-      const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
-      const at = (text: string): string =>
-        text
-          .replaceAll("127.0.0.1:8765", first.address)
-          .replaceAll("127.0.0.1:9876", second.address)
-          .replaceAll("127.0.0.1:8697", third.address);
-      const [opening = "", afterOne = "", afterTwo = ""] = told.map(at);
-      await terminal.shows(`${opening.split("\n").slice(0, 5).join("\n")}\n> `);
-      for (const line of dialogue) await terminal.ask(line, /./);
-      await terminal.shows(opening);
-      await first.kill();
-      const reconnected = behindComment(afterOne);
-      await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
-      using client = await second.connect();
-      assert.equal(await client.call("SET", key, "kept"), "OK");
-      await third.kill();
-      await terminal.shows(
-        `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
-      );
-      await terminal.prompted();
-      await eventually(async () =>
-        textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
-      );
-      await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
-      await first.start();
-      await cluster.whole();
-      await terminal.ask(`GET ${key}`, "kept");
-      await terminal.ask(`SET ${key} again`, "Updated (2 replicas)");
-      await terminal.ask(`where ${key}`, /^Slot \d+ of partition \d is on:\n.*, leader\)\n.*\)$/);
-    },
-  );
+  test("reproduces the Warehouse transcript on three nodes, while two die and one returns", async () => {
+    await using place = new Place();
+    const flags = ["--cluster-name", "Warehouse 13", "--replication-factor", "2"];
+    await using cluster = await ProcessCluster.start({ flags });
+    const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    const terminal = await place.terminalAtPrompt(first.port);
+    const dialogue = [
+      `SET 12345 ${value}`,
+      `SET ${key} ${value}`,
+      `GET ${key}`,
+      `DELETE ${key}`,
+      `GET ${key}`,
+    ];
+    // Restore the space after each empty prompt, which the manual omits.
+    const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
+    const at = (text: string): string =>
+      text
+        .replaceAll("127.0.0.1:8765", first.address)
+        .replaceAll("127.0.0.1:9876", second.address)
+        .replaceAll("127.0.0.1:8697", third.address);
+    const [opening = "", afterOne = "", afterTwo = ""] = told.map(at);
+    await terminal.shows(`${opening.split("\n").slice(0, 5).join("\n")}\n> `);
+    for (const line of dialogue) await terminal.ask(line, /./);
+    await terminal.shows(opening);
+    await first.kill();
+    const reconnected = behindComment(afterOne);
+    await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
+    using client = await second.connect();
+    assert.equal(await client.call("SET", key, "kept"), "OK");
+    await third.kill();
+    await terminal.shows(
+      `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
+    );
+    await terminal.prompted();
+    await eventually(async () =>
+      textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
+    );
+    await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
+    await first.start();
+    await cluster.whole();
+    await terminal.ask(`GET ${key}`, "kept");
+    await terminal.ask(`SET ${key} again`, "Updated (2 replicas)");
+    await terminal.ask(`where ${key}`, /^Slot \d+ of partition \d is on:\n.*, leader\)\n.*\)$/);
+  });
 
-  test(
-    "prints a warning below the node list when the replication factor exceeds the node count",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve({ replicationFactor: 2 });
-      const terminal = place.terminal(server.port);
-      const address = `127.0.0.1:${server.port}`;
-      await terminal.shows(
-        `Connected to a database of Warehouse 13 at ${address}\nKnown nodes:\n${address}\n` +
-          "WARNING: cluster size (1) is smaller than a replication factor (2)!\n> ",
-      );
-    },
-  );
+  test("prints a warning below the node list when the replication factor exceeds the node count", async () => {
+    await using place = new Place();
+    const server = await place.serve({ replicationFactor: 2 });
+    const terminal = place.terminal(server.port);
+    const address = `127.0.0.1:${server.port}`;
+    await terminal.shows(
+      `Connected to a database of Warehouse 13 at ${address}\nKnown nodes:\n${address}\n` +
+        "WARNING: cluster size (1) is smaller than a replication factor (2)!\n> ",
+    );
+  });
 
-  test(
-    "redraws the line being typed after reconnecting to a restarted node",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      const terminal = place.terminal(server.port, 40);
-      const address = `127.0.0.1:${server.port}`;
-      const list = `Known nodes:\n${address}\n`;
-      const greeting =
-        wrapped(`Connected to a database of Warehouse 13 at ${address}\n`, 40) + list;
-      await terminal.shows(`${greeting}> `);
-      const typed = `SET ${key} half`;
-      terminal.type(typed);
-      await terminal.shows(`${greeting}${wrapped(`> ${typed}`, 40)}`);
-      await server.end("SIGKILL");
-      await server.start();
-      const again = wrapped(`Reconnected to a database of Warehouse 13 at ${address}\n`, 40) + list;
-      await terminal.shows(`${greeting}${again}${wrapped(`> ${typed}`, 40)}`);
-      terminal.type(" done\r");
-      await terminal.shows(
-        `${greeting}${again}${wrapped(`> ${typed} done`, 40)}\nCreated (1 replicas)\n> `,
-      );
-    },
-  );
+  test("redraws the line being typed after reconnecting to a restarted node", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = place.terminal(server.port, 40);
+    const address = `127.0.0.1:${server.port}`;
+    const list = `Known nodes:\n${address}\n`;
+    const greeting = wrapped(`Connected to a database of Warehouse 13 at ${address}\n`, 40) + list;
+    await terminal.shows(`${greeting}> `);
+    const typed = `SET ${key} half`;
+    terminal.type(typed);
+    await terminal.shows(`${greeting}${wrapped(`> ${typed}`, 40)}`);
+    await server.end("SIGKILL");
+    await server.start();
+    const again = wrapped(`Reconnected to a database of Warehouse 13 at ${address}\n`, 40) + list;
+    await terminal.shows(`${greeting}${again}${wrapped(`> ${typed}`, 40)}`);
+    terminal.type(" done\r");
+    await terminal.shows(
+      `${greeting}${again}${wrapped(`> ${typed} done`, 40)}\nCreated (1 replicas)\n> `,
+    );
+  });
 
-  test(
-    "P3: a write that is in flight when the node is killed is applied and reported once",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      const terminal = place.terminal(server.port);
-      const address = `127.0.0.1:${server.port}`;
-      await terminal.prompted();
-      // The first command opens the command connection, which needs a responsive node.
-      await terminal.ask(`GET ${key}`, "Not found");
-      const shown = terminal.screen.text;
-      server.signal("SIGSTOP");
-      terminal.type(`SET ${key} v\r`);
-      await terminal.shows(`${shown}SET ${key} v\n`);
-      // The echo appears before the write is sent. Heartbeats alone stay below this many bytes.
-      await eventually(() => unreadBytes(server.port) > 100);
-      await server.end("SIGKILL");
-      await server.start();
-      await terminal.shows(
-        `${shown}SET ${key} v\nReconnected to a database of Warehouse 13 at ${address}\n` +
-          `Known nodes:\n${address}\nCreated (1 replicas)\n> `,
-      );
-    },
-  );
+  test("P3: a write that is in flight when the node is killed is applied and reported once", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = place.terminal(server.port);
+    const address = `127.0.0.1:${server.port}`;
+    await terminal.prompted();
+    // The first command opens the command connection, which needs a responsive node.
+    await terminal.ask(`GET ${key}`, "Not found");
+    const shown = terminal.screen.text;
+    server.signal("SIGSTOP");
+    terminal.type(`SET ${key} v\r`);
+    await terminal.shows(`${shown}SET ${key} v\n`);
+    // The echo appears before the write is sent. Heartbeats alone stay below this many bytes.
+    await eventually(() => unreadBytes(server.port) > 100);
+    await server.end("SIGKILL");
+    await server.start();
+    await terminal.shows(
+      `${shown}SET ${key} v\nReconnected to a database of Warehouse 13 at ${address}\n` +
+        `Known nodes:\n${address}\nCreated (1 replicas)\n> `,
+    );
+  });
 
-  test(
-    "a command fails with Warehouse's message when no node is reachable",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
+  test("a command fails with Warehouse's message when no node is reachable", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    const terminal = await place.terminalAtPrompt(server.port);
+    let shown = terminal.screen.text;
+    await server.end("SIGKILL");
+    for (const [line, answer] of [
+      [`SET ${key} v`, "Failed to write an entry"],
+      [`GET ${key}`, "Failed to read an entry"],
+    ] as const) {
+      terminal.type(`${line}\r`);
+      shown += `${line}\n${answer}\n> `;
+      await terminal.shows(shown);
+    }
+  });
+
+  test("saves the history in a private file, omits tokens, and can search it", async () => {
+    await using place = new Place();
+    const server = await place.serve();
+    {
       const terminal = await place.terminalAtPrompt(server.port);
-      let shown = terminal.screen.text;
-      await server.end("SIGKILL");
-      for (const [line, answer] of [
-        [`SET ${key} v`, "Failed to write an entry"],
-        [`GET ${key}`, "Failed to read an entry"],
-      ] as const) {
-        terminal.type(`${line}\r`);
-        shown += `${line}\n${answer}\n> `;
-        await terminal.shows(shown);
-      }
-    },
-  );
+      terminal.type(`AUTH secret\rGET ${key}\rexit\r`);
+      assert.equal(await terminal.ended(), 0);
+    }
+    const path = join(place.directory.path, "truba", "repl_history");
+    assert.equal(readFileSync(path, "utf8"), `GET ${key}\nexit\n`);
+    assert.equal(statSync(path).mode & 0o777, 0o600);
+    const terminal = await place.terminalAtPrompt(server.port);
+    const shown = terminal.screen.text;
+    terminal.type("\u001b[A\u001b[A");
+    await terminal.shows(`${shown}GET ${key}`);
+    // Press Ctrl-U, type a letter that both lines contain, then press Ctrl-R twice.
+    terminal.type("\u0015t\u0012");
+    await terminal.shows(`${shown}exit`);
+    terminal.type("\u0012");
+    await terminal.shows(`${shown}GET ${key}`);
+    terminal.type("\u0015help\rhe\u0012");
+    await eventually(
+      () => /Records[^]*> help$/.test(terminal.screen.text),
+      () => terminal.screen.text,
+    );
+  });
 
-  test(
-    "saves the history in a private file, omits tokens, and can search it",
-    { skip: longRoundOnly },
-    async () => {
-      await using place = new Place();
-      const server = await place.serve();
-      {
-        const terminal = await place.terminalAtPrompt(server.port);
-        terminal.type(`AUTH secret\rGET ${key}\rexit\r`);
-        assert.equal(await terminal.ended(), 0);
-      }
-      const path = join(place.directory.path, "truba", "repl_history");
-      assert.equal(readFileSync(path, "utf8"), `GET ${key}\nexit\n`);
-      assert.equal(statSync(path).mode & 0o777, 0o600);
-      const terminal = await place.terminalAtPrompt(server.port);
-      const shown = terminal.screen.text;
-      terminal.type("\u001b[A\u001b[A");
-      await terminal.shows(`${shown}GET ${key}`);
-      // Press Ctrl-U, type a letter that both lines contain, then press Ctrl-R twice.
-      terminal.type("\u0015t\u0012");
-      await terminal.shows(`${shown}exit`);
-      terminal.type("\u0012");
-      await terminal.shows(`${shown}GET ${key}`);
-      terminal.type("\u0015help\rhe\u0012");
-      await eventually(
-        () => /Records[^]*> help$/.test(terminal.screen.text),
-        () => terminal.screen.text,
-      );
-    },
-  );
-
-  test("uses colours in a terminal unless NO_COLOR is set", { skip: longRoundOnly }, async () => {
+  test("uses colours in a terminal unless NO_COLOR is set", async () => {
     await using place = new Place();
     const server = await place.serve();
     for (const noColor of ["", "1"]) {

@@ -1,7 +1,7 @@
 /** A rollout that replaces every machine, with real processes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { replaceRounds } from "./fixtures/replace-rounds.ts";
 
@@ -11,12 +11,8 @@ const { words, ...size } = byRound({
 });
 
 suite("three nodes with one configuration", { skip: notBuilt }, () => {
-  test(
-    `${words} under load loses, duplicates and rejects no request`,
-    { skip: longRoundOnly },
-    async () => {
-      const summary = await replaceRounds({ ...size, rounds: 1, signal: "SIGTERM" });
-      assert.match(summary, new RegExp(`^All held: ${size.machines} `));
-    },
-  );
+  test(`${words} under load loses, duplicates and rejects no request`, async () => {
+    const summary = await replaceRounds({ ...size, rounds: 1, signal: "SIGTERM" });
+    assert.match(summary, new RegExp(`^All held: ${size.machines} `));
+  });
 });

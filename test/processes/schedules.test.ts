@@ -2,37 +2,32 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { longRoundOnly } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, run } from "./fixtures/program.ts";
 
-test(
-  "each due time fires once, although the leader and then all nodes are killed",
-  { skip: longRoundOnly },
-  async () => {
-    await using cluster = await ProcessCluster.start({ flags: ["--partitions", "1"] });
-    await using db = await connect(cluster.nodes.map(({ address }) => address).join(","));
-    const queue = db.queue("default");
-    const options = { cron: "* * * * * *", catchUp: "all", placeholder: "DUE" } as const;
-    await queue.schedules.create("tick", "DUE", options);
-    const firesAgain = async (): Promise<void> => {
-      const sinceMs = Date.now();
-      const hasFired = async () => (await queue.schedules.get("tick")).lastAtMs > sinceMs;
-      await eventually(hasFired, () => "the schedule does not fire");
-    };
-    await firesAgain();
-    await (await cluster.leader()).kill();
-    await firesAgain();
-    await Promise.all(cluster.nodes.map((node) => node.kill()));
-    await Promise.all(cluster.nodes.map((node) => node.start()));
-    await firesAgain();
-    const tasks = await queue.peek({ count: 1_000 });
-    const times = tasks.map(({ value }) => Date.parse(Buffer.from(value).toString()));
-    const gaps = times.slice(1).map((timeMs, i) => timeMs - (times[i] ?? 0));
-    assert.deepEqual(new Set(gaps), new Set([1_000]));
-  },
-);
+test("each due time fires once, although the leader and then all nodes are killed", async () => {
+  await using cluster = await ProcessCluster.start({ flags: ["--partitions", "1"] });
+  await using db = await connect(cluster.nodes.map(({ address }) => address).join(","));
+  const queue = db.queue("default");
+  const options = { cron: "* * * * * *", catchUp: "all", placeholder: "DUE" } as const;
+  await queue.schedules.create("tick", "DUE", options);
+  const firesAgain = async (): Promise<void> => {
+    const sinceMs = Date.now();
+    const hasFired = async () => (await queue.schedules.get("tick")).lastAtMs > sinceMs;
+    await eventually(hasFired, () => "the schedule does not fire");
+  };
+  await firesAgain();
+  await (await cluster.leader()).kill();
+  await firesAgain();
+  await Promise.all(cluster.nodes.map((node) => node.kill()));
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  await firesAgain();
+  const tasks = await queue.peek({ count: 1_000 });
+  const times = tasks.map(({ value }) => Date.parse(Buffer.from(value).toString()));
+  const gaps = times.slice(1).map((timeMs, i) => timeMs - (times[i] ?? 0));
+  assert.deepEqual(new Set(gaps), new Set([1_000]));
+});
 
 test("the metrics and the status show a schedule that cannot fire", async () => {
   await using node = await ServerProcess.start({ http: anyPort });

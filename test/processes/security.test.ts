@@ -11,7 +11,6 @@ import { Redis as Redis5 } from "ioredis5";
 import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
-import { longRoundOnly } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { noNamespaces, onWildcard, pingInside } from "./fixtures/namespaces.ts";
 import {
@@ -91,7 +90,7 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
 
   test(
     "a public address is allowed with --insecure, and the log warns of it",
-    { skip: longRoundOnly || skip },
+    { skip },
     async () => {
       await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
       assert.match(server.stderr, /can read and write all data/);
@@ -259,29 +258,25 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     assert.deepEqual([await get(), await get("wrong"), await get(reader.secret)], [401, 401, 200]);
   });
 
-  test(
-    "truba status and truba bench take the token from --token or TRUBA_TOKEN",
-    { skip: longRoundOnly },
-    async () => {
-      const where = ["--address", server.address];
-      const refused = await run(["status", ...where]);
-      assert.equal(refused.code, 1);
-      assert.match(
-        refused.stderr,
-        /denied access: "NOAUTH .*\nThe node requires a token; set TRUBA_TOKEN or pass --token/,
-      );
-      const status = await run(["status", ...where, "--json"], {
-        environment: { TRUBA_TOKEN: reader.secret },
-      });
-      assert.equal(status.code, 0, status.stderr);
-      const load = ["--requests", "100", "--connections", "4", "--test", "set"];
-      const loaded = await run(["bench", ...where, ...load, "--token", app.secret, "--json"]);
-      assert.equal(loaded.code, 0, loaded.stderr);
-      const wrong = await run(["bench", ...where, ...load, "--token", "wrong"]);
-      assert.equal(wrong.code, 1);
-      assert.match(wrong.stderr, /WRONGPASS/);
-    },
-  );
+  test("truba status and truba bench take the token from --token or TRUBA_TOKEN", async () => {
+    const where = ["--address", server.address];
+    const refused = await run(["status", ...where]);
+    assert.equal(refused.code, 1);
+    assert.match(
+      refused.stderr,
+      /denied access: "NOAUTH .*\nThe node requires a token; set TRUBA_TOKEN or pass --token/,
+    );
+    const status = await run(["status", ...where, "--json"], {
+      environment: { TRUBA_TOKEN: reader.secret },
+    });
+    assert.equal(status.code, 0, status.stderr);
+    const load = ["--requests", "100", "--connections", "4", "--test", "set"];
+    const loaded = await run(["bench", ...where, ...load, "--token", app.secret, "--json"]);
+    assert.equal(loaded.code, 0, loaded.stderr);
+    const wrong = await run(["bench", ...where, ...load, "--token", "wrong"]);
+    assert.equal(wrong.code, 1);
+    assert.match(wrong.stderr, /WRONGPASS/);
+  });
 
   test("session kinds are loaded from the configuration file", async () => {
     const client = new Redis6({ port: server.port, password: app.secret });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -70,51 +70,39 @@ suite("starting truba serve", { skip: notBuilt }, () => {
     }
   });
 
-  test(
-    "serve exits with 1 and DATALOCKED on a directory in use, whose owner keeps running",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start();
-      const ended = await runServe({ data: server.data });
+  test("serve exits with 1 and DATALOCKED on a directory in use, whose owner keeps running", async () => {
+    await using server = await ServerProcess.start();
+    const ended = await runServe({ data: server.data });
+    assert.equal(ended.code, 1, ended.stderr);
+    assert.match(ended.stderr, /truba: DATALOCKED: .*data/);
+    using client = await server.connect();
+    assert.equal(textOf(await client.call("SET", keyOf(1), "still")), "OK");
+  });
+
+  test("serve exits with 1 on a port in use, reports the address and releases the directory", async () => {
+    await using other = await ServerProcess.start();
+    await using server = new ServerProcess();
+    for (const [option, advice] of [
+      ["listen", other.address],
+      ["http", "\n.*--http off"],
+    ] as const) {
+      const ended = await runServe({ data: server.data, [option]: other.address });
       assert.equal(ended.code, 1, ended.stderr);
-      assert.match(ended.stderr, /truba: DATALOCKED: .*data/);
-      using client = await server.connect();
-      assert.equal(textOf(await client.call("SET", keyOf(1), "still")), "OK");
-    },
-  );
+      assert.match(ended.stderr, new RegExp(`EADDRINUSE.*${advice}`));
+    }
+    await server.start();
+    assert.equal((await server.end("SIGTERM")).code, 0);
+  });
 
-  test(
-    "serve exits with 1 on a port in use, reports the address and releases the directory",
-    { skip: longRoundOnly },
-    async () => {
-      await using other = await ServerProcess.start();
-      await using server = new ServerProcess();
-      for (const [option, advice] of [
-        ["listen", other.address],
-        ["http", "\n.*--http off"],
-      ] as const) {
-        const ended = await runServe({ data: server.data, [option]: other.address });
-        assert.equal(ended.code, 1, ended.stderr);
-        assert.match(ended.stderr, new RegExp(`EADDRINUSE.*${advice}`));
-      }
-      await server.start();
-      assert.equal((await server.end("SIGTERM")).code, 0);
-    },
-  );
-
-  test(
-    "serve exits with 2 when --partitions has changed, and reports both numbers",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
-      assert.equal((await server.end("SIGTERM")).code, 0);
-      const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
-      assert.equal(ended.code, 2, ended.stderr);
-      assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot be changed to 8/);
-      await server.start({ flags: [] });
-      assert.equal((await server.end("SIGTERM")).code, 0);
-    },
-  );
+  test("serve exits with 2 when --partitions has changed, and reports both numbers", async () => {
+    await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
+    assert.equal((await server.end("SIGTERM")).code, 0);
+    const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
+    assert.equal(ended.code, 2, ended.stderr);
+    assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot be changed to 8/);
+    await server.start({ flags: [] });
+    assert.equal((await server.end("SIGTERM")).code, 0);
+  });
 
   test("serve exits with 2 and reports the path when a file blocks the data directory", async () => {
     using directory = new TemporaryDirectory();
@@ -132,7 +120,7 @@ suite("starting truba serve", { skip: notBuilt }, () => {
   const skip = root ? false : "only root can start a process as another user";
   test(
     "serve exits with 1 and reports the path when the data directory is not writable",
-    { skip: longRoundOnly || skip },
+    { skip },
     async (t) => {
       const nobody = { uid: 65_534, directory: "/" };
       if ((await run(["--version"], nobody)).code !== 0) {

@@ -5,7 +5,6 @@ import { after, before, describe, test } from "node:test";
 import { splitWords } from "../../src/cli/repl/words.ts";
 import { workflow } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { longRoundOnly } from "../round.ts";
 import { type Ended, freePort, main, notBuilt, run, ServerProcess } from "./fixtures/program.ts";
 
 describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
@@ -45,7 +44,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     return response.json();
   }
 
-  test("the examples of truba --help work", { skip: longRoundOnly }, async () => {
+  test("the examples of truba --help work", async () => {
     const help = await succeeds("--help");
     assert.match(help, /Work with data:\n +queue /);
     for (const example of help.match(/(?<=\$ truba ).*/g) ?? assert.fail("no examples")) {
@@ -63,7 +62,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     assert.equal(await succeeds(`queue ack jobs ${task} ${lease}`), "Acknowledged 1 task.\n");
   });
 
-  test("a new session stays active for a later command", { skip: longRoundOnly }, async () => {
+  test("a new session stays active for a later command", async () => {
     await post("session.createkind", { kind: "cart" });
     const [, session, epoch] =
       /"(.*)" with epoch (\d+)/.exec(await succeeds("session new cart")) ?? [];
@@ -84,58 +83,46 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     await fails("record get missing", 1, /there is no record "missing"/);
   });
 
-  test(
-    "a list prints the cursor of its next page, and --all follows it",
-    { skip: longRoundOnly },
-    async () => {
-      await post("queue.create", { queue: "many" });
-      const lines = [
-        "\u001b[2J",
-        "x".repeat(50_000),
-        ...Array.from({ length: 1_100 }, (_, at) => at),
-      ];
-      await succeeds("queue pushmany many -", lines.join("\n"));
-      const { stdout, stderr } = await truba("queue peek many --count 2");
-      assert.match(stdout, /^task .*\n.* \\u001b\[2J\n.* x{79}…\n$/);
-      const [next] = /--after \d+/.exec(stderr) ?? [];
-      assert.match(await succeeds(`queue peek many --count 1 ${next}`), /Z +0\n$/);
-      assert.equal((await succeeds("queue peek many --all")).split("\n").length, lines.length + 2);
-    },
-  );
+  test("a list prints the cursor of its next page, and --all follows it", async () => {
+    await post("queue.create", { queue: "many" });
+    const lines = [
+      "\u001b[2J",
+      "x".repeat(50_000),
+      ...Array.from({ length: 1_100 }, (_, at) => at),
+    ];
+    await succeeds("queue pushmany many -", lines.join("\n"));
+    const { stdout, stderr } = await truba("queue peek many --count 2");
+    assert.match(stdout, /^task .*\n.* \\u001b\[2J\n.* x{79}…\n$/);
+    const [next] = /--after \d+/.exec(stderr) ?? [];
+    assert.match(await succeeds(`queue peek many --count 1 ${next}`), /Z +0\n$/);
+    assert.equal((await succeeds("queue peek many --all")).split("\n").length, lines.length + 2);
+  });
 
-  test(
-    "pages of waiting tasks are ordered by priority, not by task number",
-    { skip: longRoundOnly },
-    async () => {
-      await post("queue.create", { queue: "urgent", implementation: "priority" });
-      for (const priority of [2, 1])
-        await post("queue.push", { queue: "urgent", text: "x", priority });
-      const { stderr } = await truba("queue peek urgent --count 1");
-      const cursor = /--after (\d+)/.exec(stderr)?.[1];
-      const { tasks } = JSON.parse(await succeeds(`queue peek urgent --after ${cursor} --json`));
-      assert.deepEqual([tasks.length, tasks[0].priority], [1, 2]);
-    },
-  );
+  test("pages of waiting tasks are ordered by priority, not by task number", async () => {
+    await post("queue.create", { queue: "urgent", implementation: "priority" });
+    for (const priority of [2, 1])
+      await post("queue.push", { queue: "urgent", text: "x", priority });
+    const { stderr } = await truba("queue peek urgent --count 1");
+    const cursor = /--after (\d+)/.exec(stderr)?.[1];
+    const { tasks } = JSON.parse(await succeeds(`queue peek urgent --after ${cursor} --json`));
+    assert.deepEqual([tasks.length, tasks[0].priority], [1, 2]);
+  });
 
-  test(
-    "a run's result sets the exit code, and a misspelt workflow gets a suggestion",
-    { skip: longRoundOnly },
-    async () => {
-      await post("workflow.define", { workflow: "order" });
-      db.workflows(workflow("order")).work((_, input) => {
-        if (input === "bad") throw new Error("out of stock");
-        return Promise.resolve(input);
-      });
-      await succeeds("workflow start order --id a --version 1 --input -", '"pear"\n');
-      assert.equal(await succeeds("workflow result order a --wait 30s"), '"pear"\n');
-      await post("workflow.start", { workflow: "order", id: "b", input: '"bad"' });
-      await fails("workflow result order b --wait 30s", 1, /"b" .* has failed: .*out of stock/);
-      await fails("workflow list ordr", 1, /no workflow "ordr"; did you mean order\?/);
-      await fails("workflow list order --state blocked", 0, /^No runs match\.\n$/);
-    },
-  );
+  test("a run's result sets the exit code, and a misspelt workflow gets a suggestion", async () => {
+    await post("workflow.define", { workflow: "order" });
+    db.workflows(workflow("order")).work((_, input) => {
+      if (input === "bad") throw new Error("out of stock");
+      return Promise.resolve(input);
+    });
+    await succeeds("workflow start order --id a --version 1 --input -", '"pear"\n');
+    assert.equal(await succeeds("workflow result order a --wait 30s"), '"pear"\n');
+    await post("workflow.start", { workflow: "order", id: "b", input: '"bad"' });
+    await fails("workflow result order b --wait 30s", 1, /"b" .* has failed: .*out of stock/);
+    await fails("workflow list ordr", 1, /no workflow "ordr"; did you mean order\?/);
+    await fails("workflow list order --state blocked", 0, /^No runs match\.\n$/);
+  });
 
-  test("commands use the first reachable address", { skip: longRoundOnly }, async () => {
+  test("commands use the first reachable address", async () => {
     const dead = `127.0.0.1:${await freePort()}`;
     for (const command of ["queue list", "status", "repl -c 'queue list'", "backup -"])
       await succeeds(`${command} --address ${dead},${node.address}`);

@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
@@ -77,29 +77,22 @@ suite("truba status", { skip: notBuilt }, () => {
     for (const { digest } of status.partitions) assert.match(digest, /^[0-9a-f]{8}$/);
   });
 
-  test(
-    "a replication factor from truba set survives a restart and overrides the flag",
-    { skip: longRoundOnly },
-    async () => {
-      await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
-      assert.deepEqual(await set(node, "replication-factor", "8"), {
-        code: 1,
-        said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
-      });
-      assert.equal((await set(node, "partitions", "8")).code, 2);
-      assert.deepEqual(await set(node, "replication-factor", "2"), {
-        code: 0,
-        said: "replication-factor is now 2\n",
-      });
-      await node.end("SIGKILL");
-      await node.start();
-      const { stdout } = await run(["status", "--address", node.address]);
-      assert.match(
-        stdout,
-        /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/,
-      );
-    },
-  );
+  test("a replication factor from truba set survives a restart and overrides the flag", async () => {
+    await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
+    assert.deepEqual(await set(node, "replication-factor", "8"), {
+      code: 1,
+      said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
+    });
+    assert.equal((await set(node, "partitions", "8")).code, 2);
+    assert.deepEqual(await set(node, "replication-factor", "2"), {
+      code: 0,
+      said: "replication-factor is now 2\n",
+    });
+    await node.end("SIGKILL");
+    await node.start();
+    const { stdout } = await run(["status", "--address", node.address]);
+    assert.match(stdout, /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/);
+  });
 
   test("status reports an unreachable address and exits with 1", async () => {
     const port = await freePort();
@@ -169,36 +162,32 @@ suite("truba status", { skip: notBuilt }, () => {
 });
 
 suite("truba bench", { skip: notBuilt }, () => {
-  test(
-    "bench measures SET, GET and a mix, and prints a table or JSON",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start({ flags });
-      const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
-      const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
-      assert.equal(table.code, 0, table.stderr);
-      const lines = table.stdout.trimEnd().split("\n");
-      assert.match(lines[0] ?? "", /p50 ms +p99 ms +p99\.9 ms +max ms/);
-      assert.deepEqual(
-        lines.slice(1).map((line) => line.split(" ", 1)[0]),
-        ["set", "get", "mixed"],
-      );
+  test("bench measures SET, GET and a mix, and prints a table or JSON", async () => {
+    await using server = await ServerProcess.start({ flags });
+    const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
+    const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
+    assert.equal(table.code, 0, table.stderr);
+    const lines = table.stdout.trimEnd().split("\n");
+    assert.match(lines[0] ?? "", /p50 ms +p99 ms +p99\.9 ms +max ms/);
+    assert.deepEqual(
+      lines.slice(1).map((line) => line.split(" ", 1)[0]),
+      ["set", "get", "mixed"],
+    );
 
-      const { code, stdout } = await run(["bench", ...small, "--json"]);
-      assert.equal(code, 0);
-      const { results } = JSON.parse(stdout);
-      assert.equal(results.length, 2);
-      for (const result of results) {
-        assert.equal(result.requests, 2_000);
-        assert.deepEqual(result.errors, {});
-        assert.ok(result.p50Ms > 0);
-        assert.ok(result.p50Ms <= result.p99Ms);
-        assert.ok(result.p999Ms <= result.maxMs);
-      }
-      using client = await server.connect();
-      assert.equal(await client.call("DBSIZE"), 100);
-    },
-  );
+    const { code, stdout } = await run(["bench", ...small, "--json"]);
+    assert.equal(code, 0);
+    const { results } = JSON.parse(stdout);
+    assert.equal(results.length, 2);
+    for (const result of results) {
+      assert.equal(result.requests, 2_000);
+      assert.deepEqual(result.errors, {});
+      assert.ok(result.p50Ms > 0);
+      assert.ok(result.p50Ms <= result.p99Ms);
+      assert.ok(result.p999Ms <= result.maxMs);
+    }
+    using client = await server.connect();
+    assert.equal(await client.call("DBSIZE"), 100);
+  });
 
   test("bench reports all invalid options together, and exits with 2", async () => {
     const wrong = ["-c", "0", "-P", "many", "-n", "-5", "-s", "99999999", "-t", "set,fly"];
@@ -210,23 +199,19 @@ suite("truba bench", { skip: notBuilt }, () => {
     assert.match(stderr, /unknown test "fly" in --test; use one or more of set, get, mixed/);
   });
 
-  test(
-    "bench exits with 1 when the node is unreachable or dies",
-    { skip: longRoundOnly },
-    async () => {
-      await using server = await ServerProcess.start({ flags });
-      const load = run(["bench", "-n", "100000000", "--address", server.address]);
-      using client = await server.connect();
-      await eventually(async () => (await client.call("DBSIZE")) !== 0);
-      await server.end("SIGKILL");
-      const gone = await load;
-      assert.equal(gone.code, 1);
-      assert.match(gone.stderr, new RegExp(`truba: ${server.address}: .*closed`));
-      const none = await run(["bench", "--address", server.address]);
-      assert.equal(none.code, 1);
-      assert.match(none.stderr, /ECONNREFUSED/);
-    },
-  );
+  test("bench exits with 1 when the node is unreachable or dies", async () => {
+    await using server = await ServerProcess.start({ flags });
+    const load = run(["bench", "-n", "100000000", "--address", server.address]);
+    using client = await server.connect();
+    await eventually(async () => (await client.call("DBSIZE")) !== 0);
+    await server.end("SIGKILL");
+    const gone = await load;
+    assert.equal(gone.code, 1);
+    assert.match(gone.stderr, new RegExp(`truba: ${server.address}: .*closed`));
+    const none = await run(["bench", "--address", server.address]);
+    assert.equal(none.code, 1);
+    assert.match(none.stderr, /ECONNREFUSED/);
+  });
 });
 
 suite("truba log", { skip: notBuilt }, () => {
@@ -309,39 +294,35 @@ suite("truba log", { skip: notBuilt }, () => {
     assert.equal(fingerprint(data), unchanged);
   });
 
-  test(
-    "log verify reports all damage in the log and the partitions, and what is lost",
-    { skip: longRoundOnly },
-    async () => {
-      using place = new TemporaryDirectory();
-      const copy = join(place.path, "data");
-      fs.cpSync(data, copy, { recursive: true });
-      await using server = await ServerProcess.start({ data: copy, flags });
-      using client = await server.connect();
-      assert.equal(textOf(await client.call("SAVE")), "OK");
-      await server.end("SIGTERM");
-      const node = new StoppedNode(copy);
-      node.flipLog(node.middle, must(node.middle.records[0]).offset + 70);
-      const [first = "", second = ""] = node.checkpoints(/\.run$/);
-      node.flip(first, 40);
-      fs.unlinkSync(second);
-      const { code, stdout } = await run(["log", "verify", "--json", "--data", copy]);
-      assert.equal(code, 1);
-      const { damage } = JSON.parse(stdout);
-      const texts = damage.map(({ text }: { text: string }) => text).sort();
-      assert.equal(texts.length, 3, stdout);
-      assert.match(texts.join("\n"), /row 7\)/);
-      assert.ok(texts.some((text: string) => text.startsWith(`${first}: block 0 at offset 32`)));
-      assert.ok(
-        texts.some((text: string) =>
-          text.startsWith(`${second}: the run file is listed in the manifest but missing`),
-        ),
-      );
-      for (const { lost } of damage) assert.match(lost, /rows: records|the rest of the log/);
-      const people = await run(["log", "verify", "--data", copy]);
-      assert.equal(people.stdout.match(/^DAMAGED: /gm)?.length, 3);
-    },
-  );
+  test("log verify reports all damage in the log and the partitions, and what is lost", async () => {
+    using place = new TemporaryDirectory();
+    const copy = join(place.path, "data");
+    fs.cpSync(data, copy, { recursive: true });
+    await using server = await ServerProcess.start({ data: copy, flags });
+    using client = await server.connect();
+    assert.equal(textOf(await client.call("SAVE")), "OK");
+    await server.end("SIGTERM");
+    const node = new StoppedNode(copy);
+    node.flipLog(node.middle, must(node.middle.records[0]).offset + 70);
+    const [first = "", second = ""] = node.checkpoints(/\.run$/);
+    node.flip(first, 40);
+    fs.unlinkSync(second);
+    const { code, stdout } = await run(["log", "verify", "--json", "--data", copy]);
+    assert.equal(code, 1);
+    const { damage } = JSON.parse(stdout);
+    const texts = damage.map(({ text }: { text: string }) => text).sort();
+    assert.equal(texts.length, 3, stdout);
+    assert.match(texts.join("\n"), /row 7\)/);
+    assert.ok(texts.some((text: string) => text.startsWith(`${first}: block 0 at offset 32`)));
+    assert.ok(
+      texts.some((text: string) =>
+        text.startsWith(`${second}: the run file is listed in the manifest but missing`),
+      ),
+    );
+    for (const { lost } of damage) assert.match(lost, /rows: records|the rest of the log/);
+    const people = await run(["log", "verify", "--data", copy]);
+    assert.equal(people.stdout.match(/^DAMAGED: /gm)?.length, 3);
+  });
 
   test("log verify exits with 1 for a missing or empty data directory", async () => {
     using place = new TemporaryDirectory();

@@ -9,7 +9,6 @@ import type { AddressInfo } from "node:net";
 import { after, before, suite, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { WebSocketServer } from "ws";
-import { longRoundOnly } from "../round.ts";
 import {
   checkPage,
   closePage,
@@ -42,86 +41,78 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   });
   after(() => browser.close());
 
-  test(
-    "the exercise's transcript, typed on two nodes, converges on both and on a late joiner",
-    { skip: longRoundOnly },
-    async () => {
-      await using a = await documentNode("a");
-      await using b = await documentNode("b", { peers: [a.host] });
-      const onA = await openPage(browser, `${a.url}/test`);
-      const onB = await openPage(browser, `${b.url}/test`);
-      assert.deepEqual(await onA.getByRole("heading").allInnerTexts(), [
-        "/replace",
-        "/get",
-        "/vclock",
-        "/ws",
-      ]);
-      const [list = "", hello = "", world = ""] = transcript;
-      await submit(onA, list);
-      await onB.locator("#get", { hasText: `{"0":[]}` }).waitFor();
-      await submit(onB, hello);
-      await onA.locator("#get", { hasText: `{"0":["Hello"]}` }).waitFor();
-      await submit(onA, world);
-      for (const page of [onA, onB]) {
-        await page.locator("#get", { hasText: helloWorld }).waitFor();
-        assert.equal(await page.locator("#get").innerText(), helloWorld);
-        const messages = await page.locator("#output > div").allInnerTexts();
-        const told = messages.map(
-          (each) => JSON.parse(each) as { Source: string; Id: number; Payload: string },
-        );
-        for (const each of told) assert.deepEqual(Object.keys(each), ["Source", "Id", "Payload"]);
-        // Nodes announce a new link with a transaction that changes nothing.
-        const patches = told.filter(({ Payload }) => !Payload.includes("/_truba"));
-        assert.deepEqual(
-          patches.map(({ Source }) => Source),
-          ["a", "b", "a"],
-        );
-        const vclock = JSON.parse(await page.locator("#vclock").innerText()) as object;
-        const last = new Map(told.map(({ Source, Id }) => [Source, Id]));
-        assert.deepEqual({ ...vclock }, Object.fromEntries(last));
-      }
-      assert.equal(await a.text(), helloWorld);
-      assert.equal(await b.text(), helloWorld);
-      await using c = await documentNode("c", { peers: [b.host] });
-      await c.holds(helloWorld);
+  test("the exercise's transcript, typed on two nodes, converges on both and on a late joiner", async () => {
+    await using a = await documentNode("a");
+    await using b = await documentNode("b", { peers: [a.host] });
+    const onA = await openPage(browser, `${a.url}/test`);
+    const onB = await openPage(browser, `${b.url}/test`);
+    assert.deepEqual(await onA.getByRole("heading").allInnerTexts(), [
+      "/replace",
+      "/get",
+      "/vclock",
+      "/ws",
+    ]);
+    const [list = "", hello = "", world = ""] = transcript;
+    await submit(onA, list);
+    await onB.locator("#get", { hasText: `{"0":[]}` }).waitFor();
+    await submit(onB, hello);
+    await onA.locator("#get", { hasText: `{"0":["Hello"]}` }).waitFor();
+    await submit(onA, world);
+    for (const page of [onA, onB]) {
+      await page.locator("#get", { hasText: helloWorld }).waitFor();
+      assert.equal(await page.locator("#get").innerText(), helloWorld);
+      const messages = await page.locator("#output > div").allInnerTexts();
+      const told = messages.map(
+        (each) => JSON.parse(each) as { Source: string; Id: number; Payload: string },
+      );
+      for (const each of told) assert.deepEqual(Object.keys(each), ["Source", "Id", "Payload"]);
+      // Nodes announce a new link with a transaction that changes nothing.
+      const patches = told.filter(({ Payload }) => !Payload.includes("/_truba"));
+      assert.deepEqual(
+        patches.map(({ Source }) => Source),
+        ["a", "b", "a"],
+      );
+      const vclock = JSON.parse(await page.locator("#vclock").innerText()) as object;
+      const last = new Map(told.map(({ Source, Id }) => [Source, Id]));
+      assert.deepEqual({ ...vclock }, Object.fromEntries(last));
+    }
+    assert.equal(await a.text(), helloWorld);
+    assert.equal(await b.text(), helloWorld);
+    await using c = await documentNode("c", { peers: [b.host] });
+    await c.holds(helloWorld);
 
-      await submit(onA, `[{"op":"test","path":"/0/0","value":"Bye"}]`);
-      await onA.locator("#answer.bad", { hasText: /^409: .*\/0\/0/ }).waitFor();
-      await submit(onA, "[");
-      await onA.locator("#answer.bad", { hasText: /^400: / }).waitFor();
-      await checkPage(onA, "test-page");
-      assert.equal(await a.text(), helloWorld);
-      await closePage(onA);
-      await closePage(onB);
-    },
-  );
+    await submit(onA, `[{"op":"test","path":"/0/0","value":"Bye"}]`);
+    await onA.locator("#answer.bad", { hasText: /^409: .*\/0\/0/ }).waitFor();
+    await submit(onA, "[");
+    await onA.locator("#answer.bad", { hasText: /^400: / }).waitFor();
+    await checkPage(onA, "test-page");
+    assert.equal(await a.text(), helloWorld);
+    await closePage(onA);
+    await closePage(onB);
+  });
 
-  test(
-    "/d/NAME/test edits the named document, and reconnects after the node restarts",
-    { skip: longRoundOnly },
-    async () => {
-      await using a = await documentNode("a");
-      const page = await openPage(browser, `${a.url}/d/notes/test`, {
-        viewport: { width: 360, height: 740 },
-      });
-      await submit(page, `[{"op":"add","path":"/<img src=x onerror=alert(1)>","value":"<b>"}]`);
-      await page.locator("#get", { hasText: "onerror" }).waitFor();
-      await page.locator("#output > div").first().waitFor();
-      assert.equal(await page.locator("img, #get b, #output b").count(), 0);
-      assert.equal(await a.text(), "{}");
-      assert.equal(await overflowOf(page), 0);
-      await shoot(page, "test-page-narrow");
-      await a.kill();
-      await page.getByText("not connected").waitFor();
-      await submit(page, "[]");
-      await page.locator("#answer.bad", { hasText: "does not answer" }).waitFor();
-      await a.start();
-      await page.getByText("connected", { exact: true }).waitFor();
-      await page.locator("#output > div").first().waitFor();
-      assert.equal(await page.locator("#output > div").count(), 1, "the stream, once");
-      await closePage(page);
-    },
-  );
+  test("/d/NAME/test edits the named document, and reconnects after the node restarts", async () => {
+    await using a = await documentNode("a");
+    const page = await openPage(browser, `${a.url}/d/notes/test`, {
+      viewport: { width: 360, height: 740 },
+    });
+    await submit(page, `[{"op":"add","path":"/<img src=x onerror=alert(1)>","value":"<b>"}]`);
+    await page.locator("#get", { hasText: "onerror" }).waitFor();
+    await page.locator("#output > div").first().waitFor();
+    assert.equal(await page.locator("img, #get b, #output b").count(), 0);
+    assert.equal(await a.text(), "{}");
+    assert.equal(await overflowOf(page), 0);
+    await shoot(page, "test-page-narrow");
+    await a.kill();
+    await page.getByText("not connected").waitFor();
+    await submit(page, "[]");
+    await page.locator("#answer.bad", { hasText: "does not answer" }).waitFor();
+    await a.start();
+    await page.getByText("connected", { exact: true }).waitFor();
+    await page.locator("#output > div").first().waitFor();
+    assert.equal(await page.locator("#output > div").count(), 1, "the stream, once");
+    await closePage(page);
+  });
 
   test("the page works against a server that has only the exercise's four routes", async () => {
     const folder = new URL("../../dist/console/", import.meta.url);

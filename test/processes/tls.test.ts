@@ -7,7 +7,6 @@ import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { longRoundOnly } from "../round.ts";
 import { keyOf } from "./fixtures/client.ts";
 import { noNamespaces, onWildcard, outerAddress, pingInside } from "./fixtures/namespaces.ts";
 import {
@@ -91,27 +90,23 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.equal(ended.code, 0, ended.stderr);
   });
 
-  test(
-    "--tls-client-ca admits only clients with a certificate from that CA",
-    { skip: longRoundOnly },
-    async () => {
-      const { authority, client, strangeClient } = certificates;
-      const flags = [...tlsFlags(), "--tls-client-ca", authority.certificateFile];
-      await using server = await ServerProcess.start({ flags });
-      const ca = authority.certificate;
-      assert.equal(
-        await ping(server.port, { ca, cert: client.certificate, key: client.key }),
-        "+PONG\r\n",
-      );
-      for (const own of [{}, { cert: strangeClient.certificate, key: strangeClient.key }]) {
-        assert.notEqual(await ping(server.port, { ca, ...own }), "+PONG\r\n");
-      }
-      if (missing("redis-cli") !== false) return;
-      const shown = ["--cert", client.certificateFile, "--key", client.keyFile];
-      assert.equal((await cli(server.port, ...shown, "PING")).stdout, "PONG\n");
-      assert.notEqual((await cli(server.port, "PING")).code, 0);
-    },
-  );
+  test("--tls-client-ca admits only clients with a certificate from that CA", async () => {
+    const { authority, client, strangeClient } = certificates;
+    const flags = [...tlsFlags(), "--tls-client-ca", authority.certificateFile];
+    await using server = await ServerProcess.start({ flags });
+    const ca = authority.certificate;
+    assert.equal(
+      await ping(server.port, { ca, cert: client.certificate, key: client.key }),
+      "+PONG\r\n",
+    );
+    for (const own of [{}, { cert: strangeClient.certificate, key: strangeClient.key }]) {
+      assert.notEqual(await ping(server.port, { ca, ...own }), "+PONG\r\n");
+    }
+    if (missing("redis-cli") !== false) return;
+    const shown = ["--cert", client.certificateFile, "--key", client.keyFile];
+    assert.equal((await cli(server.port, ...shown, "PING")).stdout, "PONG\n");
+    assert.notEqual((await cli(server.port, "PING")).code, 0);
+  });
 
   test("remote clients must use TLS, and plain text gets a clear error", async (t) => {
     if (noNamespaces !== false) return t.skip(noNamespaces);
@@ -124,42 +119,38 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.match(await pingInside(server), /^-NOAUTH/);
   });
 
-  test(
-    "invalid TLS files are reported by name as configuration problems, with exit code 2",
-    { skip: longRoundOnly },
-    async () => {
-      const { server, client } = certificates;
-      using directory = new TemporaryDirectory();
-      const junk = certificates.file("junk.pem", "no certificate");
-      const half = certificates.file(
-        "half.pem",
-        readFileSync(server.certificateFile, "latin1").slice(0, 200),
-      );
-      const wrong: readonly (readonly [flags: readonly string[], said: RegExp])[] = [
-        [
-          ["--tls-cert", "/none.crt", "--tls-key", server.keyFile],
-          /--tls-cert: \/none\.crt does not exist/,
-        ],
-        [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem contains no PEM data/],
-        [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is truncated/],
-        [
-          ["--tls-cert", server.certificateFile, "--tls-key", client.keyFile],
-          /--tls-key: .*client\.key is not the private key for .*server\.crt/,
-        ],
-        [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert requires tls-key/],
-        [
-          [...tlsFlags(), "--tls-client-ca", server.keyFile],
-          /--tls-client-ca: .*server\.key contains no certificate/,
-        ],
-      ];
-      for (const [flags, said] of wrong) {
-        const data = join(directory.path, "data");
-        const ended = await runServe({ data, flags });
-        assert.equal(ended.code, 2, ended.stderr);
-        assert.match(ended.stderr, said);
-        assert.ok(!ended.stderr.includes("PRIVATE KEY"));
-        assert.equal(existsSync(data), false);
-      }
-    },
-  );
+  test("invalid TLS files are reported by name as configuration problems, with exit code 2", async () => {
+    const { server, client } = certificates;
+    using directory = new TemporaryDirectory();
+    const junk = certificates.file("junk.pem", "no certificate");
+    const half = certificates.file(
+      "half.pem",
+      readFileSync(server.certificateFile, "latin1").slice(0, 200),
+    );
+    const wrong: readonly (readonly [flags: readonly string[], said: RegExp])[] = [
+      [
+        ["--tls-cert", "/none.crt", "--tls-key", server.keyFile],
+        /--tls-cert: \/none\.crt does not exist/,
+      ],
+      [["--tls-cert", junk, "--tls-key", server.keyFile], /junk\.pem contains no PEM data/],
+      [["--tls-cert", half, "--tls-key", server.keyFile], /half\.pem is truncated/],
+      [
+        ["--tls-cert", server.certificateFile, "--tls-key", client.keyFile],
+        /--tls-key: .*client\.key is not the private key for .*server\.crt/,
+      ],
+      [["--tls-cert", server.certificateFile], /--tls-cert: tls-cert requires tls-key/],
+      [
+        [...tlsFlags(), "--tls-client-ca", server.keyFile],
+        /--tls-client-ca: .*server\.key contains no certificate/,
+      ],
+    ];
+    for (const [flags, said] of wrong) {
+      const data = join(directory.path, "data");
+      const ended = await runServe({ data, flags });
+      assert.equal(ended.code, 2, ended.stderr);
+      assert.match(ended.stderr, said);
+      assert.ok(!ended.stderr.includes("PRIVATE KEY"));
+      assert.equal(existsSync(data), false);
+    }
+  });
 });

@@ -13,7 +13,6 @@ import { UnreliableSender } from "../../simulator/cluster/network/unreliable-sen
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { messageOf } from "../raft/cores.ts";
 import { faultsFor } from "./run-length.ts";
-import { longRoundOnly } from "../round.ts";
 
 /** A sender from host 0 to host 1, with the indexes of the messages that it has delivered. */
 function newSender(weather: Partial<Weather> = {}) {
@@ -231,26 +230,22 @@ suite("simulated cluster runs", () => {
     );
   });
 
-  test(
-    "P1, P2, P3, P5: all checks pass on a few seeds with crashes, elections and snapshots",
-    { skip: longRoundOnly },
-    async () => {
-      const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
-      // The `simulate` step of `npm test` runs more seeds.
-      const hashes = new Set<string>();
-      const isEnough = () => hashes.size > 1 && !Object.values(happened).includes(0);
-      for (let seed = 1; seed <= 10 && !isEnough(); seed++) {
-        const report = await runSeed(seed);
-        assert.equal(hashes.add(report.hash).size, seed, "different seeds give different runs");
-        assert.equal(
-          report.violation?.text,
-          undefined,
-          `npm run simulate -- --seed ${seed} --seeds 1`,
-        );
-        for (const name of Object.keys(happened) as (keyof typeof happened)[])
-          happened[name] += report[name];
-      }
-      for (const [name, count] of Object.entries(happened)) assert.ok(count > 0, `no ${name}`);
-    },
-  );
+  test("P1, P2, P3, P5: all checks pass on a few seeds with crashes, elections and snapshots", async () => {
+    const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
+    // The `simulate` step of `npm test` runs more seeds.
+    const hashes = new Set<string>();
+    const isEnough = () => hashes.size > 1 && !Object.values(happened).includes(0);
+    for (let seed = 1; seed <= 10 && !isEnough(); seed++) {
+      const report = await runSeed(seed);
+      assert.equal(hashes.add(report.hash).size, seed, "different seeds give different runs");
+      assert.equal(
+        report.violation?.text,
+        undefined,
+        `npm run simulate -- --seed ${seed} --seeds 1`,
+      );
+      for (const name of Object.keys(happened) as (keyof typeof happened)[])
+        happened[name] += report[name];
+    }
+    for (const [name, count] of Object.entries(happened)) assert.ok(count > 0, `no ${name}`);
+  });
 });

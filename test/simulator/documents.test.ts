@@ -6,7 +6,7 @@ import { drawDocuments } from "../../simulator/cluster/workloads/document-shape.
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { faultsFor } from "./run-length.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 
 const seeds = byRound({ short: [2], long: [1, 2, 4] });
 const options = { documents: true, adjust: faultsFor(3_000) };
@@ -26,7 +26,7 @@ suite("documents in a simulated cluster", () => {
       assert.ok(patches > 0);
     });
 
-  test("a seed reproduces a run with documents exactly", { skip: longRoundOnly }, async () => {
+  test("a seed reproduces a run with documents exactly", async () => {
     const seed = must(seeds[0]);
     const [one, other] = [await firstRunOf(seed), await runSeed(seed, options)];
     assert.equal(one.hash, other.hash);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";
 import { faultsFor } from "./run-length.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 
 suite("simulated nodes that deliver to a handler", () => {
   test("P4: every job finishes, and each step is recorded once and never delivered early", async () => {
@@ -19,18 +19,14 @@ suite("simulated nodes that deliver to a handler", () => {
     assert.ok(jobs > byRound({ short: 10, long: 100 }), `${jobs} jobs`);
   });
 
-  test(
-    "during outages and restarts, only poison jobs become dead and other jobs complete",
-    { skip: longRoundOnly },
-    async () => {
-      for (let seed = 1; seed <= byRound({ short: 1, long: 3 }); seed++) {
-        const { violation, writes } = await runSeed(seed, {
-          attempts: true,
-          adjust: faultsFor(10_000),
-        });
-        assert.equal(violation?.text, undefined, `npm run simulate -- --attempts --seed ${seed}`);
-        assert.ok(writes > byRound({ short: 50, long: 100 }), `${writes} jobs`);
-      }
-    },
-  );
+  test("during outages and restarts, only poison jobs become dead and other jobs complete", async () => {
+    for (let seed = 1; seed <= byRound({ short: 1, long: 3 }); seed++) {
+      const { violation, writes } = await runSeed(seed, {
+        attempts: true,
+        adjust: faultsFor(10_000),
+      });
+      assert.equal(violation?.text, undefined, `npm run simulate -- --attempts --seed ${seed}`);
+      assert.ok(writes > byRound({ short: 50, long: 100 }), `${writes} jobs`);
+    }
+  });
 });

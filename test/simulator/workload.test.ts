@@ -15,7 +15,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openNode } from "../node-builder.ts";
 import { labelled } from "../labelled.ts";
-import { byRound, longRoundOnly } from "../round.ts";
+import { byRound } from "../round.ts";
 
 const partitions = 2;
 const kinds = [
@@ -181,20 +181,16 @@ suite("the simulator's workload on a correct node", () => {
     assert.ok(answered > byRound({ short: 150, long: 1_000 }), `${answered} answers`);
   });
 
-  test(
-    "two workload runs with the same seed produce identical traces",
-    { skip: longRoundOnly },
-    async () => {
-      const [first, second] = [
-        await play({ seed: 3, crashes: 1 }),
-        await play({ seed: 3, crashes: 1 }),
-      ];
-      assert.deepEqual(first.lines, second.lines);
-      assert.ok(first.lines.length > 50);
-      const other = await play({ seed: 4, crashes: 1 });
-      assert.notDeepEqual(first.lines, other.lines);
-    },
-  );
+  test("two workload runs with the same seed produce identical traces", async () => {
+    const [first, second] = [
+      await play({ seed: 3, crashes: 1 }),
+      await play({ seed: 3, crashes: 1 }),
+    ];
+    assert.deepEqual(first.lines, second.lines);
+    assert.ok(first.lines.length > 50);
+    const other = await play({ seed: 4, crashes: 1 });
+    assert.notDeepEqual(first.lines, other.lines);
+  });
 });
 
 /** Wraps the cluster so that `change` plants a fault in each node. */
@@ -308,19 +304,15 @@ suite("the simulator's workload on faulty nodes", () => {
     await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 1 } });
   });
 
-  test(
-    "the queue and session workloads detect a disk that loses synced writes (P1, P4)",
-    { skip: longRoundOnly },
-    async () => {
-      for (const sessionShare of [0, 1]) {
-        await finds(/P[1-4]: |log time: /, {
-          seed: 2,
-          losesMs: 300,
-          options: { shape: { ...busyStates, loss: 0 }, sessionShare },
-        });
-      }
-    },
-  );
+  test("the queue and session workloads detect a disk that loses synced writes (P1, P4)", async () => {
+    for (const sessionShare of [0, 1]) {
+      await finds(/P[1-4]: |log time: /, {
+        seed: 2,
+        losesMs: 300,
+        options: { shape: { ...busyStates, loss: 0 }, sessionShare },
+      });
+    }
+  });
 
   test("the queue workload detects a push that is applied twice because its id was lost (P3)", async () => {
     const shape = { ...busyStates, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };

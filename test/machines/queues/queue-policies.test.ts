@@ -8,7 +8,6 @@ import { detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
-import { longRoundOnly } from "../../round.ts";
 import { changed, codeOf, newWorld, QueueWorld } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");
@@ -253,7 +252,7 @@ suite("queue operations that are rejected when applied", () => {
     assert.deepEqual(world.stats("q"), after);
   });
 
-  test("rejects a queue beyond the partition's limit with TOOMANY", { skip: longRoundOnly }, () => {
+  test("rejects a queue beyond the partition's limit with TOOMANY", () => {
     const world = new QueueWorld(new Slab());
     const steps = Array.from({ length: limits.queuesMaxCount - 1 }, (_, i) => ({
       verb: "queue.create" as const,

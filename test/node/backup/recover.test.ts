@@ -9,7 +9,6 @@ import { type Recovery, recoverCluster } from "../../../src/node/backup/recover.
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { pluck } from "../../checks.ts";
 import { type Machine, Machines, threeNodes } from "../../cluster/machines.ts";
-import { longRoundOnly } from "../../round.ts";
 import { add, bytesOf, environmentOf } from "./backup-world.ts";
 
 const path = "/srv/data";
@@ -251,34 +250,30 @@ async function writers() {
 suite("documents in a cluster recovery", () => {
   for (const knowEachOther of [true, false]) {
     const title = knowEachOther ? "tentative" : "final on their nodes";
-    test(
-      `recovery merges the document changes of all survivors (changes were ${title})`,
-      { skip: longRoundOnly },
-      async () => {
-        const { world, a, b, c, patch, read } = await writers();
-        const sources = [a, b, c].map(({ node }) => node.documents.source);
-        if (knowEachOther) for (const { node } of [a, b, c]) node.documents.knows(sources);
-        await patch(a, "notes", "shared", 0);
-        const { transactions } = await world.time.drive(a.node.documents.sequence("notes", 0, 1e6));
-        const sender = { source: a.node.documents.source, kind: "truba" } as const;
-        await world.time.drive(b.node.documents.receive("notes", transactions, sender));
-        await patch(b, "notes", "b", 1);
-        await patch(b, "notes", "last", 1);
-        for (const member of ["a", "last", "more"]) await patch(a, "notes", member, 2);
-        await patch(c, "notes", "c", 3);
-        await patch(c, "only-c", "c", 3);
-        for (const machine of [a, b, c]) machine.kill();
-        const backups = copyTo(b, await backupOf(world, a), await backupOf(world, c));
-        const { documents, mergedDocuments, warnings } = await recover(world, b, backups);
-        assert.deepEqual([documents, mergedDocuments, warnings], [2, 1, []]);
-        assert.equal(await read(b, "only-c"), '{"c":3}');
-        assert.equal((await patch(b, "notes", "new", 4)).final, true);
-        b.kill();
-        await b.start({ dataDirectory: directory });
-        const text = '{"a":2,"b":1,"c":3,"last":2,"more":2,"new":4,"shared":0}';
-        assert.equal(await read(b, "notes"), text);
-      },
-    );
+    test(`recovery merges the document changes of all survivors (changes were ${title})`, async () => {
+      const { world, a, b, c, patch, read } = await writers();
+      const sources = [a, b, c].map(({ node }) => node.documents.source);
+      if (knowEachOther) for (const { node } of [a, b, c]) node.documents.knows(sources);
+      await patch(a, "notes", "shared", 0);
+      const { transactions } = await world.time.drive(a.node.documents.sequence("notes", 0, 1e6));
+      const sender = { source: a.node.documents.source, kind: "truba" } as const;
+      await world.time.drive(b.node.documents.receive("notes", transactions, sender));
+      await patch(b, "notes", "b", 1);
+      await patch(b, "notes", "last", 1);
+      for (const member of ["a", "last", "more"]) await patch(a, "notes", member, 2);
+      await patch(c, "notes", "c", 3);
+      await patch(c, "only-c", "c", 3);
+      for (const machine of [a, b, c]) machine.kill();
+      const backups = copyTo(b, await backupOf(world, a), await backupOf(world, c));
+      const { documents, mergedDocuments, warnings } = await recover(world, b, backups);
+      assert.deepEqual([documents, mergedDocuments, warnings], [2, 1, []]);
+      assert.equal(await read(b, "only-c"), '{"c":3}');
+      assert.equal((await patch(b, "notes", "new", 4)).final, true);
+      b.kill();
+      await b.start({ dataDirectory: directory });
+      const text = '{"a":2,"b":1,"c":3,"last":2,"more":2,"new":4,"shared":0}';
+      assert.equal(await read(b, "notes"), text);
+    });
   }
 
   test("recovery skips a damaged document with a warning, unless another survivor has it", async () => {

@@ -6,7 +6,6 @@ import type { RestoreOptions } from "../../../src/node/backup/restore.ts";
 import { checkMembers } from "../../../src/node/backup/restored-members.ts";
 import { readinessError } from "../../../src/node/readiness.ts";
 import { Machines } from "../../cluster/machines.ts";
-import { longRoundOnly } from "../../round.ts";
 import { add, bytesOf, restored } from "./backup-world.ts";
 import {
   assertAll,
@@ -96,26 +95,22 @@ suite("a restore onto members", () => {
     assert.equal(ids.size, variants.length);
   });
 
-  test(
-    "nodes restored from different backups of one cluster accept no writes",
-    { skip: longRoundOnly },
-    async () => {
-      await using old = await restored(await firstBackup());
-      await using world = new Machines();
-      for (const host of "ab") {
-        await old.call("record.set", { key: "key", value: Buffer.from(host) });
-        const chunks = [await bytesOf(old.node.backups.stream())];
-        await restoreOn(world, world.machine(host), { chunks, members: membersOf("ab", host) });
-      }
-      for (const machine of world.all) await machine.start(restoredOptions);
-      await world.pass(5_000);
-      for (const machine of world.all) {
-        assert.equal(machine.node.cluster.nodes().filter(({ isUp }) => isUp).length, 1);
-        assert.notEqual(readinessError(machine.node), undefined);
-        for (const key of ["a", "b", "c", "d"]) await assert.rejects(machine.set(key, "new"));
-      }
-    },
-  );
+  test("nodes restored from different backups of one cluster accept no writes", async () => {
+    await using old = await restored(await firstBackup());
+    await using world = new Machines();
+    for (const host of "ab") {
+      await old.call("record.set", { key: "key", value: Buffer.from(host) });
+      const chunks = [await bytesOf(old.node.backups.stream())];
+      await restoreOn(world, world.machine(host), { chunks, members: membersOf("ab", host) });
+    }
+    for (const machine of world.all) await machine.start(restoredOptions);
+    await world.pass(5_000);
+    for (const machine of world.all) {
+      assert.equal(machine.node.cluster.nodes().filter(({ isUp }) => isUp).length, 1);
+      assert.notEqual(readinessError(machine.node), undefined);
+      for (const key of ["a", "b", "c", "d"]) await assert.rejects(machine.set(key, "new"));
+    }
+  });
 
   test("rejects a member list that cannot form a cluster", () => {
     const { list, ...rest } = membersOf("ab", "a");

@@ -12,7 +12,6 @@ import {
 import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
 import { textOf } from "../requests-world.ts";
-import { longRoundOnly } from "../../round.ts";
 import { bytesOf, environmentOf, restored } from "./backup-world.ts";
 import {
   assertAll,
@@ -67,24 +66,20 @@ suite("a backup of a spread cluster", () => {
     for (const backup of await world.time.drive(Promise.all(backups))) await assertComplete(backup);
   });
 
-  test(
-    "a backup reads a partition from another replica if its host is lost beforehand",
-    { skip: longRoundOnly },
-    async () => {
-      await using world = await spreadCluster("abcd", 3);
-      const a = must(world.all[0]);
-      for (const how of ["kill", "powerOff"] as const) {
-        await world.pass(1_000);
-        const { id } = must(a.node.partitions.find(({ isAbsent }) => isAbsent));
-        const [host] = a.node.peers.directory.hostsOf(id);
-        const lost = must(world.all.find(({ node }) => node.identity.nodeId === host));
-        const backup = await begun(world, a);
-        lost.kill(how);
-        await assertComplete(await backup.rest());
-        await lost.startAgain();
-      }
-    },
-  );
+  test("a backup reads a partition from another replica if its host is lost beforehand", async () => {
+    await using world = await spreadCluster("abcd", 3);
+    const a = must(world.all[0]);
+    for (const how of ["kill", "powerOff"] as const) {
+      await world.pass(1_000);
+      const { id } = must(a.node.partitions.find(({ isAbsent }) => isAbsent));
+      const [host] = a.node.peers.directory.hostsOf(id);
+      const lost = must(world.all.find(({ node }) => node.identity.nodeId === host));
+      const backup = await begun(world, a);
+      lost.kill(how);
+      await assertComplete(await backup.rest());
+      await lost.startAgain();
+    }
+  });
 
   test("a backup follows partitions that move before they are read", async () => {
     await using world = await spreadCluster("abc", 1);
@@ -192,24 +187,20 @@ suite("the data directories of a stopped spread cluster", () => {
     assert.equal(machine.node.cluster.placement, "spread");
   });
 
-  test(
-    "recovers a spread cluster onto members with more partitions, in any directory order",
-    { skip: longRoundOnly },
-    async () => {
-      await using world = new Machines();
-      for (const [host, hosts] of [
-        ["x", "abc"],
-        ["y", "cba"],
-      ] as const) {
-        const options = { members: membersOf("xy", host), partitions: 12 };
-        const { share } = await recoverOn({ old, world }, { host, hosts }, options);
-        assert.equal(share?.kept, 6);
-        await world.pass(1_000);
-      }
-      await startAll(world);
-      for (const machine of world.all) await assertAll(machine, "new");
-    },
-  );
+  test("recovers a spread cluster onto members with more partitions, in any directory order", async () => {
+    await using world = new Machines();
+    for (const [host, hosts] of [
+      ["x", "abc"],
+      ["y", "cba"],
+    ] as const) {
+      const options = { members: membersOf("xy", host), partitions: 12 };
+      const { share } = await recoverOn({ old, world }, { host, hosts }, options);
+      assert.equal(share?.kept, 6);
+      await world.pass(1_000);
+    }
+    await startAll(world);
+    for (const machine of world.all) await assertAll(machine, "new");
+  });
 
   test("recovery names the partitions that no directory holds, and writes nothing", async () => {
     const world = new Machines();
