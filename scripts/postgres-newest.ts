@@ -1,25 +1,18 @@
 /**
  * Runs the PostgreSQL suites on the newest PostgreSQL, which demands TLS; clients check its
  * certificate. TRUBA_TEST_POSTGRES_BIN names the folder of its programs. Without it, micromamba
- * installs them from conda-forge into a temporary folder. The package must have been built.
+ * installs them from conda-forge into a temporary folder.
  *
- *     node --import tsx scripts/postgres-newest.ts [WORD…]     only the runs with one of the words
+ *     node --import tsx scripts/postgres-newest.ts
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, readdirSync } from "node:fs";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { Certificates, noOpenssl } from "../test/certificates.ts";
 import { TemporaryDirectory } from "../test/processes/fixtures/program.ts";
 
 const root = join(import.meta.dirname, "..");
-const words = process.argv.slice(2);
-const runs = [
-  ["test/all.ts", "postgres/"],
-  ["test/postgres/suites.ts"],
-  ...readdirSync(join(root, "test", "processes"))
-    .filter((name) => /^postgres.*\.test\.ts$/.test(name))
-    .map((name) => [`test/processes/${name}`]),
-].filter((run) => words.length === 0 || words.some((word) => run.join(" ").includes(word)));
+const runs = [["postgres"], ["--only", "postgres"]];
 
 using folder = new TemporaryDirectory();
 const binaries = noOpenssl ? undefined : (process.env["TRUBA_TEST_POSTGRES_BIN"] ?? install());
@@ -55,9 +48,9 @@ function runAll(programs: string): void {
     NODE_EXTRA_CA_CERTS: certificateFile,
   };
   for (const run of runs) {
-    const args = [...process.execArgv, "--test-reporter=spec", ...run];
+    const args = ["scripts/test.mjs", ...run];
     const { status } = spawnSync(process.execPath, args, { cwd: root, env, stdio: "inherit" });
-    console.log(`${status === 0 ? "passed" : "failed"}: ${run.join(" ")}`);
+    console.log(`${status === 0 ? "passed" : "failed"}: npm test -- ${run.join(" ")}`);
     if (status !== 0) process.exitCode = 1;
   }
 }

@@ -1,124 +1,162 @@
 /**
- * `npm test`: every check of the repository, with the short round of each suite. It stops at the
- * first failure.
+ * `npm test`: the static checks and the tests. It goes on after a failure, and ends with the command
+ * that repeats each failed check.
  *
- *   npm test                                 all steps
- *   npm test -- --only types,unit            some steps
- *   npm test -- --only processes crash       process suites whose path has the word
- *   npm test -- --list                       the names of the steps
- *   TEST_ROUND=long npm test           the long round of each suite
+ *   npm test                                 static checks and the quick tier
+ *   npm test -- --all                        static checks and every test
+ *   npm test -- wal/ processes/crash         the test files whose path has one of the words
+ *   npm test -- --only types,unit            all of some steps; --list names them
+ *   npm test -- --failed                     the checks that failed in the last run
+ *   TEST_ROUND=long npm test -- wal/         with the seeds and sizes of the long round
  */
 import "./node-version.mjs";
 
+const fs = await import("node:fs");
 const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
-const { prepare, PrepareError } = await import("./prepare.mjs");
-const { executeAll, readSteps, secondsSince } = await import("./runs.mjs");
-const { skipIn, skipReport } = await import("./skips.mjs");
+const { prepare, PrepareError, root } = await import("./prepare.mjs");
+const { Bundles } = await import("./checks/bundles.mjs");
+const { programJob } = await import("./checks/jobs.mjs");
+const { readOptions, refuse } = await import("./checks/options.mjs");
+const { Report } = await import("./checks/report.mjs");
+const { onLanes } = await import("./checks/runs.mjs");
+const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
+const { isProcessSuite, isQuick, postgresFiles, testFiles } =
+  await import("./checks/test-files.mjs");
 
-/** @typedef {import("./runs.mjs").Run} Run */
+/** @type {readonly (readonly [step: string, title: string, command: string])[]} */
+const tools = [
+  ["types", "types", "typescript/bin/tsc --noEmit --singleThreaded"],
+  ["types", "types of the console", "typescript/bin/tsc --noEmit --singleThreaded -p web"],
+  ["lint", "lint", "oxlint/bin/oxlint --type-aware --deny-warnings"],
+  ["format", "format", "oxfmt/bin/oxfmt --check ."],
+  ["unused", "unused files, exports and dependencies", "knip/bin/knip.js --no-progress"],
+];
+const simulations = ["--seeds 8", "--members --seeds 2", "--placement --seeds 1"];
+const testSteps = ["unit", "postgres", "processes"];
+const steps = ["types", "lint", "format", "unused", "build", "simulate", ...testSteps];
 
-const simulation = ["--import", "tsx", "--enable-source-maps"];
-const tests = [...simulation, "--test-reporter=spec"];
+/** Many suites wait for processes and disks, so there are more lanes than cores. */
+const lanes = Math.min(availableParallelism() + 1, 8);
+const failedList = path.join(root, "test-artifacts", "failed-checks.json");
 
-const isLong = process.env["TEST_ROUND"] === "long";
+const { values, words, only } = readOptions(steps, {
+  all: { type: "boolean" },
+  failed: { type: "boolean" },
+});
+const chosen = only ?? (words.length > 0 ? ["unit", "processes"] : steps);
+const isQuickTier = !values.all && !values.failed && only === undefined && words.length === 0;
+/** @type {string[] | undefined} */
+const failedTitles = values.failed ? readFailed() : undefined;
+const unmatched = words.find((word) => testFiles([word]).length === 0);
+if (unmatched !== undefined) refuse(`No test file has "${unmatched}" in its path.`);
 
-/** Short rounds mostly wait for processes and disks, so three of them share two cores well. */
-const concurrency = Math.min(isLong ? 2 : 3, availableParallelism() + Number(!isLong));
-
-/** These steps are quick or build dist/, and must pass before the others start. */
-const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
-
-/** @type {Record<string, (words: string[]) => Run[]>} */
-const steps = {
-  types: () => [
-    tool("Types", "typescript/bin/tsc", "--noEmit"),
-    tool("Types of the console", "typescript/bin/tsc", "--noEmit", "-p", "web"),
-  ],
-  lint: () => [tool("Lint", "oxlint/bin/oxlint", "--type-aware", "--deny-warnings")],
-  format: () => [tool("Format", "oxfmt/bin/oxfmt", "--check", ".")],
-  unused: () => [
-    tool("Unused files, exports and dependencies", "knip/bin/knip.js", "--no-progress"),
-  ],
-  build: () => [{ title: "Build", args: ["scripts/build.mjs"], limitMinutes: 2 }],
-  unit: (words) => parts("Unit suite", 4, words),
-  simulate: () =>
-    [
-      ["--seeds", isLong ? "100" : "8"],
-      ["--members", "--seeds", isLong ? "10" : "2"],
-      ["--placement", "--seeds", isLong ? "6" : "1"],
-    ].map((flags) => ({
-      title: `Cluster simulation ${flags.join(" ")}`,
-      args: [...simulation, "simulator/main.ts", ...flags],
-      limitMinutes: 10,
-    })),
-  postgres: (words) => [
-    {
-      title: "Library suites on PostgreSQL",
-      args: [...tests, "test/postgres/suites.ts", ...words],
-      limitMinutes: 5,
-    },
-  ],
-  processes: (words) => parts("Process suites", 8, ["--processes", ...words]),
-};
-
-const chosen = readSteps(process.argv.slice(2), Object.keys(steps));
-const started = Date.now();
-/** @type {import("./skips.mjs").Skip[]} */
-const skips = [];
 try {
   await prepare({ build: false });
-  for (const isFirst of [true, false]) {
-    const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
-    const runs = interleaved(names.map((name) => steps[name]?.(chosen.words) ?? []));
-    await executeAll(runs, concurrency, (line) => {
-      const skip = skipIn(line);
-      if (skip !== undefined) skips.push(skip);
-    });
-  }
-  const { text, fails } = skipReport(skips, { isCi: process.env["CI"] === "true" });
-  if (fails) throw new PrepareError(text);
-  console.log(`\nAll of ${chosen.names.join(", ")} passed in ${secondsSince(started)}.\n${text}`);
 } catch (error) {
   if (!(error instanceof PrepareError)) throw error;
-  // On the same stream as the output, and without `exit`, which would cut off a full pipe.
-  console.log(`\n${error.message}`);
+  console.error(error.message);
+  process.exit(1);
+}
+
+const report = new Report(console.log);
+const bundles = new Bundles();
+const hasTests = testSteps.some((step) => chosen.includes(step));
+if (hasTests || chosen.includes("build")) {
+  const args = ["scripts/build.mjs", "--within"];
+  await programJob(report, { title: "build", args, again: "npm run build" })(0);
+}
+const suites = hasTests ? await bundleSuites(bundles) : { args: [] };
+const files = testFiles(words).filter((file) => !isQuickTier || isQuick(file));
+const units = files.filter((file) => !isProcessSuite(file));
+// The checks of imports and pages are directly in test/. Like the tools, they come first.
+const [first, others] = [units.filter(isAtTop), units.filter((file) => !isAtTop(file))];
+await onLanes(
+  [
+    ...toolJobs(),
+    ...testJobs("unit", first),
+    ...interleaved([
+      testJobs("processes", files.filter(isProcessSuite)),
+      testJobs("unit", others),
+      testJobs(
+        "postgres",
+        files.filter((file) => postgresFiles.includes(file)),
+      ),
+      await simulationJobs(),
+    ]),
+  ],
+  lanes,
+);
+
+fs.writeFileSync(failedList, JSON.stringify(report.failed.map(({ title }) => title)));
+const isCi = process.env["CI"] === "true";
+if (!report.finish({ isCi, rewrite: (detail) => bundles.withSourcePositions(detail) }))
   process.exitCode = 1;
+if (report.failed.length > 1) console.log("npm test -- --failed repeats them all.");
+if (isQuickTier) console.log("This was the quick tier. npm test -- --all runs every test.");
+
+function toolJobs() {
+  return tools
+    .filter(([step, title]) => isWanted(step, title))
+    .map(([step, title, command]) =>
+      programJob(report, {
+        title,
+        args: `node_modules/${command}`.split(" "),
+        again: `npm test -- --only ${step}`,
+        // A tool prints nothing until it ends.
+        silenceMaxSeconds: 1_200,
+      }),
+    );
+}
+
+async function simulationJobs() {
+  const wanted = simulations.filter((flags) => isWanted("simulate", `simulation ${flags}`));
+  // If the simulator cannot be bundled, running its sources reports why.
+  const program = await bundles.program("simulator/main.ts").then(
+    (bundle) => [bundle],
+    () => ["--import", "tsx", "simulator/main.ts"],
+  );
+  return wanted.map((flags) =>
+    programJob(report, {
+      title: `simulation ${flags}`,
+      args: [...program, "--keep-going", ...flags.split(" ")],
+      again: `npm run simulate -- ${flags}`,
+      notes: /^again: /,
+    }),
+  );
 }
 
 /**
+ * @param {string} step
+ * @param {readonly string[]} candidates
+ */
+function testJobs(step, candidates) {
+  const isOnPostgres = step === "postgres";
+  const name = isOnPostgres ? "on PostgreSQL" : "";
+  const round = process.env["TEST_ROUND"] === "long" ? "TEST_ROUND=long " : "";
+  const wanted = candidates.filter((file) => isWanted(step, `${file} ${name}`.trim()));
+  return suiteJobs(report, suites, wanted, {
+    name,
+    flags: isOnPostgres ? ["--postgres"] : [],
+    again: (file) => `${round}npm test -- ${isOnPostgres ? "--only postgres " : ""}test/${file}`,
+  });
+}
+
+/**
+ * @param {string} step
  * @param {string} title
- * @param {string} file
- * @param {string[]} args
- * @returns {Run}
  */
-function tool(title, file, ...args) {
-  return { title, args: [path.join("node_modules", file), ...args], limitMinutes: 3 };
+function isWanted(step, title) {
+  return chosen.includes(step) && (failedTitles?.includes(title) ?? true);
 }
 
-/**
- * Splits test files among processes. Each process loads the sources only once.
- * @param {string} title
- * @param {number} count
- * @param {string[]} args
- * @returns {Run[]}
- */
-function parts(title, count, args) {
-  return Array.from({ length: count }, (_, at) => ({
-    title: `${title}, part ${at + 1} of ${count}`,
-    args: [...tests, "test/all.ts", ...args],
-    env: { TRUBA_TEST_PART: `${at + 1}/${count}` },
-    limitMinutes: isLong ? 30 : 12,
-  }));
+/** @param {string} file */
+function isAtTop(file) {
+  return !file.includes("/");
 }
 
-/**
- * Mixes the runs of all steps evenly, so that those that wait overlap with those that compute.
- * @param {Run[][]} lists
- */
-function interleaved(lists) {
-  return lists
-    .flatMap((runs) => runs.map((run, at) => ({ run, rank: at / runs.length })))
-    .sort((a, b) => a.rank - b.rank)
-    .map(({ run }) => run);
+/** @returns {string[]} */
+function readFailed() {
+  if (fs.existsSync(failedList)) return JSON.parse(fs.readFileSync(failedList, "utf8"));
+  return refuse("--failed needs an earlier run of npm test in this checkout.");
 }

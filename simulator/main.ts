@@ -15,7 +15,8 @@
  *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
  *
  * Exits with code 1 at the first violation, and prints it with its replay command and last events.
- * `--brief` leaves out those events, which cost a second run of the seed.
+ * `--brief` leaves out those events, which cost a second run of the seed. `--keep-going` is brief
+ * too, and plays the remaining seeds after a violation.
  */
 import { parseArgs } from "node:util";
 import { SystemClock } from "../src/base/time/system-clock.ts";
@@ -45,6 +46,7 @@ const { values } = parseArgs({
     network: { type: "string" },
     trace: { type: "boolean", default: false },
     brief: { type: "boolean", default: false },
+    "keep-going": { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
     attempts: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
@@ -111,13 +113,15 @@ const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
 let printedMs = startedMs;
 let played = 0;
+const keepsGoing = values["keep-going"];
 
 /** An unhandled rejection in node code is always a bug. */
 process.on("unhandledRejection", (error) => {
   console.log(`violation: a promise was rejected and not handled: ${String(error)}`);
   console.log(error);
   console.log(`again: npm run simulate -- --seed ${first + played} --seeds 1${wanted}`);
-  process.exit(1);
+  process.exitCode = 1;
+  if (!keepsGoing) process.exit();
 });
 
 // `--seed` without `--seeds` or `--minutes` runs only that seed.
@@ -135,7 +139,7 @@ for (let seed = first; seed <= last; seed++) {
   if (report.violation !== undefined) {
     await printViolation(report);
     process.exitCode = 1;
-    break;
+    if (!keepsGoing) break;
   }
   if (clock.monotonicMs() - printedMs < progressEveryMs) continue;
   printedMs = clock.monotonicMs();
@@ -166,7 +170,7 @@ async function printViolation({
   const text = violation?.text ?? "";
   const partition = violation?.partition ?? -1;
   console.log(`violation: ${text}`);
-  if (values.brief) {
+  if (values.brief || keepsGoing) {
     console.log(`again: npm run simulate -- --seed ${seed} --seeds 1${wanted}`);
     return;
   }

@@ -1,58 +1,37 @@
 /**
- * Checks that the simulator detects bugs: plants each bug of simulator/mutants/ in a copy of the
- * source and plays seeds until it is caught.
+ * Checks that the simulator and the tests detect bugs: plants each bug of simulator/mutants/ in a
+ * bundle of the source, and plays seeds or runs tests until it is caught.
  *
  *     npm run mutants                        all of them, two at a time
- *     npm run mutants -- --only 'aba|^store' --seeds 500 --jobs 1
- *     npm run mutants -- --write             and updates their rows in docs/inside/simulator.md
+ *     npm run mutants -- --only 'aba|^store' --jobs 1
+ *     npm run mutants -- --only aba --seed 30 --minutes 10      a longer search, from seed 30 on
  *
- * The table there names a seed that has caught each mutant, and that seed is played first. Each
- * row is written as soon as it is known, so a run can be split with `--only`, or ended early.
+ * The table in docs/inside/simulator.md names the seed or test that has caught each mutant, and that
+ * is tried first. If it no longer does, a search begins, and its result replaces the row.
  *
- * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
- * the SQL or its driver, and must fail the tests on a real database. A `reader-` mutant must fail
- * the tests of the inbox's reader, and a `workflow-` mutant the random workflows.
- *
- * Exit code 1 when one is not caught within the seeds, or does not apply.
+ * The beginning of a name chooses the kind of run: see {@link modes} and {@link testFiles}.
+ * Exit code 1 when one is not caught, or does not apply.
  */
-import { execFile, spawn } from "node:child_process";
-import {
-  cpSync,
-  mkdtempSync,
-  readFileSync,
-  readdirSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { build } from "esbuild";
+import { Bundles } from "../scripts/checks/bundles.mjs";
+import { execute, onLanes } from "../scripts/checks/runs.mjs";
 import { SystemClock } from "../src/base/time/system-clock.ts";
+import { type Catch, recordCatch, recordedCatch } from "./mutant-table.ts";
 import { type Mutant, applyMutant, parseMutant } from "./mutation.ts";
 
-interface Verdict {
-  readonly mutant: Mutant;
-  /** The seed that caught it, if any. */
-  readonly seed: number | undefined;
-  readonly caughtBy: string;
-}
+/** A catch, or the reason why there is none. */
+type Verdict = Catch | string;
 
-const root = join(import.meta.dirname, "..");
 const folder = join(import.meta.dirname, "mutants");
-const document = join(root, "docs", "inside", "simulator.md");
-const bundle = "simulate.mjs";
-const tableStart = "<!-- mutants -->";
-const tableEnd = "<!-- /mutants -->";
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "" },
     seed: { type: "string", default: "1" },
-    seeds: { type: "string", default: "500" },
+    minutes: { type: "string", default: "1" },
     jobs: { type: "string", default: "2" },
-    write: { type: "boolean", default: false },
   },
 });
 
@@ -92,124 +71,90 @@ const all = readdirSync(folder)
   .flatMap((mutant) =>
     onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `store-${mutant.name}` }] : mutant,
   );
+const names = all.map(({ name }) => name);
 const mutants = all.filter(({ name }) => new RegExp(values.only).test(name));
+if (mutants.length === 0) throw new Error(`no mutant's name matches --only ${values.only}`);
+if (!(Number(values.jobs) >= 1)) throw new Error(`--jobs is 1 or more, not ${values.jobs}`);
 
-const verdicts = new Map<string, Verdict>();
-const queue = [...mutants];
+const bundles = new Bundles();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
-await Promise.all(Array.from({ length: Number(values.jobs) }, work));
-const ordered = mutants.flatMap(({ name }) => verdicts.get(name) ?? []);
-const missed = ordered.filter(({ seed }) => seed === undefined);
-console.log(
-  `${ordered.length} mutants, ${missed.length} not caught, ${((clock.monotonicMs() - startedMs) / 1_000).toFixed(0)} s`,
+/** In `npm run test:long`, the children share the lane of this process. */
+const firstLane = Number(process.env["TEST_LANE"] ?? 0);
+let missedCount = 0;
+await onLanes(
+  mutants.map((mutant) => (lane) => check(mutant, firstLane + lane)),
+  Number(values.jobs),
 );
-if (missed.length > 0) process.exitCode = 1;
+console.log(`${mutants.length} mutants, ${missedCount} not caught, ${secondsSince(startedMs)} s`);
+if (missedCount > 0) process.exitCode = 1;
 
-async function work(): Promise<void> {
-  for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
-    const beganMs = clock.monotonicMs();
-    const verdict = await judge(mutant);
-    verdicts.set(mutant.name, verdict);
-    if (values.write) writeRow(verdict);
-    const { seed, caughtBy } = verdict;
-    const seconds = ((clock.monotonicMs() - beganMs) / 1_000).toFixed(0).padStart(4);
-    const result = seed === undefined ? `NOT CAUGHT: ${caughtBy}` : `seed ${seed}: ${caughtBy}`;
-    console.log(`${mutant.name.padEnd(32)} ${seconds} s  ${result}`);
+async function check(mutant: Mutant, lane: number): Promise<void> {
+  const beganMs = clock.monotonicMs();
+  const verdict = await judge(mutant, lane).catch(String);
+  const start = `${mutant.name.padEnd(32)} ${secondsSince(beganMs).padStart(4)} s`;
+  if (typeof verdict === "string") {
+    missedCount++;
+    console.log(`${start}  NOT CAUGHT: ${verdict}`);
+    console.log(`again: npm run mutants -- --only '^${mutant.name}$' --minutes 10`);
+  } else {
+    const by = verdict.seed === undefined ? "test" : `seed ${verdict.seed}`;
+    console.log(`${start}  ${by}: ${verdict.cause}`);
   }
 }
 
-async function judge(mutant: Mutant): Promise<Verdict> {
-  const copy = mkdtempSync(join(tmpdir(), "truba-mutant-"));
-  try {
-    for (const name of ["src", "simulator", "test", "package.json", "tsconfig.json"])
-      cpSync(join(root, name), join(copy, name), { recursive: true });
-    symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
-    try {
-      applyMutant(mutant, copy);
-    } catch (error) {
-      return { mutant, seed: undefined, caughtBy: String(error) };
-    }
-    const file = testFiles.find(([prefix]) => mutant.name.startsWith(prefix))?.[1];
-    return await (file === undefined ? simulate(mutant, copy) : runTests(mutant, copy, file));
-  } finally {
-    rmSync(copy, { recursive: true });
-  }
-}
-
-async function simulate(mutant: Mutant, directory: string): Promise<Verdict> {
-  // A bundle starts much sooner than a fresh copy of the source under tsx.
-  await build({
-    entryPoints: [join(directory, "simulator", "main.ts")],
-    outfile: join(directory, bundle),
-    bundle: true,
-    format: "esm",
-    platform: "node",
-    packages: "external",
+async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
+  const testFile = testFiles.find(([prefix]) => mutant.name.startsWith(prefix))?.[1];
+  const bundle = await bundles.program(testFile ?? "simulator/main.ts", {
+    edit: (file, source) => applyMutant(mutant, file, source),
   });
-  const known = /^\d+$/.exec(readRows().get(mutant.name)?.split(" | ")[2] ?? "")?.[0];
-  if (known !== undefined && known !== values.seed) {
-    const verdict = await play(mutant, directory, ["--seed", known]);
-    if (verdict.seed !== undefined) return verdict;
-  }
-  return play(mutant, directory, ["--seed", values.seed, "--seeds", values.seeds]);
-}
-
-function play(mutant: Mutant, cwd: string, seeds: readonly string[]): Promise<Verdict> {
   const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [bundle, ...seeds, ...mode, "--brief"], {
-      cwd,
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    let output = "";
-    child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-    child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));
-    child.on("error", reject);
-    child.on("close", (code) => {
-      const violation = /^violation: (.*)$/m.exec(output)?.[1];
-      const seed = /--seed (\d+) --seeds 1/.exec(output)?.[1];
-      if (violation !== undefined && seed !== undefined)
-        resolve({ mutant, seed: Number(seed), caughtBy: violation });
-      else if (code === 0) resolve({ mutant, seed: undefined, caughtBy: "all seeds passed" });
-      else resolve({ mutant, seed: undefined, caughtBy: `the run broke: ${output.slice(-400)}` });
-    });
+  const attempt = (known?: Catch): Promise<Verdict> =>
+    testFile === undefined
+      ? play([bundle, ...mode], known?.seed, lane)
+      : runTests(bundle, known?.cause, lane);
+  try {
+    const known = recordedCatch(mutant.name);
+    const repeated = known === undefined ? "no record" : await attempt(known);
+    if (typeof repeated !== "string") return repeated;
+    const found = await attempt();
+    if (typeof found === "string") return found;
+    recordCatch(mutant, found, names);
+    console.log(`recorded in docs/inside/simulator.md: ${mutant.name}`);
+    return found;
+  } finally {
+    rmSync(dirname(bundle), { recursive: true });
+  }
+}
+
+/** Plays one seed, or searches for one. */
+async function play(program: string[], known: number | undefined, lane: number): Promise<Verdict> {
+  const seeds =
+    known === undefined
+      ? ["--seed", values.seed, "--minutes", values.minutes]
+      : ["--seed", String(known)];
+  let output = "";
+  const args = [...program, ...seeds, "--brief"];
+  const problem = await execute({ args }, lane, (line) => void (output += `${line}\n`));
+  const cause = /^violation: (.*)$/m.exec(output)?.[1];
+  const seed = /--seed (\d+) --seeds 1/.exec(output)?.[1];
+  if (cause !== undefined && seed !== undefined) return { seed: Number(seed), cause };
+  if (problem === undefined) return `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
+  return `the run ${problem}: ${output.slice(-400)}`;
+}
+
+/** Runs the tests whose title begins with `title`, or all of them, until one fails. */
+async function runTests(bundle: string, title: string | undefined, lane: number): Promise<Verdict> {
+  const pattern = title?.replaceAll(/[^\w ]/g, ".");
+  const filter = pattern === undefined ? [] : [`--test-name-pattern=^${pattern}`];
+  const args = ["--test-reporter=tap", ...filter, bundle];
+  let cause: string | undefined;
+  await execute({ args, env: { TEST_ROUND: "long" } }, lane, (line) => {
+    cause ??= /^\s*not ok \d+ - (.*)/.exec(line)?.[1];
   });
+  return cause === undefined ? "no test failed; were any skipped?" : { seed: undefined, cause };
 }
 
-function runTests(mutant: Mutant, cwd: string, file: string): Promise<Verdict> {
-  const args = ["--import", "tsx", "--test-reporter=tap", file];
-  const env = { ...process.env, TEST_ROUND: "long" };
-  return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd, env }, (_error, output) => {
-      const failed = /not ok \d+ - (.*)/.exec(output)?.[1];
-      if (failed !== undefined) resolve({ mutant, seed: 1, caughtBy: `test: ${failed}` });
-      else
-        resolve({ mutant, seed: undefined, caughtBy: "no test failed; is PostgreSQL installed?" });
-    });
-  });
-}
-
-/** The rows of the table, by the name of the mutant. */
-function readRows(): Map<string, string> {
-  const text = readFileSync(document, "utf8");
-  const lines = text.slice(text.indexOf(tableStart), text.indexOf(tableEnd)).split("\n");
-  return new Map(lines.map((line) => [line.split(" ")[1] ?? "", line]));
-}
-
-/** Keeps the rows of the other mutants. */
-function writeRow({ mutant, seed, caughtBy }: Verdict): void {
-  const cause = caughtBy.replaceAll("|", "\\|").slice(0, 160);
-  const row = `| ${mutant.name} | ${mutant.title} | ${seed ?? "not caught"} | ${cause} |`;
-  const rows = readRows().set(mutant.name, row);
-  const names = all.map(({ name }) => name).sort();
-  const lines = [
-    "| Mutant | Planted bug | Seed | Caught by |",
-    "| --- | --- | ---: | --- |",
-    ...names.flatMap((name) => rows.get(name) ?? []),
-  ];
-  const text = readFileSync(document, "utf8");
-  const before = text.slice(0, text.indexOf(tableStart) + tableStart.length);
-  const after = text.slice(text.indexOf(tableEnd));
-  writeFileSync(document, `${before}\n\n${lines.join("\n")}\n\n${after}`);
+function secondsSince(sinceMs: number): string {
+  return ((clock.monotonicMs() - sinceMs) / 1_000).toFixed(0);
 }

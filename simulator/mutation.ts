@@ -1,5 +1,5 @@
 /**
- * A mutant: a small textual patch that plants one bug in a copy of the source, so that the shipped
+ * A mutant: a small textual patch that plants one bug in a bundle of the source, so that the shipped
  * code carries no switch for it.
  *
  *     the bug, in a line
@@ -12,8 +12,6 @@
  * Further `---` pairs of the same file and further files may follow. A patch whose lines are not
  * found, or found twice, is out of date and an error.
  */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { must } from "../src/base/assert.ts";
 
 interface Edit {
@@ -68,21 +66,19 @@ export function parseMutant(name: string, text: string): Mutant {
 }
 
 /**
- * Plants the bug in the copy under `root`. Throws an Error when the patch does not fit the source.
+ * Returns the source of a file with the bug planted, or unchanged if the bug is in another file.
+ * Throws an Error when the patch does not fit the source.
  */
-export function applyMutant(mutant: Mutant, root: string): void {
-  for (const { file, find, replace } of mutant.edits) {
-    const path = join(root, file);
-    const source = readFileSync(path, "utf8");
-    const found = source.split(find).length - 1;
+export function applyMutant(mutant: Mutant, file: string, source: string): string {
+  let planted = source;
+  for (const { find, replace } of mutant.edits.filter((edit) => edit.file === file)) {
+    const found = planted.split(find).length - 1;
     if (found !== 1) {
       throw new Error(
         `${mutant.name}: the text to replace occurs in ${file} ${found} times, not once; the patch must be brought up to date:\n${find}`,
       );
     }
-    writeFileSync(
-      path,
-      source.replace(find, () => replace),
-    );
+    planted = planted.replace(find, () => replace);
   }
+  return planted;
 }

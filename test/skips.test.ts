@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { suite, test } from "node:test";
-import { skipIn, skipReport } from "../scripts/skips.mjs";
+import { skipIn, skipReport } from "../scripts/checks/skips.mjs";
 
 suite("skipped suites", () => {
   test("recognizes skips in the test reporter's output", () => {

@@ -3,9 +3,8 @@
  * simulator catches it.
  */
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { applyMutant, parseMutant } from "../../simulator/mutation.ts";
 
@@ -14,26 +13,21 @@ const folder = join(root, "simulator", "mutants");
 
 suite("planted bugs", () => {
   for (const name of readdirSync(folder)) {
-    test(`the mutant ${name} applies to the source`, (t) => {
+    test(`the mutant ${name} applies to the source`, () => {
       const mutant = parseMutant(name, readFileSync(join(folder, name), "utf8"));
-      const copy = mkdtempSync(join(tmpdir(), "truba-mutant-"));
-      t.after(() => rmSync(copy, { recursive: true }));
       for (const { file } of mutant.edits) {
-        mkdirSync(dirname(join(copy, file)), { recursive: true });
-        copyFileSync(join(root, file), join(copy, file));
+        const source = readFileSync(join(root, file), "utf8");
+        assert.notEqual(applyMutant(mutant, file, source), source);
       }
-      applyMutant(mutant, copy);
-      for (const { file } of mutant.edits)
-        assert.notEqual(
-          readFileSync(join(copy, file), "utf8"),
-          readFileSync(join(root, file), "utf8"),
-        );
     });
   }
 
   test("a mutant that does not match the source fails with its name and the match count", () => {
     const text = "nothing\n=== package.json\n--- find\nthis is not in it\n--- replace\nthat";
-    assert.throws(() => applyMutant(parseMutant("old.patch", text), root), /old\.patch.*0 times/);
+    assert.throws(
+      () => applyMutant(parseMutant("old.patch", text), "package.json", "{}"),
+      /old\.patch.*0 times/,
+    );
   });
 
   test("a malformed mutant file fails with its name and line number", () => {

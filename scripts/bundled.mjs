@@ -1,0 +1,16 @@
+/**
+ * Runs a TypeScript program of this repository from a bundle, which is faster than under tsx.
+ *
+ *   node scripts/bundled.mjs simulator/main.ts --seeds 10
+ */
+import "./node-version.mjs";
+
+const { pathToFileURL } = await import("node:url");
+const { prepare } = await import("./prepare.mjs");
+const { Bundles } = await import("./checks/bundles.mjs");
+
+const [entry = ""] = process.argv.splice(2, 1);
+await prepare({ build: false });
+const bundle = await new Bundles().program(entry, { linksSourceMaps: true });
+process.setSourceMapsEnabled(true);
+await import(pathToFileURL(bundle).href);

@@ -1,0 +1,118 @@
+/**
+ * Bundles tests and simulations with esbuild. A bundle starts sooner than the sources under tsx,
+ * and the simulator runs about a third faster from it.
+ */
+import fs from "node:fs";
+import { createRequire, SourceMap } from "node:module";
+import path from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { root } from "../prepare.mjs";
+
+/** A folder of bundles. It is inside the checkout, so that they find its node_modules. */
+export class Bundles {
+  #folder;
+
+  constructor() {
+    const parent = path.join(root, "test-artifacts");
+    fs.mkdirSync(parent, { recursive: true });
+    this.#folder = fs.mkdtempSync(path.join(parent, "bundles-"));
+    // Some tests start a node as another user.
+    fs.chmodSync(this.#folder, 0o755);
+    process.once("exit", () => fs.rmSync(this.#folder, { recursive: true, force: true }));
+  }
+
+  /**
+   * Bundles a program, and returns the bundle's path. Throws esbuild's error.
+   * @param {string} entry Relative to the repository.
+   * @param {object} [options]
+   * @param {(file: string, source: string) => string} [options.edit] Changes each source file.
+   * @param {boolean} [options.linksSourceMaps] Lets Node find the maps, at a cost in startup time.
+   */
+  program(entry, { edit, linksSourceMaps = false } = {}) {
+    const sourcemap = linksSourceMaps ? "linked" : "external";
+    return this.#build(entry, { packages: "external", sourcemap }, edit);
+  }
+
+  /** Bundles the command line with its dependencies, which a starting node then need not find. */
+  commandLine() {
+    const js = `import { createRequire as makeRequire } from "node:module";
+const require = makeRequire(import.meta.url);`;
+    const external = ["pg", "light-my-request", "@fastify/fast-json-stringify-compiler"];
+    return this.#build("src/cli/main.ts", { external, banner: { js } });
+  }
+
+  /**
+   * Replaces the positions in bundles that a text names by positions in the sources.
+   * @param {string} text
+   */
+  withSourcePositions(text) {
+    return text.replaceAll(/(file:\/\/\S+?\.mjs):(\d+):(\d+)/g, (position, url, line, column) => {
+      const file = `${fileURLToPath(String(url))}.map`;
+      if (!file.startsWith(this.#folder) || !fs.existsSync(file)) return position;
+      const map = new SourceMap(JSON.parse(fs.readFileSync(file, "utf8")));
+      const entry = map.findEntry(Number(line) - 1, Number(column) - 1);
+      if (!("originalSource" in entry)) return position;
+      const source = path.relative(root, path.resolve(path.dirname(file), entry.originalSource));
+      return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
+    });
+  }
+
+  /**
+   * @param {string} entry
+   * @param {import("esbuild").BuildOptions} options
+   * @param {(file: string, source: string) => string} [edit]
+   */
+  async #build(entry, options, edit = (_file, source) => source) {
+    // Loaded here, because esbuild may not be installed yet when this file is imported.
+    const { build } = createRequire(import.meta.url)("esbuild");
+    const outdir = fs.mkdtempSync(path.join(this.#folder, `${path.basename(entry, ".ts")}-`));
+    fs.chmodSync(outdir, 0o755);
+    await build({
+      absWorkingDir: root,
+      entryPoints: { main: entry },
+      outdir,
+      outExtension: { ".js": ".mjs" },
+      bundle: true,
+      splitting: true,
+      format: "esm",
+      platform: "node",
+      target: "node20.19",
+      sourcemap: "external",
+      sourcesContent: false,
+      logLevel: "silent",
+      plugins: [ownSources(edit)],
+      ...options,
+    });
+    return path.join(outdir, "main.mjs");
+  }
+}
+
+/**
+ * Loads the project's own files. Each keeps its `import.meta`, by which it finds its neighbours.
+ * @param {(file: string, source: string) => string} edit
+ * @returns {import("esbuild").Plugin}
+ */
+function ownSources(edit) {
+  return {
+    name: "own-sources",
+    setup(build) {
+      build.onLoad({ filter: /\.(ts|mjs)$/ }, async ({ path: file }) => {
+        const name = path.relative(root, file).replaceAll(path.sep, "/");
+        if (name.includes("node_modules/")) return undefined;
+        const loader = file.endsWith(".ts") ? "ts" : "js";
+        const source = edit(name, fs.readFileSync(file, "utf8"));
+        if (!source.includes("import.meta")) return { contents: source, loader };
+        const { code } = await build.esbuild.transform(source, {
+          loader,
+          sourcefile: path.basename(file),
+          sourcemap: "inline",
+          define: {
+            "import.meta.url": JSON.stringify(pathToFileURL(file).href),
+            "import.meta.dirname": JSON.stringify(path.dirname(file)),
+          },
+        });
+        return { contents: code, loader: "js" };
+      });
+    },
+  };
+}

@@ -1,0 +1,65 @@
+/** Divides test files among processes, and runs them from a bundle. */
+import path from "node:path";
+import { filesJob } from "./jobs.mjs";
+import { isProcessSuite } from "./test-files.mjs";
+
+/**
+ * @typedef {object} Variant A way to run test files.
+ * @property {string} [name] Follows the file's name in the report.
+ * @property {readonly string[]} [flags] Flags of test/all.ts.
+ * @property {Record<string, string>} [env]
+ * @property {(file: string) => string} again The command that repeats one file.
+ */
+
+/**
+ * Bundles all tests, and the command line that they start as nodes. Returns the run of test/all.ts.
+ * @param {import("./bundles.mjs").Bundles} bundles
+ * @returns {Promise<import("./runs.mjs").Run>}
+ */
+export async function bundleSuites(bundles) {
+  try {
+    const [tests, main] = await Promise.all([
+      bundles.program("test/all.ts"),
+      bundles.commandLine(),
+    ]);
+    return { args: [tests], env: { TEST_MAIN: main } };
+  } catch (error) {
+    // From the sources, only the files that import the broken one fail.
+    console.log(`The tests run from their sources, because bundling failed. ${String(error)}`);
+    return { args: ["--import", "tsx", "--enable-source-maps", "test/all.ts"] };
+  }
+}
+
+/**
+ * One job for each folder of unit files, which thereby load the sources once, and one for each
+ * process suite. The same files always share a process, so their effects on each other repeat.
+ * @param {import("./report.mjs").Report} report
+ * @param {import("./runs.mjs").Run} run
+ * @param {readonly string[]} files
+ * @param {Variant} variant
+ */
+export function suiteJobs(report, run, files, { name, flags = [], env, again }) {
+  /** @param {string} file */
+  const groupOf = (file) => (isProcessSuite(file) ? file : path.posix.dirname(file));
+  return [...new Set(files.map(groupOf))].map((group) =>
+    filesJob(
+      report,
+      { ...run, args: [...run.args, ...flags, "--files"], env: { ...run.env, ...env } },
+      files
+        .filter((file) => groupOf(file) === group)
+        .map((file) => ({ file, title: `${file} ${name ?? ""}`.trim(), again: again(file) })),
+    ),
+  );
+}
+
+/**
+ * Mixes lists evenly, so that the jobs that wait overlap with those that compute.
+ * @template Item
+ * @param {readonly (readonly Item[])[]} lists
+ */
+export function interleaved(lists) {
+  return lists
+    .flatMap((items) => items.map((item, at) => ({ item, rank: at / items.length })))
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ item }) => item);
+}
