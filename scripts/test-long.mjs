@@ -1,344 +1,187 @@
 /**
- * `npm run test:long`: runs the long rounds in order, even after a failure, and prints a summary
- * at the end. It takes several hours.
+ * `npm run test:long`: rounds with real processes, planted bugs, the long round of the suites, and
+ * simulations with fresh seeds, on two lanes and within a time budget. It goes on after a failure.
  *
- *   npm run test:long                              all steps
- *   npm run test:long -- --only simulate,mutants   some steps
- *   npm run test:long -- --size 10                 a tenth, in percent of the rounds and seeds
- *   npm run test:long -- --seed 1766102400         repeat an earlier run; its summary names the seed
- *   npm run test:long -- --list                    the names of the steps
+ *   npm run test:long                              all usual steps, in about 50 minutes
+ *   npm run test:long -- --only simulate,mutants   some steps; --list names them
+ *   npm run test:long -- --minutes 120             another budget
+ *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
+ *   npm run test:long -- --seed 1766102400         the seeds of an earlier run
+ *
+ * Rounds and planted bugs have a fixed size. Suites start until 70 % of the budget is spent, and
+ * the simulations share the rest. A step that still runs at 115 % is stopped, and has failed.
  */
 import "./node-version.mjs";
 
+const { setMaxListeners } = await import("node:events");
 const { prepare, PrepareError } = await import("./prepare.mjs");
-const { execute, readSteps, secondsSince } = await import("./runs.mjs");
+const { Bundles } = await import("./checks/bundles.mjs");
+const { programJob } = await import("./checks/jobs.mjs");
+const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
+const { readOptions, refuse } = await import("./checks/options.mjs");
+const { Report } = await import("./checks/report.mjs");
+const { onLanes } = await import("./checks/runs.mjs");
+const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
+const { isProcessSuite, postgresFiles, testFiles } = await import("./checks/test-files.mjs");
 
-/** `summary` matches the output lines that belong in the summary.
- * @typedef {import("./runs.mjs").Run & { summary: RegExp }} LongRun */
+/** @typedef {import("./checks/runs.mjs").Job} Job */
 
-// Every suite that a step runs inherits this: see test/round.ts.
-process.env["TEST_ROUND"] = "long";
+const lanes = 2;
+const [suitesEnd, hardEnd] = [0.7, 1.15];
 
-const given = process.argv.slice(2);
-const size = numberBehind("--size", 100, 10_000) / 100;
+const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, ...simulations }), {
+  seed: { type: "string" },
+  minutes: { type: "string" },
+  full: { type: "boolean" },
+});
+if (words.length > 0) refuse(`Unknown argument: ${words.join(" ")}. Name steps with --only.`);
 /** Defaults to the current second, so that each run uses new seeds. */
-const seed = numberBehind("--seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
+const seed = wholeNumber("seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
+const minutes = wholeNumber("minutes", 50, 10_000);
+const isFull = values.full === true;
+const startedMs = performance.now();
+const signal = isFull ? undefined : AbortSignal.timeout(Math.round(minutes * hardEnd * 60_000));
+if (signal !== undefined) setMaxListeners(0, signal);
+/** Some rounds and tests print nothing for minutes, and more so with the full counts. */
+const limits = { signal, silenceMaxSeconds: isFull ? 3_600 : 900 };
 
-const source = ["--import", "tsx", "--enable-source-maps"];
-
-/** @param {number} whole */
-const rounds = (whole) => String(Math.max(1, Math.round(whole * size)));
-
-/** @param {string} by */
-const handovers = (by) => ({
-  title: `Handovers of the data directory by ${by}, ${rounds(20)} rounds`,
-  args: [...source, "scripts/handover.ts", "--by", by, "--rounds", rounds(20)],
-  limitMinutes: 60,
-  summary: /^skipped: |^\d+ rounds by |^without an owner/,
-});
-
-/**
- * @param {string} title
- * @param {string[]} flags
- * @param {{ seeds: number, limitMinutes: number }} size
- */
-const simulation = (title, flags, { seeds, limitMinutes }) => ({
-  title: `${title}, ${rounds(seeds)} seeds from ${seed}`,
-  args: [
-    ...source,
-    "simulator/main.ts",
-    ...flags,
-    "--seed",
-    String(seed),
-    "--seeds",
-    rounds(seeds),
-  ],
-  limitMinutes,
-  summary: /^(violation|again): |^\d+ seeds in /,
-});
-
-/** @param {string[]} flags */
-const replacements = (flags) => ({
-  title: `Three machines replaced in turn under load, ${rounds(10)} rounds ${flags.join(" ")}`,
-  args: [...source, "scripts/replace-rounds.ts", "--rounds", rounds(10), ...flags],
-  limitMinutes: 30,
-  summary: /^All held/,
-});
-
-/** @param {string} faults */
-const clusterRounds = (faults) => ({
-  title: `Three nodes under load: ${faults}, ${rounds(20)} rounds`,
-  args: [
-    ...source,
-    "scripts/cluster-rounds.ts",
-    `--faults=${faults}`,
-    `--rounds=${rounds(20)}`,
-    `--seed=${seed}`,
-  ],
-  limitMinutes: 30,
-  summary: /^skipped: |^All held|^Unavailable/,
-});
-
-/** @param {string[]} flags */
-const transactionRounds = (flags) => ({
-  title: `Pushes in SQL transactions under kills, ${rounds(10)},000 of them ${flags.join(" ")}`,
-  args: [
-    ...source,
-    "scripts/transaction-rounds.ts",
-    `--transactions=${rounds(10)}000`,
-    `--rounds=${rounds(10)}`,
-    `--seed=${seed}`,
-    ...flags,
-  ],
-  limitMinutes: 30,
-  summary: /^skipped: |^All held/,
-});
-
-/** @param {string[]} flags */
-const workflowRounds = (flags) => ({
-  title: `Sagas under kills and a deploy, ${rounds(100)}00 of them ${flags.join(" ")}`,
-  args: [
-    ...source,
-    "scripts/workflow-rounds.ts",
-    `--runs=${rounds(100)}00`,
-    `--seed=${seed}`,
-    ...flags,
-  ],
-  limitMinutes: 30,
-  summary: /^skipped: |^All held/,
-});
-
-/** @param {string} major */
-const packageOn = (major) => ({
-  title: `The package on Node ${major}`,
-  args: [...source, "scripts/other-node.ts", major],
-  limitMinutes: 15,
-  summary: /^Node v|^(#|ℹ) (pass|fail|skipped) /,
-});
-
-/** @type {Record<string, () => LongRun>} */
-const steps = {
-  suites: () => ({
-    title: "The long round of every suite",
-    args: ["scripts/test.mjs", "--only", "unit,simulate,postgres,processes"],
-    limitMinutes: 90,
-    summary: /^All of |^Skipped |: failed /,
-  }),
-  crash: () => ({
-    title: `Kill -9 under load, ${rounds(200)} rounds`,
-    args: [...source, "scripts/crash.ts", "--rounds", rounds(200), "--seed", String(seed)],
-    limitMinutes: 90,
-    summary: /^All held/,
-  }),
-  handlers: () => ({
-    title: `A misbehaving handler under kill -9, ${rounds(10)} rounds of 1,000 sessions`,
-    args: [...source, "scripts/handler-rounds.ts", "--rounds", rounds(10)],
-    limitMinutes: 60,
-    summary: /^All held/,
-  }),
-  attempts: () => ({
-    title: `Poison, throttling and two rolling restarts, ${rounds(100)}00 tasks`,
-    args: [...source, "scripts/attempt-rounds.ts", "--tasks", `${rounds(100)}00`],
-    limitMinutes: 15,
-    summary: /^All held/,
-  }),
-  planner: () => ({
-    title: `The planner over a model of Raft, ${rounds(20_000)} seeds from ${seed}`,
-    args: [...source, "--test-reporter=spec", "test/cluster/planner.test.ts"],
-    env: { SEED: String(seed), SEEDS: rounds(20_000) },
-    limitMinutes: 15,
-    summary: /SEED=|^ℹ (pass|fail) /,
-  }),
-  "random-workflows": () => ({
-    title: `Random workflows, interrupted at every write, ${rounds(500)} seeds from ${seed}`,
-    args: [...source, "--test-reporter=spec", "test/client/workflows/random.test.ts"],
-    env: { SEED: String(seed), SEEDS: rounds(500) },
-    limitMinutes: 60,
-    summary: /SEED=|^ℹ (\d+ seeds|pass|fail)/,
-  }),
-  workflows: () => workflowRounds([]),
-  "workflows-spread": () => workflowRounds(["--spread"]),
-  "workflows-postgres": () => workflowRounds(["--postgres"]),
-  "cluster-kills": () => clusterRounds("kill"),
-  "cluster-stalls": () => clusterRounds("pause,full"),
-  "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
-  deploy: () => ({
-    title: "The files of deploy/, the runbook's commands, and the refusals of recover",
-    args: [
-      ...source,
-      "--test",
-      "--test-concurrency=1",
-      "--test-reporter=spec",
-      "test/processes/long/deploy-files.test.ts",
-      "test/processes/long/recover.test.ts",
-      "test/processes/long/runbook.test.ts",
-      "test/processes/long/spread-backup.test.ts",
-    ],
-    limitMinutes: 30,
-    summary: /^(#|ℹ) (pass|fail|skipped) |not installed: /,
-  }),
-  node20: () => packageOn("20"),
-  node22: () => packageOn("22"),
-  node24: () => packageOn("24"),
-  containers: () => handovers("containers"),
-  pm2: () => handovers("pm2"),
-  "pm2-serve": () => handovers("pm2-serve"),
-  simulate: () => simulation("Cluster simulation", [], { seeds: 1_000, limitMinutes: 240 }),
-  "simulate-attempts": () =>
-    simulation("Simulation of attempts", ["--attempts"], { seeds: 300, limitMinutes: 60 }),
-  "simulate-handlers": () =>
-    simulation("Simulation with handlers", ["--handlers"], { seeds: 300, limitMinutes: 60 }),
-  postgres: () => ({
-    title: `Three nodes on PostgreSQL, ${rounds(20)} kills each of a node and of the database`,
-    args: [...source, "scripts/postgres-rounds.ts", "--rounds", rounds(20)],
-    limitMinutes: 60,
-    summary: /^skipped: |^\d+ tasks /,
-  }),
-  "postgres-growth": () => ({
-    title: `The size of the tables in PostgreSQL after ${rounds(20)} minutes of load and redeploys`,
-    args: [...source, "scripts/postgres-growth.ts", "--minutes", rounds(20)],
-    limitMinutes: 40,
-    summary: /^(skipped|tables): /,
-  }),
-  transactions: () => transactionRounds([]),
-  "transactions-pooler": () => transactionRounds(["--pooler"]),
-  "postgres-newest": () => ({
-    title: "The PostgreSQL suites on its newest version, with TLS",
-    args: [...source, "scripts/postgres-newest.ts"],
-    limitMinutes: 30,
-    summary: /^(skipped|failed): |^On postgres /,
-  }),
-  upgrade: () => ({
-    title: "A rolling upgrade from the last release, on both engines",
-    args: [...source, "scripts/upgrade-rounds.ts"],
-    limitMinutes: 20,
-    summary: /^skipped: |: All held/,
-  }),
-  replace: () => replacements([]),
-  "replace-kill": () => replacements(["--kill"]),
-  scale: () => ({
-    title: `From 3 nodes to 6 and back under load, two lost permanently, ${rounds(5)} rounds`,
-    args: [...source, "scripts/scale-rounds.ts", "--rounds", rounds(5)],
-    limitMinutes: 45,
-    summary: /^All held/,
-  }),
-  members: () =>
-    simulation("Simulation of bootstraps, wipes, removals and recoveries", ["--members"], {
-      seeds: 1_000,
-      limitMinutes: 240,
-    }),
-  placement: () =>
-    simulation("Simulation of spread clusters", ["--placement"], {
-      seeds: 1_000,
-      limitMinutes: 240,
-    }),
-  lifecycle: () =>
-    simulation("Simulation of backups, restores and upgrades", ["--lifecycle"], {
-      seeds: 300,
-      limitMinutes: 120,
-    }),
-  store: () =>
-    simulation("Simulation on a database", ["--store"], { seeds: 1_000, limitMinutes: 240 }),
-  power: () => ({
-    title: `Power loss, ${rounds(3_000)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/node-crash-main.ts",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(3_000),
-    ],
-    limitMinutes: 240,
-    summary: /^\d+ seeds, /,
-  }),
-  whole: () => ({
-    title: "A crash at every disk operation, and seeds run twice",
-    args: [
-      ...source,
-      "test/all.ts",
-      "node/crash-points",
-      "documents/documents-crash",
-      "wal/retire-random",
-      "cluster.test",
-    ],
-    env: { TRUBA_TEST_WHOLE: "1" },
-    limitMinutes: 60,
-    summary: /^(#|ℹ) (pass|fail) /,
-  }),
-  gateway: () => ({
-    title: "The suites of the surfaces, through a node without any replica",
-    args: [...source, "test/all.ts", "server/", "client/", "cli/repl/", "delivery/"],
-    env: { TRUBA_TEST_GATEWAY: "1" },
-    limitMinutes: 60,
-    summary: /^(#|ℹ) (pass|fail|skipped) /,
-  }),
-  mutants: () => ({
-    title: "Planted bugs",
-    args: [...source, "simulator/mutants-main.ts"],
-    limitMinutes: 180,
-    summary: /NOT CAUGHT|^\d+ mutants, /,
-  }),
-  raft: () => ({
-    title: "Published scenarios of Raft",
-    args: [...source, "test/raft-scenarios/main.ts"],
-    limitMinutes: 10,
-    summary: /not run|published scenarios: |^\d+ files, /,
-  }),
-};
-
-const chosen = readSteps(given, Object.keys(steps));
-if (chosen.words.length > 0) {
-  console.error(`Unknown argument: ${chosen.words.join(" ")}.`);
-  process.exit(2);
-}
-const started = Date.now();
-/** @type {string[]} */
-const told = [];
-let failed = 0;
 try {
   await prepare();
 } catch (error) {
   if (!(error instanceof PrepareError)) throw error;
-  console.error(`\n${error.message}`);
+  console.error(error.message);
   process.exit(1);
 }
-for (const name of chosen.names) {
-  const run = steps[name]?.();
-  if (run === undefined) continue;
-  const start = Date.now();
-  /** @type {string[]} */
-  const lines = [];
-  try {
-    await execute(run, (line) => void (run.summary.test(line) && lines.push(line)));
-    told.push(`- ${run.title}: passed in ${secondsSince(start)}`);
-  } catch (error) {
-    if (!(error instanceof PrepareError)) throw error;
-    failed++;
-    console.error(`\n${error.message}`);
-    told.push(`- ${error.message}`);
-  }
-  told.push(...lines.map((line) => `  ${line}`));
+console.log(`Long round with --seed ${seed}, on Node ${process.version}`);
+const report = new Report(console.log);
+const bundles = new Bundles();
+let lateCount = 0;
+const alone = roundJobs({ isAlone: true });
+const others = [...roundJobs({ isAlone: false }), ...(await testJobs()), ...(await seedJobs())];
+await onLanes(alone, 1);
+await onLanes(others, lanes);
+
+console.log(`\nLong round with --seed ${seed}:`);
+for (const { title, notes = [] } of report.results)
+  if (notes.length > 0) console.log([title, ...notes].join("\n  "));
+if (lateCount > 0)
+  console.log(
+    `${lateCount} groups of test files did not fit the budget. Another seed runs others.`,
+  );
+if (!report.finish({ isCi: false, rewrite: (detail) => bundles.withSourcePositions(detail) }))
+  process.exitCode = 1;
+
+/** @param {{ isAlone: boolean }} which */
+function roundJobs({ isAlone }) {
+  return chosenOf(rounds)
+    .filter(([, round]) => (round.isAlone ?? false) === isAlone)
+    .map(([title, { command, size }]) => {
+      const line = `--import tsx ${filledIn(command, size)}`;
+      const run = { ...limits, args: line.split(" "), notes: noteworthy };
+      return programJob(report, { ...run, title, again: `node ${line}` });
+    });
 }
-const verdict = failed === 0 ? "all passed" : `${failed} of ${chosen.names.length} failed`;
-console.log(
-  `\nLong rounds, --seed ${seed}, Node ${process.version}: ${verdict} in ${secondsSince(started)}\n`,
-);
-console.log(told.join("\n"));
-if (failed > 0) process.exitCode = 1;
+
+async function testJobs() {
+  const chosen = chosenOf(suites);
+  if (chosen.length === 0) return [];
+  const run = { ...(await bundleSuites(bundles)), ...limits };
+  return chosen.flatMap(([name, { words: selection, variables, size }]) => {
+    const variant = { name, variables: filledIn(variables, size) };
+    /** @param {readonly string[]} files */
+    const jobsOf = (files, isOnPostgres = false) =>
+      rotated(suiteJobs(report, run, files, { ...variant, isOnPostgres }));
+    const files = testFiles(selection);
+    return interleaved([
+      jobsOf(files.filter(isProcessSuite)),
+      jobsOf(files.filter((file) => !isProcessSuite(file))),
+      jobsOf(selection.length === 0 ? postgresFiles : [], true),
+    ]).map(unlessLate);
+  });
+}
 
 /**
- * Removes a numeric option from the arguments and returns its value.
- * @param {string} option
+ * @param {Job} job
+ * @returns {Job}
+ */
+function unlessLate(job) {
+  return async (lane) => {
+    if (isFull || spentMinutes() < minutes * suitesEnd) await job(lane);
+    else lateCount++;
+  };
+}
+
+/**
+ * Begins at a place that depends on the seed, so that the budget cuts off other jobs in each run.
+ * @param {readonly Job[]} jobs
+ */
+function rotated(jobs) {
+  const first = seed % Math.max(1, jobs.length);
+  return [...jobs.slice(first), ...jobs.slice(0, first)];
+}
+
+/** @returns {Promise<Job[]>} */
+async function seedJobs() {
+  const chosen = chosenOf(simulations);
+  if (chosen.length === 0) return [];
+  const cluster = await bundles.program("simulator/main.ts");
+  const oneNode = await bundles.program("simulator/node-crash-main.ts");
+  const allShares = sharesOf(Object.entries(simulations));
+  return chosen.map(([title, { flags, share, fullSeeds, isOfOneNode }], at) =>
+    programJob(report, () => {
+      // A simulation gets its usual time, or less if the steps before it have overrun.
+      const usual = (minutes * (1 - suitesEnd) * lanes * share) / allShares;
+      const left = minutes - spentMinutes();
+      const fair = Math.min(left, (left * lanes * share) / sharesOf(chosen.slice(at)));
+      const budget = Math.max(0.1, Math.min(usual, fair)).toFixed(2);
+      const length = isFull ? `--seeds ${fullSeeds}` : `--minutes ${budget}`;
+      const line = `--seed ${seed} ${length} ${isOfOneNode ? "" : "--keep-going"} ${flags}`;
+      const args = line.trim().split(/ +/);
+      return {
+        ...limits,
+        title,
+        args: [isOfOneNode ? oneNode : cluster, ...args],
+        again: `npm run ${isOfOneNode ? "simulate:crash" : "simulate"} -- ${args.join(" ")}`,
+        notes: noteworthy,
+      };
+    }),
+  );
+}
+
+/** @param {readonly (readonly [string, { share: number }])[]} entries */
+function sharesOf(entries) {
+  return entries.reduce((sum, [, { share }]) => sum + share, 0);
+}
+
+/**
+ * @template {object} Step
+ * @param {Readonly<Record<string, Step>>} steps
+ */
+function chosenOf(steps) {
+  return Object.entries(steps).filter(
+    ([name, step]) => only?.includes(name) ?? !("isOptional" in step),
+  );
+}
+
+/**
+ * @param {string} text
+ * @param {readonly [usual: number, full: number] | undefined} size
+ */
+function filledIn(text, size) {
+  return text.replaceAll("#", String(size?.[isFull ? 1 : 0])).replaceAll("@", String(seed));
+}
+
+function spentMinutes() {
+  return (performance.now() - startedMs) / 60_000;
+}
+
+/**
+ * @param {"seed" | "minutes"} name
  * @param {number} otherwise
  * @param {number} max
  */
-function numberBehind(option, otherwise, max) {
-  const at = given.indexOf(option);
-  if (at < 0) return otherwise;
-  const [, text = "nothing"] = given.splice(at, 2);
-  const value = Number(text);
+function wholeNumber(name, otherwise, max) {
+  const value = Number(values[name] ?? otherwise);
   if (Number.isInteger(value) && value >= 1 && value <= max) return value;
-  console.error(`${option} is ${text}; it must be a whole number from 1 to ${max}.`);
-  return process.exit(2);
+  return refuse(`--${name} is ${values[name]}; it must be a whole number from 1 to ${max}.`);
 }

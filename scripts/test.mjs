@@ -20,7 +20,7 @@ const { programJob } = await import("./checks/jobs.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
 const { onLanes } = await import("./checks/runs.mjs");
-const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
+const { bundleSuites, interleaved, suiteJobs, titleOf } = await import("./checks/suites.mjs");
 const { isProcessSuite, isQuick, postgresFiles, testFiles } =
   await import("./checks/test-files.mjs");
 
@@ -131,15 +131,10 @@ async function simulationJobs() {
  * @param {readonly string[]} candidates
  */
 function testJobs(step, candidates) {
-  const isOnPostgres = step === "postgres";
-  const name = isOnPostgres ? "on PostgreSQL" : "";
-  const round = process.env["TEST_ROUND"] === "long" ? "TEST_ROUND=long " : "";
-  const wanted = candidates.filter((file) => isWanted(step, `${file} ${name}`.trim()));
-  return suiteJobs(report, suites, wanted, {
-    name,
-    flags: isOnPostgres ? ["--postgres"] : [],
-    again: (file) => `${round}npm test -- ${isOnPostgres ? "--only postgres " : ""}test/${file}`,
-  });
+  const variables = process.env["TEST_ROUND"] === "long" ? "TEST_ROUND=long" : "";
+  const variant = { isOnPostgres: step === "postgres", variables };
+  const wanted = candidates.filter((file) => isWanted(step, titleOf(file, variant)));
+  return suiteJobs(report, suites, wanted, variant);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Runs test files one after the other in this process, and marks where each of them ends. */
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 /**
  * After the tests of each file comes the test `end of test/FILE`. It fails if the file did not
@@ -17,8 +18,10 @@ export function runInSequence(files: readonly string[], load: (file: string) => 
   });
 
   async function loadAll(): Promise<void> {
-    await Promise.resolve();
+    await nextTurn();
     for (const file of files) {
+      // Lets the report of the previous file out, so that a crash is not blamed on that file.
+      test(`start of test/${file}`, () => nextTurn());
       let failure: unknown;
       try {
         await load(file);

@@ -10,6 +10,7 @@ import { skipIn } from "./skips.mjs";
  * @typedef {import("./report.mjs").Report} Report
  * @typedef {import("./runs.mjs").Job} Job
  * @typedef {import("./runs.mjs").Run} Run
+ * @typedef {Check & Run & { notes?: RegExp }} Program `notes` selects output lines for the report.
  */
 
 /** A failure shows this much of the end of its output. */
@@ -19,12 +20,13 @@ const reporter = pathToFileURL(path.join(import.meta.dirname, "reporter.mjs")).h
 
 /**
  * @param {Report} report
- * @param {Check & Run & { notes?: RegExp }} program `notes` selects output lines for the report.
+ * @param {Program | (() => Program)} given A function is called when the job starts.
  * @returns {Job}
  */
-export function programJob(report, program) {
+export function programJob(report, given) {
   report.expect(1);
   return async (lane) => {
+    const program = typeof given === "function" ? given() : given;
     const startedMs = performance.now();
     /** @type {string[]} */
     const output = [];

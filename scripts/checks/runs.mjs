@@ -42,6 +42,7 @@ export async function onLanes(jobs, width) {
  */
 export async function execute(run, lane, onLine) {
   const { args, env, silenceMaxSeconds = defaultSilenceMaxSeconds, signal } = run;
+  if (signal?.aborted) return "not started, because the time budget was spent";
   const child = spawn(process.execPath, args, {
     cwd: root,
     env: { ...process.env, TEST_LANE: String(lane), ...env },

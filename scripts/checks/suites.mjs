@@ -6,9 +6,8 @@ import { isProcessSuite } from "./test-files.mjs";
 /**
  * @typedef {object} Variant A way to run test files.
  * @property {string} [name] Follows the file's name in the report.
- * @property {readonly string[]} [flags] Flags of test/all.ts.
- * @property {Record<string, string>} [env]
- * @property {(file: string) => string} again The command that repeats one file.
+ * @property {boolean} [isOnPostgres] Whether the library's log is in PostgreSQL.
+ * @property {string} [variables] Environment variables, as a shell takes them: `A=1 B=2`.
  */
 
 /**
@@ -38,18 +37,34 @@ export async function bundleSuites(bundles) {
  * @param {readonly string[]} files
  * @param {Variant} variant
  */
-export function suiteJobs(report, run, files, { name, flags = [], env, again }) {
+export function suiteJobs(report, run, files, variant) {
+  const { isOnPostgres = false, variables = "" } = variant;
+  const pairs = variables.split(" ").filter((pair) => pair !== "");
+  const env = { ...run.env, ...Object.fromEntries(pairs.map((pair) => pair.split("="))) };
+  const args = [...run.args, ...(isOnPostgres ? ["--postgres"] : []), "--files"];
+  const command = [...pairs, isOnPostgres ? "npm test -- --only postgres" : "npm test --"].join(
+    " ",
+  );
   /** @param {string} file */
   const groupOf = (file) => (isProcessSuite(file) ? file : path.posix.dirname(file));
   return [...new Set(files.map(groupOf))].map((group) =>
     filesJob(
       report,
-      { ...run, args: [...run.args, ...flags, "--files"], env: { ...run.env, ...env } },
+      { ...run, args, env },
       files
         .filter((file) => groupOf(file) === group)
-        .map((file) => ({ file, title: `${file} ${name ?? ""}`.trim(), again: again(file) })),
+        .map((file) => ({ file, title: titleOf(file, variant), again: `${command} test/${file}` })),
     ),
   );
+}
+
+/**
+ * The name of a file's check in the report.
+ * @param {string} file
+ * @param {Variant} variant
+ */
+export function titleOf(file, { name, isOnPostgres }) {
+  return [file, isOnPostgres && "on PostgreSQL", name && `(${name})`].filter(Boolean).join(" ");
 }
 
 /**

@@ -1,4 +1,4 @@
-/** A few seeds with handlers; `npm run test:long` runs hundreds. */
+/** A few seeds with handlers; `npm run test:long` runs fresh ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";

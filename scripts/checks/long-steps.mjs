@@ -1,0 +1,117 @@
+/** The steps of `npm run test:long`, as data. */
+
+/**
+ * @typedef {object} Round A script with real processes.
+ * @property {string} command After `node --import tsx`. `#` stands for the size, `@` for the seed.
+ * @property {readonly [usual: number, full: number]} [size]
+ * @property {boolean} [isAlone] It limits the pause after a fault, so nothing runs beside it.
+ * @property {boolean} [isOptional] It runs only when `--only` names it.
+ */
+
+/** @type {Readonly<Record<string, Round>>} */
+export const rounds = {
+  "cluster-kills": {
+    command: "scripts/cluster-rounds.ts --faults kill --rounds # --seed @",
+    size: [6, 20],
+    isAlone: true,
+  },
+  postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
+  mutants: { command: "simulator/mutants-main.ts --jobs 1" },
+  crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
+  "cluster-stalls": {
+    command: "scripts/cluster-rounds.ts --faults pause,full --rounds # --seed @",
+    size: [6, 20],
+  },
+  "cluster-cuts": {
+    command: "scripts/cluster-rounds.ts --faults cut-from,cut-to --rounds # --seed @",
+    size: [6, 20],
+  },
+  handlers: { command: "scripts/handler-rounds.ts --rounds #", size: [1, 10] },
+  attempts: { command: "scripts/attempt-rounds.ts --tasks #", size: [1_000, 10_000] },
+  workflows: { command: "scripts/workflow-rounds.ts --runs # --seed @", size: [500, 10_000] },
+  "workflows-spread": {
+    command: "scripts/workflow-rounds.ts --runs # --seed @ --spread",
+    size: [500, 10_000],
+  },
+  "workflows-postgres": {
+    command: "scripts/workflow-rounds.ts --runs # --seed @ --postgres",
+    size: [500, 10_000],
+  },
+  transactions: {
+    command: "scripts/transaction-rounds.ts --transactions #000 --rounds # --seed @",
+    size: [1, 10],
+  },
+  "transactions-pooler": {
+    command: "scripts/transaction-rounds.ts --transactions #000 --rounds # --seed @ --pooler",
+    size: [1, 10],
+  },
+  upgrade: { command: "scripts/upgrade-rounds.ts" },
+  replace: { command: "scripts/replace-rounds.ts --rounds #", size: [1, 10] },
+  "replace-kill": { command: "scripts/replace-rounds.ts --rounds # --kill", size: [1, 10] },
+  scale: { command: "scripts/scale-rounds.ts --rounds #", size: [1, 5] },
+  raft: { command: "test/raft-scenarios/main.ts" },
+  node20: { command: "scripts/other-node.ts 20", isOptional: true },
+  node22: { command: "scripts/other-node.ts 22", isOptional: true },
+  node24: { command: "scripts/other-node.ts 24", isOptional: true },
+  containers: { command: "scripts/handover.ts --by containers --rounds 20", isOptional: true },
+  pm2: { command: "scripts/handover.ts --by pm2 --rounds 20", isOptional: true },
+  "pm2-serve": { command: "scripts/handover.ts --by pm2-serve --rounds 20", isOptional: true },
+  "postgres-growth": { command: "scripts/postgres-growth.ts --minutes 20", isOptional: true },
+  "postgres-newest": { command: "scripts/postgres-newest.ts", isOptional: true },
+};
+
+/** The lines of a round's or a simulation's output that belong in the report. */
+export const noteworthy =
+  /^(All held|Unavailable|Node v|On postgres |without an owner|(again|violation|tables|failed): )|^\d+ (rounds|tasks|seeds|mutants|files)[ ,].{8}|: All held|NOT CAUGHT|^recorded in|published scenarios: /;
+
+/**
+ * @typedef {object} Suites Test files, run in another way than by `npm test`.
+ * @property {readonly string[]} words Select the files.
+ * @property {string} variables `#` stands for the size, `@` for the seed.
+ * @property {readonly [usual: number, full: number]} [size]
+ * @property {boolean} [isOptional]
+ */
+
+/** @type {Readonly<Record<string, Suites>>} */
+export const suites = {
+  planner: {
+    words: ["cluster/planner."],
+    variables: "SEED=@ SEEDS=#",
+    size: [1_000, 20_000],
+  },
+  "random-workflows": {
+    words: ["client/workflows/random."],
+    variables: "SEED=@ SEEDS=#",
+    size: [10, 500],
+  },
+  gateway: {
+    words: ["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"],
+    variables: "TRUBA_TEST_GATEWAY=1",
+  },
+  suites: { words: [], variables: "TEST_ROUND=long" },
+  whole: {
+    words: ["node/crash-points", "documents-crash", "wal/retire-random", "simulator/cluster."],
+    variables: "TEST_ROUND=long TRUBA_TEST_WHOLE=1",
+    isOptional: true,
+  },
+};
+
+/**
+ * @typedef {object} Simulation
+ * @property {string} flags
+ * @property {number} share Its part of the time for simulations, relative to the others.
+ * @property {number} fullSeeds
+ * @property {boolean} [isOfOneNode] Runs `simulate:crash` instead of `simulate`.
+ */
+
+/** @type {Readonly<Record<string, Simulation>>} */
+export const simulations = {
+  simulate: { flags: "", share: 3, fullSeeds: 1_000 },
+  placement: { flags: "--placement", share: 3, fullSeeds: 1_000 },
+  members: { flags: "--members", share: 2, fullSeeds: 1_000 },
+  store: { flags: "--store", share: 2, fullSeeds: 1_000 },
+  lifecycle: { flags: "--lifecycle", share: 1, fullSeeds: 300 },
+  "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
+  "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
+  power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },
+};

@@ -1,0 +1,148 @@
+/** The runner of `npm test`, on small test files that pass, fail, crash and hang. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { buildSync } from "esbuild";
+import { filesJob, programJob } from "../scripts/checks/jobs.mjs";
+import { Report } from "../scripts/checks/report.mjs";
+import { execute, onLanes } from "../scripts/checks/runs.mjs";
+import {
+  isQuick,
+  postgresFiles,
+  quickProcessSuites,
+  slowUnitFiles,
+  testFiles,
+} from "../scripts/checks/test-files.mjs";
+import { TemporaryDirectory } from "./resources.ts";
+
+const passes = `test("passes", () => {});`;
+
+/** Runs files with these bodies in one job. Returns the failures by file, and the printed text. */
+async function runFiles(bodies: Record<string, string>) {
+  using folder = new TemporaryDirectory();
+  for (const [file, body] of Object.entries(bodies))
+    writeFileSync(
+      join(folder.path, `${file}.mjs`),
+      `import { suite, test } from "node:test";${body}`,
+    );
+  const main = join(folder.path, "main.mjs");
+  const contents = `import { runInSequence } from "./file-sequence.ts";
+    const folder = ${JSON.stringify(pathToFileURL(folder.path).href)};
+    runInSequence(process.argv.slice(2), (file) => import(folder + "/" + file + ".mjs"));`;
+  const stdin = { contents, resolveDir: import.meta.dirname };
+  buildSync({ stdin, outfile: main, bundle: true, format: "esm", platform: "node" });
+  const lines: string[] = [];
+  const report = new Report((line) => void lines.push(line));
+  const checks = Object.keys(bodies).map((file) => ({ file, title: file, again: `run ${file}` }));
+  await filesJob(report, { args: [main] }, checks)(0);
+  const hasPassed = report.finish({ isCi: true });
+  const failures = Object.fromEntries(
+    report.results.map((result) => [result.title, result.failures.map(({ what }) => what)]),
+  );
+  return { failures, hasPassed, text: lines.join("\n") };
+}
+
+suite("the runner", () => {
+  test("reports each file with its progress and CPU time", async () => {
+    const { hasPassed, text } = await runFiles({ a: passes, b: passes });
+    assert.equal(hasPassed, true);
+    assert.match(text, /1\/2 {2}ok +a \(.* s, CPU .* s\)\n.*2\/2 {2}ok +b /);
+  });
+
+  test("goes on after failed tests and files that do not load, and lists them all", async () => {
+    const { failures, hasPassed, text } = await runFiles({
+      a: `suite("s", () => { test("one", () => { throw new Error("first cause"); }); ${passes} });`,
+      b: "this is not JavaScript",
+      c: passes,
+      d: `test("two", () => Promise.reject(new Error("second cause")));`,
+    });
+    assert.deepEqual(failures, { a: ["one"], b: ["end of test/b"], c: [], d: ["two"] });
+    assert.equal(hasPassed, false);
+    assert.match(text, /first cause[^]*SyntaxError[^]*second cause/);
+    assert.match(
+      text,
+      /FAILED a\n {2}✖ one\n {2}run a\n[^]*run b\n[^]*run d\n\n3 of 4 checks failed/,
+    );
+  });
+
+  for (const [what, body] of [
+    ["is killed", `process.kill(process.pid, "SIGKILL")`],
+    ["exits with code 0", "process.exit(0)"],
+    ["has nothing left to wait for", "new Promise(() => {})"],
+  ])
+    test(`runs the remaining files in a new process if the first ${what}`, async () => {
+      const ends = `test("ends", () => ${body});`;
+      const { failures, hasPassed } = await runFiles({ a: passes, b: ends, c: passes });
+      assert.match(String(failures["b"]), /the process .* before this file ended/);
+      assert.deepEqual([failures["a"], failures["c"], hasPassed], [[], [], false]);
+    });
+
+  test("fails if an error is thrown after the last test", async () => {
+    const late = `test("a", () => void process.once("exit", () => (process.exitCode = 1)));`;
+    const { failures, text } = await runFiles({ a: late, b: passes });
+    assert.match(String(failures["b"]), /exited with code 1 after the last test/);
+    assert.match(text, /run b a\n/);
+  });
+
+  test("fails with CI=true if a suite lacks its program", async () => {
+    const { hasPassed, text } = await runFiles({
+      a: `suite("needs nc", { skip: "not installed: nc" }, () => { ${passes} });`,
+    });
+    assert.equal(hasPassed, false);
+    assert.match(text, /not installed: nc\n +needs nc/);
+  });
+
+  test("kills a silent program, and one that runs past the time budget", async () => {
+    const args = ["--eval", "setInterval(() => {}, 1_000)"];
+    const problems = await Promise.all([
+      execute({ args, silenceMaxSeconds: 0 }, 0, () => {}),
+      execute({ args, signal: AbortSignal.timeout(1) }, 0, () => {}),
+    ]);
+    assert.deepEqual(problems, [
+      "killed after 0 s of silence",
+      "stopped at the end of the time budget",
+    ]);
+  });
+
+  test("starts the next program after one has failed", async () => {
+    const report = new Report(() => {});
+    const jobs = ["process.exit(3)", ""].map((code) =>
+      programJob(report, { title: code, again: "", args: ["--eval", `${code};`] }),
+    );
+    await onLanes(jobs, 1);
+    const failures = report.results.map((result) => result.failures.map(({ what }) => what));
+    assert.deepEqual(failures, [["exited with code 3"], []]);
+  });
+
+  test("rejects an unknown flag, step or file with exit code 2", () => {
+    for (const [args, message] of [
+      [["--al"], /Unknown option '--al'. Use --all, /],
+      [["--only", "units"], /--only names "units"; it accepts types,/],
+      [["no-such-file"], /No test file has "no-such-file" in its path/],
+    ] as const) {
+      const script = join(import.meta.dirname, "..", "scripts", "test.mjs");
+      const { status, stderr } = spawnSync(process.execPath, [script, ...args]);
+      assert.equal(status, 2);
+      assert.match(String(stderr), message);
+    }
+  });
+});
+
+suite("the tiers", () => {
+  const files = testFiles();
+
+  test("name only files that exist", () => {
+    const named = [...postgresFiles, ...quickProcessSuites, ...slowUnitFiles];
+    const missing = named.filter((file) => !files.includes(file));
+    assert.deepEqual(missing, []);
+  });
+
+  test("the quick tier has a file of every folder", () => {
+    const covered = new Set(files.filter(isQuick).map(dirname));
+    const uncovered = files.filter((file) => !covered.has(dirname(file)));
+    assert.deepEqual(uncovered, []);
+  });
+});
