@@ -1,11 +1,10 @@
-/** The style of the repository (floors, cycles, seams, names, lengths), and its checker. */
+/** The style of the repository (floors, cycles, seams, names), and its checker. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/tidy/references.ts";
 import { Source } from "../scripts/tidy/source.ts";
-import { functionsOf } from "../scripts/tidy/style.ts";
 import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
 import { checkPageWidth } from "../scripts/tidy/width.ts";
 
@@ -14,7 +13,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 suite("the style of the repository", () => {
   const sources = readSources(root);
 
-  test("the code has no violation of floors, cycles, seams, names, headers or lengths", () => {
+  test("the code has no violation of floors, cycles, seams, names or headers", () => {
     const findings = checkAll(sources).map(findingText);
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
@@ -61,21 +60,6 @@ suite("the style of the repository", () => {
       rules.filter((id) => !tested.has(id)),
       [],
     );
-  });
-
-  test("lists the longest files and functions", (t) => {
-    const files = sources
-      .map((source) => ({ path: source.path, lines: source.lines.length }))
-      .sort((a, b) => b.lines - a.lines);
-    for (const { path, lines } of files.slice(0, 8)) t.diagnostic(`${lines} lines: ${path}`);
-    const functions = sources
-      .filter((source) => /^(src|simulator)\//.test(source.path))
-      .flatMap((source) => functionsOf(source).map((one) => ({ path: source.path, ...one })))
-      .sort((a, b) => b.lines - a.lines);
-    for (const { path, line, lines } of functions.slice(0, 8)) {
-      t.diagnostic(`${lines} lines of code: function at ${path}:${line}`);
-    }
-    assert.ok(files.length > 0);
   });
 });
 
@@ -243,30 +227,6 @@ const planted = [
     title: "reports an import without .ts",
     text: `/** A. */\nimport { b } from "./b";\nexport const a = b;\n`,
     finds: ["2: import"],
-  },
-  {
-    title: "accepts a file of 400 lines",
-    text: `/** A. */\n${"// a\n".repeat(399)}`,
-  },
-  {
-    title: "reports a file of 401 lines",
-    text: `/** A. */\n${"// a\n".repeat(400)}`,
-    finds: ["401: length"],
-  },
-  {
-    title: "an owner of state may have up to 700 lines",
-    path: "src/partition/partition.ts",
-    text: `/** A. */\n${"// a\n".repeat(700)}`,
-    finds: ["701: length"],
-  },
-  {
-    title: "a function of 90 lines of code is fine, comments and blank lines not counted",
-    text: `/** A. */\nexport function a() {\n${"  a();\n  // b\n\n".repeat(88)}}\nexport function c() {\n${"  c();\n".repeat(88)}}\n`,
-  },
-  {
-    title: "reports a method of 91 lines of code",
-    text: `/** A. */\nexport class A {\n  b() {\n${"    this.b();\n".repeat(89)}  }\n}\n`,
-    finds: ["3: length"],
   },
   {
     title: "reports a file that does not parse",

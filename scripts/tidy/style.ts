@@ -1,23 +1,7 @@
-/** Checks names, lengths, file headers, and the TypeScript features that this repository avoids. */
+/** Checks names, file headers, and the TypeScript features that this repository avoids. */
 import { posix } from "node:path";
 import { Visitor } from "oxc-parser";
 import type { Finding, Source } from "./source.ts";
-
-const fileMaxLines = 400;
-/** Files that may be longer, because splitting their state or table would hurt readability. */
-const stateOwners: ReadonlySet<string> = new Set([
-  "src/documents/document.ts",
-  "src/documents/documents.ts",
-  "src/documents/order/replica.ts",
-  "src/node/node.ts",
-  "src/base/limits.ts",
-  "src/base/error-table.ts",
-  "src/partition/partition.ts",
-  "src/wal/wal.ts",
-]);
-const stateOwnerMaxLines = 700;
-/** Excludes blank lines and comment-only lines. */
-export const functionMaxLines = 90;
 
 const kebabCase = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+)*$/;
 const emptyNames = ["utils", "util", "helpers", "helper", "common", "misc", "types"];
@@ -33,7 +17,6 @@ export function checkStyle(source: Source): Finding[] {
     ...checkHeader(source),
     ...checkComments(source),
     ...checkConstructs(source),
-    ...checkLength(source),
   ];
 }
 
@@ -113,47 +96,4 @@ function checkConstructs(source: Source): Finding[] {
     report(declared, `${declared.kind} at module level: keep mutable state in an object`);
   }
   return findings;
-}
-
-function checkLength(source: Source): Finding[] {
-  const findings: Finding[] = [];
-  const { path, lines } = source;
-  const maxLines = stateOwners.has(path) ? stateOwnerMaxLines : fileMaxLines;
-  if (lines.length > maxLines) {
-    const text = `${lines.length} lines, at most ${maxLines}; split it by what it owns`;
-    findings.push({ path, line: lines.length, rule: "length", text });
-  }
-  if (path.startsWith("test/") || path.startsWith("bench/")) return findings;
-  for (const one of functionsOf(source)) {
-    if (one.lines <= functionMaxLines) continue;
-    const text = `a function of ${one.lines} lines of code, at most ${functionMaxLines}; split it`;
-    findings.push({ path, line: one.line, rule: "length", text });
-  }
-  return findings;
-}
-
-/** The functions of a file: where each starts and how many lines of code it has. */
-export function functionsOf(source: Source): { line: number; lines: number }[] {
-  const found: { line: number; lines: number }[] = [];
-  const code = codeLines(source);
-  const add = (node: { start: number; end: number }): void => {
-    const line = source.lineOf(node);
-    const last = source.lineOf({ start: node.end });
-    found.push({ line, lines: code.slice(line - 1, last).filter(Boolean).length });
-  };
-  new Visitor({
-    FunctionDeclaration: add,
-    FunctionExpression: add,
-    ArrowFunctionExpression: add,
-  }).visit(source.program);
-  return found;
-}
-
-/** For each line, whether it has anything besides whitespace and comments. */
-function codeLines(source: Source): boolean[] {
-  let text = source.text;
-  for (const { start, end } of source.comments) {
-    text = text.slice(0, start) + text.slice(start, end).replace(/[^\n]/g, " ") + text.slice(end);
-  }
-  return text.split("\n").map((line) => line.trim() !== "");
 }

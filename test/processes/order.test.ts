@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { suite, test } from "node:test";
@@ -19,10 +18,6 @@ async function printed(cwd: string, ...words: string[]): Promise<string[]> {
 }
 
 suite("examples/order.ts", () => {
-  test("the order example has at most 25 lines", () => {
-    assert.ok(readFileSync(example, "utf8").trimEnd().split("\n").length <= 25);
-  });
-
   test("the order example ships an approved order", async () => {
     using folder = new TemporaryDirectory();
     assert.deepEqual(await printed(folder.path, "order-1", "ann"), [

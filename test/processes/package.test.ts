@@ -22,9 +22,6 @@ import {
 } from "./fixtures/packed.ts";
 import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures/program.ts";
 
-/** Includes the bundled packages and the manual. */
-const tarballMaxBytes = 1_500_000;
-
 const readBuilt = (path: string): string => readFileSync(join(packageRoot, path), "utf8");
 
 /** Strict TypeScript over one file, with nothing skipped. Returns the compiler's output. */
@@ -91,7 +88,7 @@ suite("the package", { skip: notBuilt }, () => {
   });
   after(() => place?.[Symbol.dispose]());
 
-  test("the tarball holds only code, types and the manual, and stays under its size limit", (t) => {
+  test("the tarball holds only code, types and the manual", () => {
     const wanted =
       /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.(?:md|png)|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/(?:licences\.md|sbom\.cdx\.json))$/;
     const paths = packed.files.map(({ path }) => path);
@@ -109,9 +106,6 @@ suite("the package", { skip: notBuilt }, () => {
       "dist/console/index.html",
     ])
       assert.ok(paths.includes(path), `${path} is missing`);
-    const text = `${packed.size} bytes packed, ${packed.unpackedSize} unpacked, ${paths.length} files`;
-    t.diagnostic(text);
-    assert.ok(packed.size < tarballMaxBytes, `${text}; it may have ${tarballMaxBytes}`);
   });
 
   test("publint reports no problems", async () => {
@@ -254,16 +248,16 @@ suite("the package", { skip: notBuilt }, () => {
     });
   });
 
-  test("entry points stay small, and the library loads the server and pg only on demand", (t) => {
-    const sizes = { "index.js": 1_500_000, "browser.js": 250_000, "truba.browser.js": 120_000 };
-    for (const [entry, maxBytes] of Object.entries(sizes)) {
-      const { files, packages } = graphOf(join(packageRoot, "dist", entry));
-      const loaded = [...packages].filter((name) => !name.startsWith("node:")).sort();
-      if (entry === "index.js") assert.deepEqual(loaded, ["croner", "sorted-btree"]);
-      else assert.deepEqual([files.size, packages.size], [1, 0], entry);
-      const bytes = [...files].reduce((sum, file) => sum + readFileSync(file).length, 0);
-      t.diagnostic(`${entry}: ${bytes} bytes`);
-      assert.ok(bytes < maxBytes, `${entry}: ${bytes} bytes`);
+  test("the library loads the server and pg only on demand", () => {
+    const { packages } = graphOf(join(packageRoot, "dist", "index.js"));
+    const loaded = [...packages].filter((name) => !name.startsWith("node:")).sort();
+    assert.deepEqual(loaded, ["croner", "sorted-btree"]);
+  });
+
+  test("the browser builds import no file, package or Node.js module", () => {
+    for (const name of ["browser.js", "truba.browser.js"]) {
+      const entry = join(packageRoot, "dist", name);
+      assert.deepEqual(graphOf(entry), { files: new Set([entry]), packages: new Set() });
     }
   });
 

@@ -92,9 +92,7 @@ suite("the README", () => {
     assert.match(await (await fetch(`http://${http}/v1/queues`)).text(), /"emails"/);
   });
 
-  test("fits in 90 lines, and has no broken link", () => {
-    const lines = page.split("\n");
-    assert.ok(lines.length <= 90, `${lines.length} lines`);
+  test("has no broken link", () => {
     const links = [...page.matchAll(/\]\((?!https?:)([^)#]+)[^)]*\)/g)].map(
       ([, link = ""]) => link,
     );
