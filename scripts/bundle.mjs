@@ -2,7 +2,6 @@
  * Bundles src/ and web/ into dist/. The library and the command line are one split build for Node,
  * which imports the package's `dependencies` as usual. Browsers get single files.
  */
-import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { listBundledPackages } from "./bundled-packages.mjs";
@@ -12,69 +11,10 @@ const withRequire = `import { createRequire } from "node:module";
 const require = createRequire(import.meta.url);`;
 
 /**
- * Names are kept and lines are short, so that stack traces stay readable.
+ * Not minified, so that stack traces point at readable code.
  * @type {import("esbuild").BuildOptions}
  */
-const node = {
-  platform: "node",
-  target: "node20.19",
-  minifySyntax: true,
-  minifyWhitespace: true,
-  lineLimit: 120,
-};
-
-/**
- * The identifiers in the sources that browsers load, apart from the table of limits.
- * @param {import("esbuild").PluginBuild} build
- */
-async function wordsForBrowsers({ esbuild, initialOptions: { absWorkingDir = "." } }) {
-  const { metafile } = await esbuild.build({
-    entryPoints: ["src/browser.ts"],
-    absWorkingDir,
-    bundle: true,
-    metafile: true,
-    plugins: [withoutReplay],
-    write: false,
-  });
-  const sources = Object.keys(metafile.inputs)
-    .filter((file) => file !== "src/base/limits.ts")
-    .map((file) => fs.readFileSync(path.join(absWorkingDir, file), "utf8"));
-  return new Set(sources.join().match(/\w+/g));
-}
-
-/** Fields of the error table that only servers and docs use. */
-const serverFacts = new Set(["meaning", "status", "taskFlux", "mpy6a"]);
-
-/**
- * Evaluates three tables at build time, so that browsers load neither the help of verbs, the meanings of
- * errors, nor the limits that only a node applies.
- * @type {import("esbuild").Plugin}
- */
-const withoutHelp = {
-  name: "without-help",
-  setup(build) {
-    build.onLoad({ filter: /(verb-summary|error-table|limits)\.ts$/ }, async ({ path: file }) => {
-      const made = await build.esbuild.build({
-        entryPoints: [file],
-        bundle: true,
-        format: "esm",
-        write: false,
-      });
-      const source = encodeURIComponent(made.outputFiles[0]?.text ?? "");
-      /** @type {unknown} */
-      const exported = await import(`data:text/javascript,${source}`);
-      const used = file.endsWith("limits.ts") ? await wordsForBrowsers(build) : undefined;
-      const contents = JSON.stringify(exported, (name, /** @type {unknown} */ value) =>
-        serverFacts.has(name) ||
-        (name === "retryable" && value === false) ||
-        (typeof value === "number" && used?.has(name) === false)
-          ? undefined
-          : value,
-      );
-      return { contents, loader: "json" };
-    });
-  },
-};
+const node = { platform: "node", target: "node20.19" };
 
 /** Browsers start, signal and read the runs of workflows, but do not replay them. */
 export const replacedInBrowsers = {
@@ -99,10 +39,9 @@ const withoutReplay = {
 const browser = {
   platform: "browser",
   target: "es2022",
-  minifySyntax: true,
   define: { "Symbol.asyncDispose": "asyncDispose" },
   inject: ["scripts/async-dispose.js"],
-  plugins: [withoutHelp, withoutReplay],
+  plugins: [withoutReplay],
 };
 
 /**

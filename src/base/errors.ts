@@ -31,9 +31,7 @@ export class TrubaError extends Error {
     super(text, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.retryAfterMs = options.retryAfterMs;
-    // The browser bundle's error table omits `retryable: false`.
-    const kind: Partial<ErrorKind> = errorKinds[code];
-    this.retryable = options.retryable ?? kind.retryable ?? false;
+    this.retryable = options.retryable ?? errorKinds[code].retryable;
   }
 }
 

@@ -17,8 +17,9 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
+import { documentVerbs } from "../protocol/document-verbs.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
-import { verbKinds } from "../protocol/verb-summary.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { type ChangeParts, changeAttempts } from "./documents/retried-change.ts";
@@ -136,7 +137,7 @@ export class Caller {
       return "workflow" in request ? withUpgradeAdvice(answer, this) : answer;
     };
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
-    if (verbKinds[verb] === "read") return this.read(attempt, limited, waitMs);
+    if (verbs[verb].kind === "read") return this.read(attempt, limited, waitMs);
     return this.retried(attempt, limited, waitMs);
   }
 
@@ -291,7 +292,7 @@ export class Caller {
     >;
     if (requestId !== undefined) checkRequestId(requestId);
     const attempt = (options: CallOptions) => channel.document(verb, request, options);
-    if (verbKinds[verb] === "read" || dryRun === true) return this.read(attempt, limited);
+    if (documentVerbs[verb].kind === "read" || dryRun === true) return this.read(attempt, limited);
     if (verb === "doc.evict") return this.retried(attempt, limited, waitMs);
     if (requestId === undefined && (verb !== "doc.patch" || channel.comesAndGoes !== true))
       return this.retried(attempt, limited, 0, isRefusal);
@@ -374,6 +375,6 @@ const withoutId: ReadonlySet<Verb> = new Set(["record.check", "queue.check"]);
 /** Whether a verb is a write that accepts a request id. */
 export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
-  const kind = verbKinds[verb];
+  const { kind } = verbs[verb];
   return kind === "write" || kind === "admin";
 }

@@ -261,17 +261,6 @@ suite("the package", { skip: notBuilt }, () => {
     }
   });
 
-  test("the browser build contains every limit that it reads", () => {
-    const code = readFileSync(join(packageRoot, "dist", "browser.js"), "utf8");
-    const table = /^var limits = .*/m.exec(code)?.[0] ?? "";
-    const read = [...code.matchAll(/(?<![/\w])limits\.(\w+)/g)].map(([, name]) => name);
-    assert.ok(read.length > 20, `${read.length} limits are read`);
-    assert.deepEqual(
-      read.filter((name) => !table.includes(` ${name}: `)),
-      [],
-    );
-  });
-
   test("the SBOM and the licence file list the bundled packages, and no dependency is bundled", () => {
     const { components } = JSON.parse(readBuilt("dist/sbom.cdx.json"));
     const names: string[] = components.map(({ name }: { name: string }) => name);

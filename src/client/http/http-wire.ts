@@ -4,7 +4,7 @@
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { bytesNames, int64Names } from "../../protocol/verb-summary.ts";
+import { responseNames } from "../../protocol/verbs.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
 import type { CallOptions, GroupRefusal } from "../channel.ts";
 
@@ -23,8 +23,8 @@ export interface HttpExchange extends CallOptions {
   readonly changes?: boolean;
 }
 
-const bytesFields = new Set(bytesNames);
-const int64Fields = new Set(int64Names);
+const bytesFields = responseNames("bytes");
+const int64Fields = responseNames("int64");
 
 /** `?a=1&b=2`, without the fields that are `undefined`. */
 export function queryText(fields: Readonly<Record<string, string | number | undefined>>): string {
