@@ -236,6 +236,6 @@ function withKeys(error: unknown, recorded: readonly GroupOperation[]): unknown 
     if (!bySlot.has(slot)) bySlot.set(slot, `${key.of} ${key.text} (slot ${slot})`);
   }
   const named = [...bySlot.values()].slice(0, 8).join(", ");
-  const text = `${named} are not all on one partition; give all names the same tag, as in {order-7}, or create the database with --partitions 1`;
+  const text = `${named} are not all on one partition; put one tag in braces into all names, as in {order-7}, or create the database with --partitions 1`;
   return new TrubaError("CROSSSLOT", text, { cause: error });
 }

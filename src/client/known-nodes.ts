@@ -80,7 +80,7 @@ export class KnownNodes {
     if (!this.isPinned && this.isGiven(address)) return undefined;
     return new TrubaError(
       "NOCONNECTION",
-      `${address} belongs to cluster ${clusterId ?? "(no id)"}, but this client uses cluster ${this.#clusterId}; if it was replaced on purpose, connect again`,
+      `${address} belongs to cluster ${clusterId ?? "(no id)"}, but this client uses cluster ${this.#clusterId}; if the cluster was replaced on purpose, connect again`,
     );
   }
 

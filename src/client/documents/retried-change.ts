@@ -46,7 +46,7 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
     const dryRun = channel.document(verb, { ...change, dryRun: true }, options);
     const known = await dryRun.catch(ignoring("PATCHFAILED", "HASHCONFLICT"));
     if (known?.id !== undefined) return known;
-    if (channel.ignoresDocumentIds === true) throw unknown("the node ignores request ids");
+    if (channel.ignoresDocumentIds === true) throw unknown("the node does not support request ids");
     const ageMs = Math.max(clock.wallMs() - startMs, channel.serverNowMs() - startLogMs);
     return ageMs > repeatMaxMs ? findExpired(parts, startLogMs, options) : undefined;
   };
@@ -55,7 +55,7 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
     if (lostAt === undefined) return send(options);
     let outcome = await find(options);
     if (outcome === undefined && (lostAt !== (channel.moves ?? 0) || channel.isMoving === true))
-      throw unknown("its node does not respond");
+      throw unknown("the node that received it does not respond");
     outcome ??= await send(options);
     if (outcome.hash !== undefined) return outcome as Accepted;
     const { view } = await channel.document("doc.status", { document: change.document }, options);
@@ -77,7 +77,7 @@ async function findExpired(
       return { source, id, verdict, final };
   const reachesBack = total <= searchedCount || (transactions[0]?.stamp?.ms ?? Infinity) < sentMs;
   if (reachesBack && next === undefined && libraryId.test(requestId)) return undefined;
-  throw unknown("its request id expired");
+  throw unknown("its request id has expired");
 }
 
 /** Removes the request ids that the library added. Ids that users chose remain. */

@@ -125,7 +125,7 @@ suite("the REPL's cluster client", () => {
     world.cluster.id = "14";
     await world.node(0).listen();
     const runner = new LineRunner(client, { isTerminal: false, hasColors: false });
-    const text = `Failed to read an entry (${world.node(0).text} belongs to cluster 14, but this client uses cluster 13; if it was replaced on purpose, connect again)`;
+    const text = `Failed to read an entry (${world.node(0).text} belongs to cluster 14, but this client uses cluster 13; if the cluster was replaced on purpose, connect again)`;
     assert.deepEqual(await runner.run(Buffer.from(`GET ${key}`)), {
       kind: "unreachable",
       answer: { text, succeeded: false },
