@@ -2,14 +2,7 @@
 import { assert, must, unreachable } from "../base/assert.ts";
 import { type ErrorCode, errorCodes } from "../base/errors.ts";
 import { runStates } from "../protocol/workflow-verbs.ts";
-import {
-  type InboxOutcome,
-  type Outcome,
-  type RunOutcome,
-  done,
-  recordStatuses,
-  sessionStatuses,
-} from "./outcome.ts";
+import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.ts";
 
 /**
  * Values read inside a group are not stored: a retry of the group reads them again.
@@ -101,9 +94,17 @@ export function encodeOutcome(outcome: Outcome): Buffer {
       bytes.writeBigInt64LE(outcome.value, 1);
       return bytes;
     }
-    case "run":
-    case "inbox":
-      return encodeRunOutcome(outcome);
+    case "run": {
+      const id = Buffer.from(outcome.id);
+      const head = Buffer.of(14, runStates.indexOf(outcome.state), +outcome.changed, id.length);
+      return Buffer.concat([head, id]);
+    }
+    case "inbox": {
+      const bytes = Buffer.alloc(17, 15);
+      bytes.writeDoubleLE(outcome.atMs, 1);
+      bytes.writeDoubleLE(outcome.sent, 9);
+      return bytes;
+    }
     case "tasks":
     case "sessions":
       throw new Error(`an outcome of kind ${outcome.kind} cannot be stored`);
@@ -128,45 +129,32 @@ export interface OutcomeCursor {
 /** Decodes the outcome at the cursor, and advances the cursor. */
 export function decodeNext(cursor: OutcomeCursor): Outcome {
   const kind = must(cursor.bytes[cursor.at++], "a stored outcome is truncated");
+  const { bytes, at } = cursor;
   switch (kind) {
     case 1: {
-      const status = must(recordStatuses[must(cursor.bytes[cursor.at])]);
-      const version = cursor.bytes.readDoubleLE(cursor.at + 1);
       cursor.at += 9;
-      return { kind: "record", status, version };
+      const status = must(recordStatuses[must(bytes[at])]);
+      return { kind: "record", status, version: bytes.readDoubleLE(at + 1) };
     }
     case 2:
       return { kind: "value", version: 0, value: undefined };
     case 3: {
       const outcomes: Outcome[] = [];
-      const count = cursor.bytes.readUInt16LE(cursor.at);
+      const count = bytes.readUInt16LE(at);
       cursor.at += 2;
       for (let i = 0; i < count; i++) outcomes.push(decodeNext(cursor));
       return { kind: "group", outcomes };
     }
-    case 4: {
-      const index = cursor.bytes.readUInt16LE(cursor.at);
+    case 4:
       cursor.at += 2;
-      return { kind: "aborted", index, ...decodeReason(cursor) };
-    }
+      return { kind: "aborted", index: bytes.readUInt16LE(at), ...decodeReason(cursor) };
     case 5:
       return { kind: "error", ...decodeReason(cursor) };
     case 6:
       return done;
-    case 7: {
-      const retryAfterMs = cursor.bytes.readDoubleLE(cursor.at);
+    case 7:
       cursor.at += 8;
-      return { kind: "error", ...decodeReason(cursor), retryAfterMs };
-    }
-    default:
-      return decodeOtherKinds(kind, cursor);
-  }
-}
-
-/** Decodes the outcomes of queue, session, counter and workflow operations. */
-function decodeOtherKinds(kind: number, cursor: OutcomeCursor): Outcome {
-  const { bytes, at } = cursor;
-  switch (kind) {
+      return { kind: "error", ...decodeReason(cursor), retryAfterMs: bytes.readDoubleLE(at) };
     case 8:
       cursor.at += 1;
       return { kind: "queue", changed: bytes[at] === 1 };
@@ -214,18 +202,6 @@ function decodeOtherKinds(kind: number, cursor: OutcomeCursor): Outcome {
     default:
       throw new Error(`a stored outcome has the unknown kind ${kind}`);
   }
-}
-
-function encodeRunOutcome(outcome: RunOutcome | InboxOutcome): Buffer {
-  if (outcome.kind === "run") {
-    const id = Buffer.from(outcome.id);
-    const head = Buffer.of(14, runStates.indexOf(outcome.state), +outcome.changed, id.length);
-    return Buffer.concat([head, id]);
-  }
-  const bytes = Buffer.alloc(17, 15);
-  bytes.writeDoubleLE(outcome.atMs, 1);
-  bytes.writeDoubleLE(outcome.sent, 9);
-  return bytes;
 }
 
 function encodeRetryAfter(retryAfterMs: number): Buffer {
