@@ -1,6 +1,7 @@
 /** Which failures the circuit breaker counts against the work, and when it allows probes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Breaker, type HandlerFault } from "../../src/delivery/breaker.ts";
 import { FailedReply } from "../../src/delivery/failed-reply.ts";
@@ -56,12 +57,42 @@ suite("the circuit breaker", () => {
       breaker.probed();
     }
   });
+
+  test("probe intervals start again from 250 ms after the breaker has closed", async () => {
+    const { clock, breaker, fail, succeed } = breakerOf();
+    for (const outage of ["first", "second"]) {
+      await fail("a", "unreachable");
+      for (const ms of [250, 500, 1_000]) {
+        await clock.advance(ms - 1);
+        assert.equal(breaker.mayProbe, false, `before ${ms} ms in the ${outage} outage`);
+        await clock.advance(1);
+        assert.equal(breaker.mayProbe, true, `after ${ms} ms in the ${outage} outage`);
+        breaker.probed();
+      }
+      await succeed("a");
+      assert.equal(breaker.isOpen, false);
+    }
+  });
 });
 
 const reasonOf = (body: string) =>
   new FailedReply({ status: 500, body: Buffer.from(body) }, 0).message;
 
 suite("FailedReply", () => {
+  test("Retry-After gives the wait in seconds, or as a date that is measured from now", () => {
+    const nowMs = Date.UTC(2030, 0, 1, 12);
+    for (const [retryAfter, waitMs] of [
+      ["90", 90_000],
+      ["Tue, 01 Jan 2030 12:01:30 GMT", 90_000],
+      ["Tue, 01 Jan 2030 11:59:00 GMT", 0],
+      ["Wed, 01 Jan 2031 12:00:00 GMT", limits.handlerWaitMaxMs],
+      ["soon", 0],
+    ] as const) {
+      const reply = new FailedReply({ status: 429, retryAfter, body: Buffer.alloc(0) }, nowMs);
+      assert.equal(reply.retryAfterMs, waitMs, retryAfter);
+    }
+  });
+
   test("a failure reason extracts the message from JSON or HTML, and escapes control characters", () => {
     const filler = "x".repeat(5_000);
     assert.match(reasonOf(JSON.stringify({ stack: filler, message: "no stock" })), /no stock/);

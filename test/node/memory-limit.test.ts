@@ -147,6 +147,21 @@ suite("a node whose memory is full", () => {
     await push(world);
   });
 
+  test("writes in flight count towards the memory limit before they are applied", async () => {
+    await using world = await open();
+    const limit = world.node.memory;
+    while (limit.ratio < 0.95) await push(world);
+    assert.equal(limit.refuses, false);
+    // This write takes 8 % of the budget.
+    const admitted = world.call("record.set", { key: "k", value: Buffer.alloc(1_000_000) });
+    // Measures as the end of a turn does, but before the write is applied.
+    limit.turnEnded();
+    const { refuses } = limit;
+    const late = codeOf(push(world));
+    await admitted;
+    assert.deepEqual([refuses, await late], [true, "MEMORYFULL"]);
+  });
+
   test("documents count towards the memory limit", async () => {
     await using world = await open();
     const text = JSON.stringify({ text: "x".repeat(100_000) });

@@ -39,6 +39,24 @@ describe("cancel", () => {
     assert.deepEqual([(await w.after("1s")).state, w.ran], ["cancelled", ["slow", "undo slow"]]);
   });
 
+  test("cancel aborts the signal of the running step, but not the signals of the undos", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      await ctx.step(
+        "slow",
+        async ({ signal }) => {
+          await w.pause(5_000);
+          w.ran.push(`step aborted: ${signal.aborted}`);
+        },
+        { undo: (_, { signal }) => w.ran.push(`undo aborted: ${signal.aborted}`) },
+      );
+    });
+    await w.start();
+    await w.runs.cancel("r");
+    assert.equal((await w.after("5s")).state, "cancelled");
+    assert.deepEqual(w.ran, ["step aborted: true", "undo aborted: false"]);
+  });
+
   test("cancel makes pending and later calls throw Cancelled, and abandons an endless loop", async () => {
     await using w = await workshop();
     const thrown: unknown[] = [];

@@ -147,6 +147,18 @@ function copyFolders(old: Machines, hosts: string, { files }: Machine) {
   return { environment, folders };
 }
 
+/** The directory of a node that has learned that its replicas moved, but has not deleted them. */
+function unassigned({ path, identity }: StoppedDirectory): StoppedDirectory {
+  const membership = must(identity.membership);
+  const members = membership.roster.members.map((member) =>
+    member.node === identity.nodeId
+      ? { ...member, replicas: member.replicas.map(() => 0) }
+      : member,
+  );
+  const roster = { ...membership.roster, members };
+  return { path, identity: { ...identity, membership: { ...membership, roster } } };
+}
+
 /** Recovers from the data directories of `hosts` onto a machine of `world`. */
 function recoverOn(
   { old, world }: Record<"old" | "world", Machines>,
@@ -210,6 +222,17 @@ suite("the data directories of a stopped spread cluster", () => {
         /^partition 1 has no intact replica: its replicas were on b; .* without an intact replica: 4; use --with/,
     });
     assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
+  });
+
+  test("recovery uses a replica that awaits deletion if it is the only one left", async () => {
+    await using world = new Machines();
+    const machine = world.machine("x");
+    const { environment, folders } = copyFolders(old, "abc", machine);
+    const [a, b, c] = [must(folders[0]), must(folders[1]), must(folders[2])];
+    machine.files.makeDirectorySync(dataDirectory);
+    const options = { folder: a, folders: [unassigned(b), c], directory: dataDirectory };
+    await world.time.drive(recoverCluster({ ...environment, clock: world.time }, options));
+    await assertAll(await machine.start(restoredOptions), "new");
   });
 
   test("recovery rejects a data directory of another cluster", async () => {
