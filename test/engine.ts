@@ -11,7 +11,6 @@ import { freshLog, storeOf } from "./postgres/instances.ts";
 import { sql } from "./postgres/postgres-server.ts";
 
 const url = process.env["TRUBA_TEST_LOG"];
-export const isOnPostgres = url !== undefined;
 const schemas = new Map<string, string>();
 
 /** Copies of data directories, with their originals. A copy is opened on a copy of the schema. */

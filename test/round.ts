@@ -4,7 +4,11 @@
  */
 const isLong = process.env["TEST_ROUND"] === "long";
 
-/** A size that depends on the round, such as a number of seeds or a list of cases. */
+/**
+ * A size that depends on the round: a number of seeds, an amount of data, or a stride over crash
+ * points. Never use it to shorten a list of cases, such as statuses, faults, transports or boundary
+ * values. Each case guards its own code, so both rounds run them all. Make a costly case smaller.
+ */
 export function byRound<Size>({ short, long }: { short: Size; long: Size }): Size {
   return isLong ? long : short;
 }

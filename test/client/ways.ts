@@ -7,16 +7,13 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
 import { Truba, type TrubaOptions } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { isOnPostgres, open } from "../engine.ts";
+import { open } from "../engine.ts";
 import { type GatewayChoice, isGatewayRun } from "../tested-node.ts";
 import { TestNode } from "./test-node.ts";
-import { byRound } from "../round.ts";
 
 export type Way = "in process" | "over RESP" | "over HTTP";
 
-const allWays: readonly Way[] = ["in process", "over RESP", "over HTTP"];
-/** The transports do not depend on the engine, so the short round on PostgreSQL uses only one. */
-export const ways = isOnPostgres ? byRound({ short: allWays.slice(0, 1), long: allWays }) : allWays;
+export const ways: readonly Way[] = ["in process", "over RESP", "over HTTP"];
 
 export interface World extends AsyncDisposable {
   readonly db: Truba;

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { until } from "../checks.ts";
-import { byRound } from "../round.ts";
 import { deliveryWorld, type Received } from "./delivery-world.ts";
 
 type Settings = Readonly<Record<string, string | number>>;
@@ -94,7 +93,7 @@ for (const source of ["tasks", "sessions"] as const) {
     });
 
     const answers = [429, [503, { "retry-after": "0" }], 502, 410, 503, 504] as const;
-    for (const answer of answers.slice(0, byRound({ short: 3, long: answers.length }))) {
+    for (const answer of answers) {
       test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
         await using work = await workWorld(source, 1);
         work.serve(() => answer as never);

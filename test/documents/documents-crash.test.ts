@@ -265,7 +265,7 @@ suite("documents and power loss (P1, P7)", () => {
 
   test("a failed checkpoint loses nothing, and the next one includes all changes (P7)", async () => {
     for (const on of ["create", "write", "sync", "rename", "syncDirectory"] as const) {
-      for (let skip = 0; skip < byRound({ short: 2, long: 4 }); skip++) {
+      for (let skip = 0; skip < 4; skip++) {
         const world = new CrashWorld();
         const { clock, files } = world;
         const node = await clock.drive(world.open());

@@ -13,7 +13,6 @@ import { FrameReader, FrameWriter, sectionKinds } from "../../src/cluster/frames
 import { unpackBackup } from "../../src/node/backup/unpacking.ts";
 import { bytesOf, environmentOf } from "./backup/backup-world.ts";
 import { RequestsWorld } from "./requests-world.ts";
-import { byRound } from "../round.ts";
 
 const size = (value: unknown): number => (value instanceof Uint8Array ? value.length : 0);
 
@@ -134,10 +133,7 @@ function sizes(): number[] {
 }
 
 suite("linear cost", () => {
-  for (const valueBytes of byRound({
-    short: [1, limits.runBlockBytes, 50_000, limits.valueMaxBytes],
-    long: sizes(),
-  })) {
+  for (const valueBytes of sizes()) {
     test(`values of ${valueBytes} bytes are copied at most ${copiesMax} times in a stage`, async (t) => {
       const copies = [...(await copiesAt(valueBytes))];
       const text = copies.map(([name, count]) => `${name} ${count.toFixed(1)}`).join(", ");

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { byRound } from "../round.ts";
 import { attemptRounds } from "./fixtures/attempt-rounds.ts";
 import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
 
@@ -27,7 +26,7 @@ const program = `
   await db.close();`;
 
 suite("counting attempts with real processes", { skip: notBuilt }, () => {
-  for (const taker of byRound({ short: ["worker"], long: ["worker", "consumer"] })) {
+  for (const taker of ["worker", "consumer"]) {
     test(`a crash of a ${taker} counts against the running task, not against prefetched ones`, async () => {
       using folder = new TemporaryDirectory();
       const library = pathToFileURL(join(dirname(main), "..", "index.js")).href;

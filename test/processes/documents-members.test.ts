@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { byRound } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
@@ -26,17 +25,12 @@ async function converged(cluster: ProcessCluster, keys: readonly string[]): Prom
   }
 }
 
-const wiped = byRound({
-  short: { count: 1, words: "a machine is stopped, wiped and started" },
-  long: { count: 3, words: "each machine is stopped, wiped and started in turn" },
-});
-
 suite("documents in a cluster", { skip: notBuilt }, () => {
-  test(`D15 D16: no change is lost when ${wiped.words}`, async () => {
+  test("D15 D16: no change is lost when each machine is stopped, wiped and started in turn", async () => {
     await using cluster = await ProcessCluster.start();
     const join = ["--join", cluster.nodes.map(({ address }) => address).join()];
     const keys: string[] = [];
-    for (const [at, node] of cluster.nodes.slice(0, wiped.count).entries()) {
+    for (const [at, node] of cluster.nodes.entries()) {
       keys.push(`last${at}`);
       await add(node, `last${at}`);
       assert.equal((await node.end("SIGTERM")).code, 0);

@@ -47,7 +47,7 @@ suite("documents in several processes (P6)", { skip: notBuilt }, () => {
       }
     };
     const writers = [write(a), write(b)];
-    for (const victim of byRound({ short: [b], long: [a, b, a, b] })) {
+    for (const victim of byRound({ short: [a, b], long: [a, b, a, b] })) {
       await sleep(300);
       await victim.kill();
       await sleep(100);
@@ -109,7 +109,7 @@ suite("documents in several processes (P6)", { skip: notBuilt }, () => {
 });
 
 suite("plain peers of the exercise", { skip: notBuilt }, () => {
-  for (const firstId of byRound<readonly (0 | 1)[]>({ short: [1], long: [1, 0] })) {
+  for (const firstId of [1, 0] as const) {
     test(`D12: receives old and new transactions from a dialed plain peer that counts from ${firstId}`, async () => {
       await using plain = await PlainPeer.start("plain", [], { firstId });
       await plain.replace(add("/list", []));

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { byRound } from "../round.ts";
 import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -128,7 +127,7 @@ const fatal: readonly FatalCase[] = [
 ];
 
 suite("a failing disk (P7)", { skip }, () => {
-  for (const { title, fault, bytes } of byRound({ short: fatal.slice(1, 2), long: fatal })) {
+  for (const { title, fault, bytes } of fatal) {
     test(`after ${title}, the node exits with 70 and loses no acknowledged write`, async () => {
       await using node = await faultyNode();
       const { shim, server, client } = node;

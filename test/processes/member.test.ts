@@ -3,7 +3,6 @@
  */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { byRound } from "../round.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -13,8 +12,7 @@ suite("truba member", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;
   before(async () => {
     // The removal of a stopped member waits for it, which gives these tests a stable state.
-    const nodes = byRound({ short: 4, long: 5 });
-    cluster = await ProcessCluster.start({ nodes, flags: ["--dead-after", "1h"] });
+    cluster = await ProcessCluster.start({ nodes: 5, flags: ["--dead-after", "1h"] });
   });
   after(() => cluster[Symbol.asyncDispose]());
   const at = (node: number): string[] => ["--address", cluster.node(node).address];

@@ -6,7 +6,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { byRound } from "../round.ts";
 import { Client, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { main, notBuilt, TemporaryDirectory, freePort, runTool } from "./fixtures/program.ts";
@@ -18,10 +17,7 @@ function shell(command: string) {
 }
 
 suite("unwritable output", { skip }, () => {
-  const places = byRound({
-    short: [">/dev/full 2>&1", "2>&1 | true"],
-    long: ["2>/dev/full", ">/dev/full 2>&1", ">&- 2>&-", "| head -n 1", "2>&1 | true"],
-  });
+  const places = ["2>/dev/full", ">/dev/full 2>&1", ">&- 2>&-", "| head -n 1", "2>&1 | true"];
   for (const where of places)
     test(`the node serves requests with its output redirected by ${where}`, async () => {
       using directory = new TemporaryDirectory();

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { byRound } from "../round.ts";
 import { keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -140,10 +139,7 @@ suite("starting truba serve", { skip: notBuilt }, () => {
 });
 
 suite("stopping truba serve", { skip: notBuilt }, () => {
-  for (const signal of byRound<NodeJS.Signals[]>({
-    short: ["SIGTERM"],
-    long: ["SIGTERM", "SIGINT"],
-  })) {
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
     test(`${signal} under load exits with 0, and a restart finds exactly the acknowledged writes`, async () => {
       await using server = await ServerProcess.start();
       const writers = await Promise.all(

@@ -7,7 +7,6 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { byRound } from "../round.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
@@ -131,7 +130,7 @@ suite("truba status", { skip: notBuilt }, () => {
       says: /no reply within 5 s/,
     },
   ];
-  for (const { title, serve, says } of byRound({ short: strangers.slice(0, 1), long: strangers })) {
+  for (const { title, serve, says } of strangers) {
     test(`status explains why it cannot use ${title}, and exits with 1`, async () => {
       const stranger = createServer((socket) => serve(socket.on("error", () => {})));
       stranger.listen(0, "127.0.0.1");

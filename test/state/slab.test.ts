@@ -58,11 +58,7 @@ suite("slab", () => {
   });
 
   test("rounds small blocks up to a multiple of 8 (at least 24), and larger ones by about 6.25 %", () => {
-    for (
-      let bytes = 1;
-      bytes <= 8_192;
-      bytes += bytes < 300 ? 1 : byRound({ short: 37, long: 1 })
-    ) {
+    for (let bytes = 1; bytes <= 8_192; bytes++) {
       const slab = new Slab();
       const first = slab.allocate(bytes);
       const taken = slab.offset(slab.allocate(bytes)) - slab.offset(first);

@@ -144,7 +144,7 @@ suite("P1, P7: power loss at every operation", () => {
     });
 
   test("recovery keeps confirmed batches on a disk that repeatedly fills up during writes", async () => {
-    for (let first = 0; first < byRound({ short: 1, long: 3 }); first++) {
+    for (let first = 0; first < 3; first++) {
       const plant = ({ files }: WalDisk): void => {
         for (let i = 1; i < 20; i++)
           files.fail({ on: "write", code: "ENOSPC", path: /\.wal$|-[0-9]+$/, skip: first + 3 * i });

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { keepAll } from "../../simulator/crash-chooser.ts";
 import { copyOf, newDisk, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
-import { byRound } from "../round.ts";
 
 /** An open log whose background work has ended. */
 async function settledRun(...options: Parameters<typeof openRun>) {
@@ -149,7 +148,7 @@ suite("P1, P8: transient errors are retried", () => {
     for (const code of ["ENOSPC", "EMFILE"])
       for (const on of ["write", "rename", "open", "create", "syncDirectory"] as const) {
         if (code === "ENOSPC" && on === "syncDirectory") continue;
-        for (let skip = 0; skip < byRound({ short: 2, long: 4 }); skip++) {
+        for (let skip = 0; skip < 4; skip++) {
           const run = await settledRun();
           run.disk.files.fail({ on, code, skip, times: 3, path: /wal/ });
           for (let i = 1; i <= 12; i++) {

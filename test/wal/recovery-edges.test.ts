@@ -14,7 +14,6 @@ import {
 } from "./damage.ts";
 import { batch, die, longLog } from "./logs-at-rest.ts";
 import { copyOf, directory, newDisk, openRun } from "./wal-disk.ts";
-import { byRound } from "../round.ts";
 
 suite("P7: recovery", () => {
   test("damage to the oldest segment's first batch is not mistaken for an unfinished write", async () => {
@@ -51,7 +50,7 @@ suite("P7: recovery", () => {
     const run = await openRun(newDisk(), { segmentBytes: 4_194_304 });
     await die(run);
     const { offset, bytes } = lastBatch(run.disk);
-    for (let distance = -128; distance <= 64; distance += byRound({ short: 56, long: 8 })) {
+    for (let distance = -128; distance <= 64; distance += 8) {
       const disk = copyOf(run.disk);
       const at = offset + bytes + 1_048_576 + distance;
       forge(disk, { segment: 1, offset: at, sequence: 7 }, []);

@@ -18,7 +18,6 @@ import {
 import { copyOf, nodeId, openRun, segmentBytes } from "./wal-disk.ts";
 import type { WalDisk, WalRun } from "./wal-disk.ts";
 import { groupLines } from "./wal-model.ts";
-import { byRound } from "../round.ts";
 
 const retire = { onDamage: "retire" } as const;
 
@@ -178,9 +177,7 @@ suite("P7: retiring groups, by row of the recovery table", () => {
 
   test("row 7: a damaged entry retires only its own group, and the reason names the entry", async () => {
     const whole = await mixedLog();
-    for (const one of batchesOf(whole)
-      .slice(1, -1)
-      .filter((_, at) => at % byRound({ short: 5, long: 1 }) === 0)) {
+    for (const one of batchesOf(whole).slice(1, -1)) {
       for (const { kind, group, index, offset } of one.records) {
         for (const part of [0, 9, 53, 57]) {
           if (part === 57 && kind === kinds.link) continue;

@@ -108,18 +108,21 @@ suite("queue orders", () => {
 
   for (const order of ["lowest", "highest"] as const) {
     test(`a priority order matches a sorted array under random changes, ${order} first`, () => {
-      forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
-        checkRandomChanges(draws, new PriorityOrder(order), order, draws.oneIn(2) ? few : many),
-      );
+      for (const priorities of [few, many])
+        forSeeds(1, byRound({ short: 1, long: 4 }), (draws) =>
+          checkRandomChanges(draws, new PriorityOrder(order), order, priorities),
+        );
     });
 
     test(`a range order matches a sorted array under random changes, ${order} first`, () => {
-      forSeeds(1, byRound({ short: 2, long: 8 }), (draws) => {
-        const wide = draws.oneIn(2);
-        const [min, max] = wide ? [-450, 60_000] : [-3, 3];
-        const priorities = wide ? [...many.filter((p) => Math.abs(Number(p)) < 451), 60_000] : few;
-        checkRandomChanges(draws, new RangeOrder(order, { min, max }), order, priorities);
-      });
+      for (const wide of [false, true])
+        forSeeds(1, byRound({ short: 1, long: 4 }), (draws) => {
+          const [min, max] = wide ? [-450, 60_000] : [-3, 3];
+          const priorities = wide
+            ? [...many.filter((p) => Math.abs(Number(p)) < 451), 60_000]
+            : few;
+          checkRandomChanges(draws, new RangeOrder(order, { min, max }), order, priorities);
+        });
     });
   }
 });

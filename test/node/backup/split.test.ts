@@ -14,7 +14,6 @@ import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests
 import { BaseReplica } from "../../machines/base-replica.ts";
 import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
-import { byRound } from "../../round.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
 /** The tables of request ids (three forms), session kinds, the feature level and workflows. */
@@ -233,13 +232,11 @@ suite("a restore into more partitions", () => {
     }
   });
 
-  for (const [seed, from, to] of (
-    [
-      [2, 3, 6],
-      [1, 1, 5],
-      [3, 4, 16],
-    ] as const
-  ).slice(0, byRound({ short: 1, long: 3 }))) {
+  for (const [seed, from, to] of [
+    [2, 3, 6],
+    [1, 1, 5],
+    [3, 4, 16],
+  ] as const) {
     test(`a split from ${from} to ${to} partitions keeps each row once and serves the same data`, async () => {
       await using world = await RequestsWorld.open({ partitions: from });
       const sample = new Sample(world, seed);
