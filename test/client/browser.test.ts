@@ -78,8 +78,12 @@ function globalsOfNode(path: string): string[] {
 suite("the browser entry point", () => {
   const browser = load("src/browser.ts");
 
-  test("the browser entry point imports no Node.js module and no package", () => {
-    assert.deepEqual([...browser.outside], []);
+  test("the browser entry point imports no Node.js module, and only packages made for browsers", () => {
+    assert.deepEqual([...browser.outside.keys()].sort(), [
+      "@noble/hashes/sha2.js",
+      "@noble/hashes/utils.js",
+      "eventsource-parser",
+    ]);
   });
 
   test("the browser entry point loads the whole client except the RESP channel", () => {

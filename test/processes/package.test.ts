@@ -251,7 +251,12 @@ suite("the package", { skip: notBuilt }, () => {
   test("the library loads the server and pg only on demand", () => {
     const { packages } = graphOf(join(packageRoot, "dist", "index.js"));
     const loaded = [...packages].filter((name) => !name.startsWith("node:")).sort();
-    assert.deepEqual(loaded, ["croner", "sorted-btree"]);
+    assert.deepEqual(loaded, [
+      "@noble/hashes/sha2.js",
+      "@noble/hashes/utils.js",
+      "croner",
+      "sorted-btree",
+    ]);
   });
 
   test("the browser builds import no file, package or Node.js module", () => {
@@ -261,16 +266,18 @@ suite("the package", { skip: notBuilt }, () => {
     }
   });
 
-  test("the SBOM and the licence file list the bundled packages, and no dependency is bundled", () => {
+  test("the SBOM and the licence file list the bundled packages, and only one dependency is bundled", () => {
     const { components } = JSON.parse(readBuilt("dist/sbom.cdx.json"));
     const names: string[] = components.map(({ name }: { name: string }) => name);
-    for (const name of ["fastify", "ajv", "preact"]) assert.ok(names.includes(name), name);
+    for (const name of ["fastify", "ajv", "preact", "eventsource-parser"])
+      assert.ok(names.includes(name), name);
     for (const { name, version } of components)
       assert.ok(readBuilt("dist/licences.md").includes(`\n## ${name} ${version} `), name);
     const { dependencies } = JSON.parse(readBuilt("package.json"));
+    // The files for browsers contain a copy.
     assert.deepEqual(
       names.filter((name) => name in dependencies),
-      [],
+      ["@noble/hashes"],
     );
   });
 

@@ -1,5 +1,6 @@
 /** A document's updates as an async iterator, applied to a local copy. */
-import { sha256Hex } from "../../base/browser-sha256.ts";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { Json } from "../../base/json.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { decodePatch } from "../../patch/patch.ts";
@@ -105,7 +106,8 @@ export class DocumentSubscription<Out>
   /** Applies the event and returns the document, or `undefined` if the event does not apply. */
   #apply(event: DocumentEvent): Json | undefined {
     if (event.kind === "snapshot") {
-      if (sha256Hex(event.text) !== event.hash) return undefined;
+      // A browser's own SHA-256 is asynchronous, and missing on pages served over plain HTTP.
+      if (bytesToHex(sha256(utf8ToBytes(event.text))) !== event.hash) return undefined;
       this.#tree = new Tree(parseJson(event.text, "the document"));
     } else {
       const failure = this.#tree?.apply(decodePatch(event.operations), undefined, anyChange);
