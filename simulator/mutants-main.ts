@@ -54,6 +54,12 @@ const testFiles = [
   ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres.test.ts"],
   ["reader-", "test/node/store/inbox-reader.test.ts"],
+  ["unit-memory-", "test/node/memory-limit.test.ts"],
+  ["unit-probe-", "test/delivery/breaker.test.ts"],
+  ["unit-recall-", "test/node/routing/forwarded-writes.test.ts"],
+  ["unit-recovery-", "test/node/backup/spread-backup.test.ts"],
+  ["unit-retry-after-", "test/delivery/breaker.test.ts"],
+  ["unit-undo-", "test/client/workflows/cancel.test.ts"],
   ["workflow-", "test/client/workflows/random.test.ts"],
 ] as const;
 
