@@ -1,6 +1,6 @@
 /**
  * `npm run crash -- --rounds 200 --seed N`: runs the crash test of test/processes for any number of
- * rounds. The seed fixes the load and the kill times, but the exact point at which the process dies
+ * rounds. The seed fixes the load and the steps before each kill, but the exact point at which the process dies
  * depends on the machine.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,7 +14,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "200" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
-    "load-max-ms": { type: "string", default: "2000" },
+    "load-max-steps": { type: "string", default: "6000" },
   },
 });
 
@@ -40,7 +40,7 @@ const summary = await runCrashRounds({
   rounds,
   seed,
   directory,
-  loadMaxMs: wholeNumber("load-max-ms", 600_000),
+  loadMaxSteps: wholeNumber("load-max-steps", 200_000),
   onRound: (text) => console.log(text),
 });
 rmSync(directory, { recursive: true });

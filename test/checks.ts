@@ -2,16 +2,17 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TrubaError } from "../src/base/errors.ts";
+import { Deadline } from "./durations.ts";
 
-/** Polls in real time until `holds` returns true. Fails after `maxMs`. */
+/** Polls in real time until `holds` returns true. Fails after a {@link Deadline} of `maxMs`. */
 export async function until(
   holds: () => boolean | Promise<boolean>,
   what = String(holds),
   maxMs = 5_000,
 ): Promise<void> {
-  const endMs = Date.now() + maxMs;
+  using deadline = new Deadline(maxMs);
   while (!(await holds())) {
-    assert.ok(Date.now() <= endMs, `waited in vain until ${what}`);
+    assert.ok(!deadline.isOver, `waited in vain until ${what}`);
     await sleep(2);
   }
 }

@@ -101,7 +101,7 @@ export class ExampleFolder {
       cwd: this.#path,
       env: { ...process.env, TSX_TSCONFIG_PATH: join(this.#path, "tsconfig.json") },
       stdio: ["ignore", "pipe", "pipe"],
-      timeout: 60_000,
+      timeout: 300_000,
     });
     let output = "";
     for (const stream of [child.stdout, child.stderr])

@@ -1,4 +1,9 @@
 /** Measures of duration that a busy machine does not inflate. */
+import { availableParallelism, loadavg } from "node:os";
+
+const tickMs = 10;
+/** Load stretches a deadline at most this much, so 5 s stay below the default lease of 30 s. */
+const stretchMax = 5;
 
 /** The processor time of synchronous work, in milliseconds. For work without steps to count. */
 export function cpuMsOf(work: () => void): number {
@@ -13,7 +18,41 @@ export function cpuMsOf(work: () => void): number {
  */
 export async function ticksDuring(work: () => PromiseLike<unknown>): Promise<number> {
   let ticks = 0;
-  using _ = setInterval(() => ticks++, 10);
+  using _ = setInterval(() => ticks++, tickMs);
   await work();
   return ticks;
+}
+
+/**
+ * A time limit that a busy machine does not use up. It counts ticks, so a stall of any length
+ * counts once. While processes compete for the cores, a tick counts less, because the awaited work
+ * gets only a share of a core. It does not keep the process alive. `using` cancels it.
+ */
+export class Deadline implements Disposable {
+  readonly #controller = new AbortController();
+  /** Aborts when the time is over. */
+  readonly signal = this.#controller.signal;
+  /** The time that has counted so far. */
+  countedMs = 0;
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(maxMs: number, onExpiry?: () => void) {
+    const cores = availableParallelism();
+    this.#timer = setInterval(() => {
+      const [load = 0] = loadavg();
+      this.countedMs += tickMs / Math.min(Math.max(load / cores, 1), stretchMax);
+      if (this.countedMs < maxMs) return;
+      clearInterval(this.#timer);
+      this.#controller.abort(new Error(`waited in vain for ${maxMs} ms`));
+      onExpiry?.();
+    }, tickMs).unref();
+  }
+
+  get isOver(): boolean {
+    return this.signal.aborted;
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
 }

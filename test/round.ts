@@ -12,3 +12,13 @@ const isLong = process.env["TEST_ROUND"] === "long";
 export function byRound<Size>({ short, long }: { short: Size; long: Size }): Size {
   return isLong ? long : short;
 }
+
+/**
+ * The seed of a test with real processes: fixed in the short round, and fresh in the long one.
+ * `SEED=n` overrides both. The test's output names it.
+ */
+export function seedOfRound(t: { diagnostic(text: string): void }): number {
+  const seed = Number(process.env["SEED"] ?? byRound({ short: 1, long: Date.now() % 1_000_000 }));
+  t.diagnostic(`seed ${seed}; repeat with ${isLong ? "TEST_ROUND=long " : ""}SEED=${seed}`);
+  return seed;
+}

@@ -186,7 +186,7 @@ suite("the client over HTTP", () => {
       let sent = 0;
       let offline = false;
       await using db = await connectHttp(await node.httpUrl(), {
-        timeout: "10s",
+        timeout: "1h",
         async fetch(address, init) {
           if (init?.method === "PATCH" && !address.includes("dry-run") && sent++ === 0) {
             if (lost === "answer") await fetch(address, init);

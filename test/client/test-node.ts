@@ -18,6 +18,7 @@ import type { ServerContext } from "../../src/server/server-context.ts";
 import { engineLog } from "../engine.ts";
 import { clientPort, type ContextOptions, serverContext } from "../server/ports.ts";
 import { type GatewayChoice, TestedNode } from "../tested-node.ts";
+import { freePort } from "../resources.ts";
 
 export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
@@ -101,7 +102,7 @@ export class TestNode {
   /** Opens the client port, at its previous address if it had one. */
   async listen(): Promise<void> {
     const port = clientPort(this.context, this.#encryption);
-    const wanted = this.#address ?? { host: "127.0.0.1", port: 0 };
+    const wanted = this.#address ?? { host: "127.0.0.1", port: await freePort() };
     this.#address = await port.listen(new NodeNetwork(), wanted);
     this.#port = port;
   }

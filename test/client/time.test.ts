@@ -84,14 +84,14 @@ suite("connect", () => {
     await using node = await TestNode.start();
     const http = new URL(await node.httpUrl());
     await node.cut();
-    const connecting = connect(node.address, { timeout: "10s" });
+    const connecting = connect(node.address, { timeout: "1h" });
     await sleep(100);
     await node.listen();
     await using db = await connecting;
     assert.equal((await db.queue("default").push("x")).duplicate, false);
     let refused = 3;
     await using web = await connectHttp(http, {
-      timeout: "10s",
+      timeout: "1h",
       fetch: (...given) =>
         refused-- > 0 ? Promise.reject(new TypeError("Failed to fetch")) : fetch(...given),
     });

@@ -10,7 +10,7 @@ import { open } from "../../src/embedded/open.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
 import { refusal } from "../checks.ts";
 import { noTasks } from "../client/ways.ts";
-import { TemporaryDirectory, listenLocally } from "../resources.ts";
+import { freePort, TemporaryDirectory, listenLocally } from "../resources.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? "").toString();
 
@@ -61,13 +61,13 @@ suite("listen", () => {
 
   test("closing a listener frees its ports, and closing the database closes all listeners", async () => {
     await using db = await open({ memory: true });
-    const first = await db.listen({ port: 0 });
+    const first = await db.listen({ port: await freePort() });
     assert.equal(first.clientAddress, undefined);
     await first.close();
     await assert.rejects(fetch(first.url));
     await db.queue("default").push("still open");
     const again = await db.listen({ port: first.port, clientPort: 0 });
-    await using far = await connect(again.clientAddress ?? "", { timeout: "1s" });
+    await using far = await connect(again.clientAddress ?? "");
     assert.equal(text((await far.queue("default").pop())?.value), "still open");
     await db.close();
     await assert.rejects(fetch(again.url));

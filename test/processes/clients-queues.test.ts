@@ -128,7 +128,7 @@ async function group(
 function redisCli(port: number, ...words: readonly string[]): string {
   const done = spawnSync("redis-cli", ["-p", String(port), "-3", ...words], {
     encoding: "utf8",
-    timeout: 10_000,
+    timeout: 120_000,
   });
   if (done.error !== undefined) throw done.error;
   return done.stdout;

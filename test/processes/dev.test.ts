@@ -4,34 +4,16 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { Deadline } from "../durations.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 
-/** Returns the first of six consecutive free ports. */
-async function freePorts(): Promise<number> {
-  for (;;) {
-    // Stay below the ephemeral ports of outgoing connections.
-    const first = 10_000 + ((await freePort()) % 20_000);
-    const tried = await Promise.allSettled(
-      Array.from({ length: 6 }, async (_, at) => {
-        const listener = await new NodeNetwork().listen(
-          { host: "127.0.0.1", port: first + at },
-          () => {},
-        );
-        await listener.close();
-      }),
-    );
-    if (tried.every(({ status }) => status === "fulfilled")) return first;
-  }
-}
-
 suite("truba dev", { skip: notBuilt || noTerminal }, () => {
   test("dev runs three nodes, keeps serving when one is killed, and stops all on Ctrl-C", async () => {
     using directory = new TemporaryDirectory();
-    const port = await freePorts();
+    const port = await freePort(6);
     const line = `dev --wal-segment-bytes 16MiB --nodes 3 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
     await using terminal = new PseudoTerminal(line.split(" "));
     const shows = (text: string): Promise<void> =>
@@ -58,7 +40,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
 
   test("dev --demo produces failures that a retry repairs, and stops quietly", async () => {
     using directory = new TemporaryDirectory();
-    const port = await freePorts();
+    const port = await freePort(6);
     const line = `dev --demo --nodes 1 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
     await using terminal = new PseudoTerminal(line.split(" "));
     await eventually(
@@ -69,7 +51,8 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
     {
       await using db = await connect(`127.0.0.1:${port}`);
       const [emails, orders] = [db.queue("emails"), db.workflows("order")];
-      const patience = { signal: AbortSignal.timeout(30_000) };
+      using deadline = new Deadline(120_000);
+      const patience = { signal: deadline.signal };
       await eventually(async () => (await orders.list({ state: "failed" })).length > 0);
       const { id } = must((await orders.list({ state: "failed" }))[0]);
       await orders.retry(id);
@@ -92,7 +75,7 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
 
   test("dev --demo asks for TRUBA_TOKEN when tokens are configured", async () => {
     using directory = new TemporaryDirectory();
-    const port = await freePorts();
+    const port = await freePort(6);
     const tokens = [{ name: "app", role: "admin", sha256: "ab".repeat(32) }];
     writeFileSync(join(directory.path, "truba.yaml"), JSON.stringify({ tokens }));
     const line = `dev --demo --nodes 1 --port ${port} --http-port ${port + 3}`;

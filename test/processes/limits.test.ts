@@ -10,7 +10,8 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { encodeRequest } from "../../src/protocol/resp-request-writer.ts";
-import { byRound } from "../round.ts";
+import { seedOfRound, byRound } from "../round.ts";
+import { Deadline } from "../durations.ts";
 import { digestsOf, keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, ServerProcess } from "./fixtures/program.ts";
@@ -89,9 +90,7 @@ suite("bad input", { skip: notBuilt }, () => {
   });
 
   test("P8: the node survives garbage and corrupted commands in bounded time and memory", async (t) => {
-    const seed = Date.now() % 1_000_000;
-    t.diagnostic(`seed ${seed}`);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(seedOfRound(t));
     const begunMs = server.cpuMs();
     for (let round = 0; round < byRound({ short: 10, long: 60 }); round++) {
       await Promise.all(
@@ -192,8 +191,11 @@ suite("many connections", { skip: notBuilt || tooFewFiles() }, () => {
       for (const [number, socket] of sockets.entries())
         socket.write(encodeRequest(["SET", keyOf(number), value]).subarray(0, -502));
       using client = await server.connect();
+      await eventually(async () =>
+        /connected_clients:10001\b/.test(textOf(await client.call("INFO", "clients"))),
+      );
+      // Gives the node time to read the requests. A node that is slower only measures less.
       await sleep(500);
-      assert.match(textOf(await client.call("INFO", "clients")), /connected_clients:10001\b/);
       const each = (server.residentBytes() - restingBytes) / connectionsCount;
       assert.ok(each < 40_000, `a connection takes ${Math.round(each)} bytes`);
       const answered = sockets.map(async (socket) => {
@@ -227,7 +229,8 @@ async function open(port: number): Promise<Socket> {
 
 async function closed(socket: Socket): Promise<void> {
   socket.resume();
-  if (!socket.closed) await once(socket, "close", { signal: AbortSignal.timeout(20_000) });
+  using deadline = new Deadline(20_000);
+  if (!socket.closed) await once(socket, "close", { signal: deadline.signal });
 }
 
 /** Sends the bytes, half-closes the socket, and returns everything received until it closes. */

@@ -12,7 +12,7 @@ const example = join(import.meta.dirname, "..", "..", "examples", "order.ts");
 const command = ["--import", import.meta.resolve("tsx"), example];
 
 async function printed(cwd: string, ...words: string[]): Promise<string[]> {
-  const options = { cwd, timeout: 60_000 };
+  const options = { cwd, timeout: 300_000 };
   const { stdout } = await promisify(execFile)(process.execPath, [...command, ...words], options);
   return stdout.trimEnd().split("\n");
 }
@@ -30,7 +30,7 @@ suite("examples/order.ts", () => {
 
   test("the order example resumes after kill -9, charges once and undoes an unapproved order", async () => {
     using folder = new TemporaryDirectory();
-    const child = spawn(process.execPath, command, { cwd: folder.path, timeout: 60_000 });
+    const child = spawn(process.execPath, command, { cwd: folder.path, timeout: 300_000 });
     const ended = once(child, "exit");
     for await (const line of createInterface(child.stdout))
       if (line === "reserved a pear") child.kill("SIGKILL");

@@ -10,7 +10,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { byRound } from "../round.ts";
+import { seedOfRound, byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 
 const ordersCount = 400;
@@ -114,9 +114,7 @@ async function check(directory: string): Promise<number> {
 
 suite("the outbox example under kill -9", () => {
   test("Q12: an order is acknowledged, written and mailed atomically, and exactly once", async (t) => {
-    const seed = Date.now() % 1_000_000;
-    t.diagnostic(`seed ${seed}`);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(seedOfRound(t));
     // Repeat the test if no kill landed between the first order and the last.
     let halfway = false;
     for (let attempt = 0; attempt < 20 && !halfway; attempt++) {

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
+import { Deadline } from "../durations.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import {
   notBuilt,
@@ -68,12 +69,11 @@ suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
     const { status, body } = await fetch(url, { signal: stop.signal });
     assert.equal(status, 200);
     // A buffering proxy would hold back the first event forever, since no more data follows.
-    const timer = setTimeout(() => stop.abort(new Error("no event arrived for 30 s")), 30_000);
+    using _ = new Deadline(30_000, () => stop.abort(new Error("no event arrived for 30 s")));
     for await (const bytes of body ?? []) {
       assert.match(Buffer.from(bytes).toString(), /^event: snapshot/);
       break;
     }
-    clearTimeout(timer);
   });
 
   test("nginx forwards WebSocket connections", async () => {

@@ -10,7 +10,7 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { partitionOfSlot, slotOf } from "../../src/placement/slots.ts";
 import { open } from "../../src/embedded/open.ts";
-import { byRound } from "../round.ts";
+import { seedOfRound, byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 import { effectKey, jobs } from "./fixtures/session-job.ts";
 
@@ -78,9 +78,7 @@ function firstCalls(log: string): { id: string; atMs: number }[] {
 
 suite("P4: sessions whose handler fails in every way", () => {
   test("S21: each session takes effect once, never early, ordered by due time and then by store", async (t) => {
-    const seed = Date.now() % 1_000_000;
-    t.diagnostic(`seed ${seed}`);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(seedOfRound(t));
     using place = new TemporaryDirectory();
     const directory = join(place.path, "data");
     const log = join(place.path, "calls.log");

@@ -11,7 +11,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   let node: ServerProcess;
   let db: Awaited<ReturnType<typeof connect>>;
   before(async () => {
-    node = await ServerProcess.start({ http: "127.0.0.1:0" });
+    node = await ServerProcess.start({ http: "127.0.0.1:0", systemPorts: true });
     db = await connect(node.address);
   });
   after(async () => {

@@ -6,7 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { acceptedConnection } from "../../../src/base/network/accepted-connection.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { networkContract, RecordingEnd } from "../../contract/network.ts";
-import { listenLocally } from "../../resources.ts";
+import { freePort, listenLocally } from "../../resources.ts";
 
 networkContract("NodeNetwork", () => ({
   network: new NodeNetwork(),
@@ -96,7 +96,7 @@ suite("NodeNetwork", () => {
 
   test("connecting to a closed port or an unknown host fails with the system's error code", async () => {
     const network = new NodeNetwork();
-    const listener = await network.listen({ host: "127.0.0.1", port: 0 }, () => {});
+    const listener = await network.listen({ host: "127.0.0.1", port: await freePort() }, () => {});
     await listener.close();
     await assert.rejects(network.connect(listener.address), { code: "ECONNREFUSED" });
     const nobody = { host: "name.invalid", port: 1 };

@@ -7,6 +7,7 @@ import { must } from "../../../src/base/assert.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { addressText } from "../../../src/client/addresses.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
+import { freePort } from "../../resources.ts";
 
 /** The state that all nodes of a cluster share. */
 export class ScriptedCluster {
@@ -73,7 +74,8 @@ export class ScriptedNode implements AsyncDisposable {
   async listen(): Promise<void> {
     this.frozen = false;
     this.diesOf = undefined;
-    const address = this.#address ?? { host: "127.0.0.1", port: 0 };
+    const isReal = this.cluster.network instanceof NodeNetwork;
+    const address = this.#address ?? { host: "127.0.0.1", port: isReal ? await freePort() : 0 };
     this.#listener = await this.cluster.network.listen(address, (connection) =>
       this.#accept(connection),
     );

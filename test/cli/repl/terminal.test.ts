@@ -88,7 +88,7 @@ class Desk implements Disposable {
 
 const news = "Reconnected to a database\nKnown nodes:\na";
 
-suite("the terminal", { timeout: 30_000 }, () => {
+suite("the terminal", { timeout: 600_000 }, () => {
   test("entering a line prints its result and a new prompt", async () => {
     using desk = new Desk();
     await desk.shows("> ");

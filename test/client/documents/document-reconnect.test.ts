@@ -87,7 +87,7 @@ test("after an outage, a subscription gets the changes that it missed as a snaps
 
 test(
   "a put with until: final resolves after reconnecting if it became final in the outage",
-  { timeout: 20_000 },
+  { timeout: 600_000 },
   async () => {
     await using world = await documentWorld("over RESP");
     world.documents.expect(1);

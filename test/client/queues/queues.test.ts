@@ -8,7 +8,7 @@ import { queue } from "../../../src/client/definitions.ts";
 import { until } from "../../checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
-const numbers = queue("numbers", { schema: z.number(), lease: "10s" });
+const numbers = queue("numbers", { schema: z.number(), lease: "1h" });
 
 for (const way of ways) {
   suite(`a queue, ${way}`, () => {

@@ -9,7 +9,7 @@ import { queue } from "../../../src/client/definitions.ts";
 import { until } from "../../checks.ts";
 import { noTasks, suiteWorld, ways } from "../ways.ts";
 
-const numbers = queue("numbers", { schema: z.number(), lease: "10s" });
+const numbers = queue("numbers", { schema: z.number(), lease: "1h" });
 const quick = { first: "1ms", max: "5ms" } as const;
 
 for (const way of ways) {

@@ -14,6 +14,7 @@ import { until } from "../../checks.ts";
 import { keepAlive, stopNode } from "../../node-builder.ts";
 import { closedPort } from "../../resources.ts";
 import { type Member, nameOn, partitions, startMember } from "../spread-world.ts";
+import { Deadline } from "../../durations.ts";
 
 suite("a routing client over TLS", { skip: noOpenssl }, () => {
   test("a routing client reaches a leader over TLS, and close aborts a hanging handshake", async (t) => {
@@ -73,7 +74,8 @@ suite("a routing client over TLS", { skip: noOpenssl }, () => {
     assert.deepEqual(gotSet(), [true, true]);
     const [socket] = await accepted;
     t.after(() => void socket.destroy());
-    const ended = once(socket.resume(), "close", { signal: AbortSignal.timeout(2_000) });
+    using deadline = new Deadline(2_000);
+    const ended = once(socket.resume(), "close", { signal: deadline.signal });
     await db.close();
     await ended;
   });

@@ -15,6 +15,7 @@ import type { Route } from "../../../src/server/http/route.ts";
 import { keepAlive } from "../../node-builder.ts";
 import { type GatewayChoice, TestedNode } from "../../tested-node.ts";
 import { type ContextOptions, serverContext } from "../ports.ts";
+import { Deadline } from "../../durations.ts";
 
 /** Fails a request that unexpectedly starts a stream, which would otherwise never end. */
 const answerMaxMs = 8_000;
@@ -108,9 +109,9 @@ export class HttpWorld implements AsyncDisposable {
   /** Injects a request without a socket, and checks the response against the route table. */
   async ask({ method, path, headers = {}, json, bytes }: Asked): Promise<Answered> {
     const payload = json === undefined ? bytes : JSON.stringify(json);
-    const timeout = AbortSignal.timeout(answerMaxMs);
+    using deadline = new Deadline(answerMaxMs);
     const answer = await this.#app.inject({
-      signal: timeout,
+      signal: deadline.signal,
       method: method as "GET",
       url: path,
       headers: {
