@@ -20,8 +20,18 @@ export interface Log {
 export interface Instance extends AsyncDisposable {
   readonly node: Node;
   readonly db: Truba;
+  /** The channel of `db`, for requests that the client does not keep track of. */
+  readonly channel: LocalChannel;
   /** The messages that the instance has logged. */
   readonly said: readonly string[];
+}
+
+interface InstanceSetup extends Pick<
+  NodeSetup,
+  "clock" | "files" | "partitions" | "maxLevel" | "memory"
+> {
+  /** Default: an hour, so that a stall does not count as a node's death. */
+  readonly deadAfterMs?: number;
 }
 
 export function freshLog({ url }: { readonly url: string }): Log {
@@ -34,11 +44,13 @@ export function storeOf({ url, schema }: Log, logger: Logger = silentLogger): Po
   return new PostgresStore({ address, schema }, { clock: new SystemClock(), logger });
 }
 
-export async function instance(
-  log: Log,
-  given: Pick<NodeSetup, "clock" | "files" | "partitions" | "maxLevel" | "memory"> = {},
-): Promise<Instance> {
-  const { clock = new SystemClock(), files = new MemoryFileSystem(), ...setup } = given;
+export async function instance(log: Log, given: InstanceSetup = {}): Promise<Instance> {
+  const {
+    clock = new SystemClock(),
+    files = new MemoryFileSystem(),
+    deadAfterMs = 3_600_000,
+    ...setup
+  } = given;
   const said: string[] = [];
   const say = (_fields: object, text: string): void => void said.push(text);
   const logger = { ...silentLogger, info: say, warn: say, error: say };
@@ -51,9 +63,9 @@ export async function instance(
     partitions: 1,
     ...setup,
     walSegmentBytes: 262_144,
-    log: { store: storeOf(log, logger), deadAfterMs: 1_000 },
+    log: { store: storeOf(log, logger), deadAfterMs },
   });
   const channel = new LocalChannel(node, clock, () => stopNode(node));
   const db = new Truba(channel, { clock, random, logger });
-  return { node, db, said, [Symbol.asyncDispose]: () => db.close() };
+  return { node, db, channel, said, [Symbol.asyncDispose]: () => db.close() };
 }

@@ -109,8 +109,8 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     test("a paused node loses its lease, and catches up from the checkpoint", async () => {
       const log = freshLog(server);
       const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 0 });
-      await using a = await instance(log);
-      await using b = await instance(log, { clock });
+      await using a = await instance(log, { deadAfterMs: 1_000 });
+      await using b = await instance(log, { clock, deadAfterMs: 1_000 });
       await tasksOf(a).push("held");
       const held = must(await tasksOf(b).pop({ lease: "1h" }));
       clock.pause();
@@ -131,7 +131,9 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await using a = await instance(log);
       await using b = await instance(log);
       await tasksOf(b).push("held");
-      await tasksOf(b).pop({ lease: "1h" });
+      // On close, a client would try to return its task to the drained node until its timeout.
+      await b.channel.call("queue.pop", { queue: "default", leaseMs: 3_600_000 });
+      assert.equal(await waiting(a), 0);
       await b.node.drain();
       assert.equal(await waiting(a), 1);
       await b.db.close();
