@@ -1,5 +1,6 @@
 /** Measures of duration that a busy machine does not inflate. */
 import { availableParallelism, loadavg } from "node:os";
+import { processStallMs } from "../src/base/time/clock.ts";
 
 const tickMs = 10;
 /** Load stretches a deadline at most this much, so 5 s stay below the default lease of 30 s. */
@@ -54,5 +55,28 @@ export class Deadline implements Disposable {
 
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
+  }
+}
+
+/**
+ * Runs a scenario in which real time must expire something. The product rightly forgives a process
+ * that has stalled, so a failure counts only in a run without a stall, or in the fifth run.
+ */
+export async function withoutStall(scenario: () => Promise<void>): Promise<void> {
+  for (let run = 1; ; run++) {
+    let lastMs = performance.now();
+    let longestMs = 0;
+    const measure = (): number => {
+      const nowMs = performance.now();
+      longestMs = Math.max(longestMs, nowMs - lastMs);
+      lastMs = nowMs;
+      return longestMs;
+    };
+    using _ = setInterval(measure, tickMs).unref();
+    try {
+      return await scenario();
+    } catch (error) {
+      if (measure() <= processStallMs || run === 5) throw error;
+    }
   }
 }

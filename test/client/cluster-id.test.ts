@@ -9,14 +9,21 @@ import type { Truba } from "../../src/client/truba.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
-const timeout = 400;
+interface Options {
+  readonly timeout: number;
+  readonly discover: boolean;
+}
+
+const patient: Options = { timeout: 3_600_000, discover: true };
+/** For calls that are retried until their timeout, and then fail. */
+const impatient: Options = { timeout: 1_200, discover: true };
 
 /** Three nodes. Each belongs to the cluster `own` until `replace` is called. */
 interface Nodes extends AsyncDisposable {
   readonly addresses: readonly string[];
   /** Returns, for each write, the id of the cluster that received it. */
   writes(): readonly string[];
-  connect(given: readonly number[], discover?: boolean): Promise<Truba>;
+  connect(given: readonly number[], options?: Options): Promise<Truba>;
   kill(at: number): Promise<void>;
   /** Restarts the node as the only member of the cluster `id`. */
   replace(at: number, id: string): Promise<void>;
@@ -33,8 +40,7 @@ async function respNodes(): Promise<Nodes> {
       clusters.flatMap(({ id, requests }) =>
         requests.filter(([, command]) => command === "RECORD.SET").map(() => id),
       ),
-    connect: (given, discover = true) =>
-      connect(pick(addresses, given), { timeout: 3 * timeout, discover }),
+    connect: (given, options = patient) => connect(pick(addresses, given), options),
     kill: async (at) => nodes[at]?.die(),
     async replace(at, id) {
       await nodes[at]?.die();
@@ -64,8 +70,8 @@ async function httpNodes(): Promise<Nodes> {
   return {
     addresses,
     writes: () => writes,
-    connect: (given, discover = true) =>
-      connectHttp(pick(addresses, given), { timeout: 3 * timeout, discover, fetch }),
+    connect: (given, options = patient) =>
+      connectHttp(pick(addresses, given), { ...options, fetch }),
     kill: async (at) => void (ids[at] = undefined),
     async replace(at, id) {
       // No request fails during the restart, so the client checks the id only after this idle time.
@@ -108,7 +114,7 @@ for (const [protocol, start] of [
     ] as const) {
       test(`if only another cluster responds, the error names both ids (${given.length} configured)`, async () => {
         await using nodes = await start();
-        await using db = await nodes.connect(given, false);
+        await using db = await nodes.connect(given, { ...impatient, discover: false });
         await nodes.replace(foreign, "other");
         if (foreign !== 0) await nodes.kill(0);
         const text = `${nodes.addresses[foreign]} belongs to cluster other, but this client uses cluster own`;
@@ -139,7 +145,7 @@ for (const [protocol, start] of [
     test("a new client rejects the addresses of two unrelated standalone servers", async () => {
       await using nodes = await start();
       await Promise.all([nodes.replace(0, "first"), nodes.replace(1, "second")]);
-      await assert.rejects(nodes.connect([0, 1]), {
+      await assert.rejects(nodes.connect([0, 1], impatient), {
         code: "NOCONNECTION",
         message: /belongs to cluster (first|second), but \S+ to cluster (second|first)/,
       });

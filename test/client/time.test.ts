@@ -12,7 +12,7 @@ import { LossyProxy } from "./lossy-proxy.ts";
 import { pluck, refusal } from "../checks.ts";
 import { listenLocally } from "../resources.ts";
 import { TestNode } from "./test-node.ts";
-import { ticksDuring } from "../durations.ts";
+import { withoutStall, ticksDuring } from "../durations.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { byRound } from "../round.ts";
 
@@ -37,46 +37,49 @@ suite("a node that accepts connections but does not respond", () => {
     ["over RESP", async () => node.address, (at: string) => connect(at, { timeout })],
     ["over HTTP", () => node.httpUrl(), (at: string) => connectHttp(`http://${at}`, { timeout })],
   ] as const) {
-    test(`P7: every call ends soon after its timeout and reports if it may have applied, ${way}`, async () => {
-      await using relay = await LossyProxy.before(await target());
-      await using db: Truba = await enter(relay.address);
-      const jobs = db.queue("default");
-      await jobs.push("x");
-      const task = must(await jobs.pop());
-      relay.hangs = true;
-      const document = db.document("default");
-      const codes = await Promise.all([
-        codeOf(() => jobs.push("y")),
-        codeOf(() => task.ack()),
-        codeOf(() => db.atomic((group) => void group.queue("default").push("z"))),
-        codeOf(() => document.patch([{ op: "add", path: "/a", value: 1 }])),
-        codeOf(() => enter(relay.address)),
-      ]);
-      const unknown = "UNKNOWNOUTCOME";
-      assert.deepEqual(codes, [unknown, unknown, unknown, unknown, "NOCONNECTION"]);
-      await Promise.all([
-        codeOf(() => jobs.pop({ wait: "100ms" })),
-        codeOf(() => jobs.count()),
-        codeOf(() => document.get()),
-      ]);
-    });
+    test(`P7: every call ends soon after its timeout and reports if it may have applied, ${way}`, () =>
+      withoutStall(async () => {
+        await using relay = await LossyProxy.before(await target());
+        await using db: Truba = await enter(relay.address);
+        const jobs = db.queue("default");
+        await jobs.push("x");
+        const task = must(await jobs.pop());
+        relay.hangs = true;
+        const document = db.document("default");
+        const codes = await Promise.all([
+          codeOf(() => jobs.push("y")),
+          codeOf(() => task.ack()),
+          codeOf(() => db.atomic((group) => void group.queue("default").push("z"))),
+          codeOf(() => document.patch([{ op: "add", path: "/a", value: 1 }])),
+          codeOf(() => enter(relay.address)),
+        ]);
+        const unknown = "UNKNOWNOUTCOME";
+        assert.deepEqual(codes, [unknown, unknown, unknown, unknown, "NOCONNECTION"]);
+        await Promise.all([
+          codeOf(() => jobs.pop({ wait: "100ms" })),
+          codeOf(() => jobs.count()),
+          codeOf(() => document.get()),
+        ]);
+      }));
   }
 
   test("writes queued after unanswered writes time out with NOCONNECTION, without being sent", () =>
-    withLimits(byRound({ short: { clientWritesMaxCount: 64 }, long: {} }), async () => {
-      await using relay = await LossyProxy.before(node.address);
-      // The timeout is long enough to issue all writes within half of it, even on a busy machine.
-      await using db = await connect(relay.address, {
-        timeout: byRound({ short: "1s", long: "4s" }),
-      });
-      relay.hangs = true;
-      const all = Array.from({ length: limits.clientWritesMaxCount + 100 }, () =>
-        refusal(db.queue("default").push("x")),
-      );
-      const codes = pluck(await Promise.all(all), "code");
-      assert.equal(codes[0], "UNKNOWNOUTCOME");
-      assert.equal(codes.at(-1), "NOCONNECTION");
-    }));
+    withLimits(byRound({ short: { clientWritesMaxCount: 64 }, long: {} }), () =>
+      withoutStall(async () => {
+        await using relay = await LossyProxy.before(node.address);
+        // The timeout is long enough to issue all writes within half of it, even on a busy machine.
+        await using db = await connect(relay.address, {
+          timeout: byRound({ short: "1s", long: "4s" }),
+        });
+        relay.hangs = true;
+        const all = Array.from({ length: limits.clientWritesMaxCount + 100 }, () =>
+          refusal(db.queue("default").push("x")),
+        );
+        const codes = pluck(await Promise.all(all), "code");
+        assert.equal(codes[0], "UNKNOWNOUTCOME");
+        assert.equal(codes.at(-1), "NOCONNECTION");
+      }),
+    ));
 });
 
 suite("connect", () => {

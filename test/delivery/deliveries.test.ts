@@ -145,6 +145,7 @@ suite("handlers over HTTP: sessions", () => {
       ],
       [(response) => response.socket?.end("SSH-2.0\r\n"), /Parse Error/],
     ];
+    const startMs = performance.now();
     for (const [answer, error] of cases) {
       const id = await here.jobs.start("a");
       const { response } = await here.next();
@@ -155,7 +156,10 @@ suite("handlers over HTTP: sessions", () => {
       assert.equal(records.join(), "a");
     }
     assert.equal(here.deliveries.status()[0]?.failures, cases.length);
-    assert.equal(here.warnings.filter((line) => line.includes('"job" failed')).length, 1);
+    // Failures are logged once in ten seconds, so only a very slow run has more than one line.
+    const linesMaxCount = Math.ceil((performance.now() - startMs) / 10_000);
+    const { length } = here.warnings.filter((line) => line.includes('"job" failed'));
+    assert.ok(length >= 1 && length <= linesMaxCount, `${length} lines`);
   });
 
   test("the timeout covers the response body, and closes the connection", async () => {

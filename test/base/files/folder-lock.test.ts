@@ -9,9 +9,9 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, suite, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { lockFolder, userOfFolder } from "../../../src/base/files/folder-lock.ts";
 import { claimFolder } from "../../../src/base/files/folder-owner.ts";
+import { until } from "../../checks.ts";
 
 const paces = { beatMs: 20, silentMs: 400, settleMs: 20 };
 
@@ -109,7 +109,7 @@ suite("the data directory lock", { skip: process.platform !== "linux" }, () => {
     assert.match(notes.join("\n"), /no heartbeat from .*; taking over/);
     assert.deepEqual(losses, []);
     writeOwner({ run: "a third one", pid: 9, host: "web-9" });
-    await sleep(200);
+    await until(() => losses.length > 0, "the loss is reported");
     assert.match(losses[0] ?? "", /was taken over by process 9 on web-9/);
     second();
     assert.equal(owner()["pid"], 9, "the new owner's file is not removed");

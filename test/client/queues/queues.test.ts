@@ -91,8 +91,8 @@ for (const way of ways) {
 
     test("a waiting pop gets a task that is pushed meanwhile, or undefined after its wait time", async () => {
       const jobs = await here.queue(numbers);
-      const waiting = jobs.pop({ wait: "5s" });
-      const alsoWaiting = jobs.pop({ wait: "5s" });
+      const waiting = jobs.pop({ wait: "1m" });
+      const alsoWaiting = jobs.pop({ wait: "1m" });
       // Waiting pops do not block the client's other requests.
       await jobs.push(1);
       await jobs.push(2);
@@ -108,12 +108,12 @@ for (const way of ways) {
     test("Q26, P4: an aborted pop loses no task", async () => {
       const jobs = await here.queue(numbers);
       const giveUp = new AbortController();
-      const waiting = jobs.pop({ wait: "5s", signal: giveUp.signal });
+      const waiting = jobs.pop({ wait: "1m", signal: giveUp.signal });
       await sleep(30);
       giveUp.abort(new Error("enough"));
       await assert.rejects(waiting, /enough/);
       await jobs.push(1);
-      const task = await jobs.pop({ wait: "5s" });
+      const task = await jobs.pop({ wait: "1m" });
       assert.deepEqual([task?.value, task?.deliveries], [1, 1]);
     });
 

@@ -71,7 +71,7 @@ for (const way of ways) {
       assert.equal((await next.pop())?.task, task);
       assert.equal((await jobs.task(task))?.to, next.name);
       await jobs.push("past", { at: "2020-01-01T00:00:00+02:00" });
-      assert.equal((await jobs.pop({ wait: "5s" }))?.value, "past");
+      assert.equal((await jobs.pop({ wait: "1m" }))?.value, "past");
     });
 
     test("a dead task keeps the failure reasons from nacks and workers, truncating long ones", async () => {
@@ -138,7 +138,7 @@ for (const way of ways) {
         await jobs.pushMany(["a", "b"], Object.keys(limit).length === 0 ? { group: "g" } : {});
         const first = await jobs.popMany(2);
         assert.equal(first.length, 1);
-        const second = other.pop({ wait: "5s" });
+        const second = other.pop({ wait: "1m" });
         await other.count();
         await first[0]?.ack();
         assert.equal((await second)?.value, "b");

@@ -8,6 +8,7 @@ import { TrubaError } from "../../../src/base/errors.ts";
 import { queue } from "../../../src/client/definitions.ts";
 import { until } from "../../checks.ts";
 import { noTasks, suiteWorld, ways } from "../ways.ts";
+import { withoutStall } from "../../durations.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "1h" });
 const quick = { first: "1ms", max: "5ms" } as const;
@@ -126,21 +127,22 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("onError reports a lease lost during the handler, once for each delivery", async () => {
-      const jobs = await here.queue(queue("blocked", { lease: "100ms", maxDeliveries: 2 }));
-      await jobs.push("x");
-      const told: string[] = [];
-      const onError = (error: unknown): void => void told.push((error as TrubaError).code);
-      await using worker = jobs.work({ onError }, async () => {
-        // Blocks the event loop, so that the lease cannot be extended.
-        for (const endMs = performance.now() + 250; performance.now() < endMs;);
-        await sleep(5);
-      });
-      await until(async () => (await jobs.count()).dead === 1, "it is dead");
-      await until(() => told.length === 2, "both are told");
-      assert.deepEqual(told, ["LEASELOST", "LEASELOST"]);
-      await worker.stop();
-    });
+    test("onError reports a lease lost during the handler, once for each delivery", () =>
+      withoutStall(async () => {
+        const jobs = await here.queue(queue("blocked", { lease: "100ms", maxDeliveries: 2 }));
+        await jobs.push("x");
+        const told: string[] = [];
+        const onError = (error: unknown): void => void told.push((error as TrubaError).code);
+        await using worker = jobs.work({ onError }, async () => {
+          // Blocks the event loop, so that the lease cannot be extended.
+          for (const endMs = performance.now() + 250; performance.now() < endMs;);
+          await sleep(5);
+        });
+        await until(async () => (await jobs.count()).dead === 1, "it is dead");
+        await until(() => told.length === 2, "both are told");
+        assert.deepEqual(told, ["LEASELOST", "LEASELOST"]);
+        await worker.stop();
+      }));
 
     test("a worker on a missing queue stops with an error that names the cause", async () => {
       const worker = here.db.queue("missing").work({}, () => {});

@@ -141,6 +141,7 @@ suite("HTTP: server-sent events", () => {
     for (let i = 0; i < 60; i++) await world.good(post("/v1/queues/large/tasks", payload), 201);
     const { reader } = await open("/v1/queues/large/tasks?credit=1000");
     reader.pause();
+    await until(async () => (await counts("large"))["leased"] !== 0, "tasks are sent");
     await sleep(300);
     const { leased = 0 } = await counts("large");
     assert.ok(
