@@ -145,7 +145,13 @@ for (const [protocol, start] of [
     test("a new client rejects the addresses of two unrelated standalone servers", async () => {
       await using nodes = await start();
       await Promise.all([nodes.replace(0, "first"), nodes.replace(1, "second")]);
-      await assert.rejects(nodes.connect([0, 1], impatient), {
+      const connectWithin = (timeout: number) => nodes.connect([0, 1], { ...impatient, timeout });
+      // On a busy machine, the timeout may end before both servers have responded.
+      const connecting = connectWithin(impatient.timeout).catch((error: unknown) => {
+        if (!/no response within/.test(String(error))) throw error;
+        return connectWithin(15_000);
+      });
+      await assert.rejects(connecting, {
         code: "NOCONNECTION",
         message: /belongs to cluster (first|second), but \S+ to cluster (second|first)/,
       });
