@@ -1,146 +1,30 @@
-/** P10: the stored data of each release (scripts/store-sample.ts) opens complete and unchanged. */
+/** P10: the stored data of each release opens complete and unchanged, and work on it continues. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
-import { brotliDecompressSync } from "node:zlib";
 import { must } from "../src/base/assert.ts";
+import { maxLevel } from "../src/base/feature-level.ts";
 import { limits } from "../src/base/limits.ts";
-import { MemoryFileSystem } from "../src/base/files/memory-file-system.ts";
-import type { Address, Network } from "../src/base/network/network.ts";
-import { NodeNetwork } from "../src/base/network/node-network.ts";
-import { SystemClock } from "../src/base/time/system-clock.ts";
-import { session } from "../src/client/definitions.ts";
-import { restoreBackup } from "../src/node/backup/restore.ts";
-import { ProcessClock } from "../simulator/process-clock.ts";
-import { pluck, until } from "./checks.ts";
-import { TestNode, type TestNodeOptions } from "./client/test-node.ts";
-import { keepAlive } from "./node-builder.ts";
-import { environmentOf } from "./node/backup/backup-world.ts";
-import { storeOf } from "./postgres/instances.ts";
-import { PostgresServer, noPostgres } from "./postgres/postgres-server.ts";
+import { FatalError, type Truba, connect, workflow } from "../src/index.ts";
+import { finishUpgrade } from "../src/node/upgrade.ts";
+import { runStates } from "../src/protocol/workflow-verbs.ts";
+import { pluck } from "./checks.ts";
+import type { TestNode } from "./client/test-node.ts";
+import { noPostgres } from "./postgres/postgres-server.ts";
 import { Client, textOf } from "./processes/fixtures/client.ts";
+import { eventually } from "./processes/fixtures/eventually.ts";
+import { type Executor, codeOf, runDelayMs, runsOf, shownRun, situationOf } from "./stored-runs.ts";
+import {
+  type Opened,
+  type Said,
+  type Sample,
+  kindOf,
+  portOf,
+  samples,
+  withStored,
+} from "./stored-samples.ts";
 
-/** Commands that were sent in one pipeline, and the reply to the last one. */
-interface Said {
-  readonly send: readonly (readonly string[])[];
-  readonly answer: string;
-}
-
-interface Sample {
-  /** When the writer was killed. */
-  readonly atMs: number;
-  /** Requests with ids, as they were answered. */
-  readonly repeats: readonly Said[];
-  /** What the writer itself read after a restart. */
-  readonly reads: readonly Said[];
-}
-
-const folder = join(import.meta.dirname, "stored");
-const tenYears = "3650d";
-
-const unpacked = (...path: string[]): Buffer =>
-  brotliDecompressSync(readFileSync(join(folder, ...path)));
-
-function storedFiles(name: string): MemoryFileSystem {
-  const files = new MemoryFileSystem();
-  for (const path of readdirSync(join(folder, name), { recursive: true, encoding: "utf8" })) {
-    if (!path.endsWith(".br") || path === "dump.sql.br") continue;
-    const target = join("memory", path.slice(0, -".br".length));
-    if (!files.existsSync(dirname(target))) files.makeDirectorySync(dirname(target));
-    const file = files.openSync(target, "create");
-    file.writeSync(unpacked(name, path), 0);
-    file.closeSync();
-  }
-  return files;
-}
-
-const payment = session("payment", {
-  number: 7,
-  delay: tenYears,
-  spread: 0,
-  repeats: 2,
-  silence: tenYears,
-});
-
-type Task = (node: TestNode) => Promise<void>;
-type Start = (options: TestNodeOptions) => Promise<TestNode>;
-
-/** Opens a sample with the clock set to a given time. The sample's name ends with its kind. */
-async function withStored(name: string, atMs: number, task: Task): Promise<void> {
-  using _ = keepAlive();
-  const wallOffsetMs = atMs - Date.now();
-  const clock = new ProcessClock(new SystemClock(), { wallOffsetMs });
-  const start: Start = (options) =>
-    TestNode.start({ clock, partitions: 1, sessions: [payment], ...options });
-  if (name.endsWith("-cluster")) return await withCluster(name, start, task);
-  if (name.endsWith("-postgres")) return await withSchema(name, { start, wallOffsetMs }, task);
-  const files = name.endsWith("-backup") ? await restoredFiles(name, clock) : storedFiles(name);
-  await using node = await start({ files });
-  await task(node);
-}
-
-async function restoredFiles(name: string, clock: ProcessClock): Promise<MemoryFileSystem> {
-  const files = new MemoryFileSystem();
-  files.makeDirectorySync("memory");
-  const chunks = [unpacked(name, "backup.br")];
-  await restoreBackup(environmentOf({ clock, files }), { chunks, directory: "memory" });
-  return files;
-}
-
-/** The nodes keep the addresses in their roster; the network maps those to the current ports. */
-async function withCluster(name: string, start: Start, task: Task): Promise<void> {
-  const ports = new Map<number, number>();
-  const sockets = new NodeNetwork();
-  const network: Network = {
-    listen: (...given) => sockets.listen(...given),
-    connect: ({ host, port }) => sockets.connect({ host, port: must(ports.get(port)) }),
-  };
-  const credentials = { version: "test", secret: undefined, admits: () => true };
-  const cluster = { ...credentials, join: [], deadAfterMs: limits.deadAfterMs, network };
-  const nodes: TestNode[] = [];
-  try {
-    for (const data of ["data-1", "data-2", "data-3"])
-      nodes.push(await start({ files: storedFiles(join(name, data)), cluster }));
-    for (const each of nodes) ports.set(ownOf(each).port, portOf(each));
-    for (const each of nodes) each.node.peers.start({ address: ownOf(each), http: undefined });
-    await Promise.all(nodes.map(({ node }) => node.peers.settled(30_000)));
-    await task(must(nodes[1]));
-    const states = nodes.map(({ node }) => must(node.partitions[0]));
-    await until(() => new Set(states.map(({ state }) => state.digest)).size === 1);
-    assert.deepEqual(pluck(states, "level"), [1, 1, 1]);
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-  }
-}
-
-/** Log time comes from the database, so its clock is shifted too. */
-async function withSchema(
-  name: string,
-  { start, wallOffsetMs }: { start: Start; wallOffsetMs: number },
-  task: Task,
-): Promise<void> {
-  await using server = await PostgresServer.create();
-  const dump = String(unpacked(name, "dump.sql.br")).replaceAll(/^\\.*$/gm, "");
-  await server.sql(dump);
-  await server.sql(`CREATE FUNCTION public.clock_timestamp() RETURNS timestamptz LANGUAGE sql
-    AS $$ SELECT pg_catalog.clock_timestamp() + interval '${wallOffsetMs} ms' $$;
-    ALTER ROLE postgres SET search_path = public, pg_catalog`);
-  const store = storeOf({ url: server.url, schema: "stored" });
-  const log = { store, deadAfterMs: limits.deadAfterMs, keepsDocuments: true };
-  await using node = await start({ files: storedFiles(name), log });
-  await task(node);
-  const { level, timestamp } = must(node.node.partitions[0]);
-  assert.equal(level, 1);
-  assert.ok(Math.abs(Date.now() + wallOffsetMs - timestamp) < 60_000);
-}
-
-function ownOf({ node }: TestNode): Address {
-  const { membership, nodeId } = node.identity;
-  return must(membership?.roster.members.find((member) => member.node === nodeId)).address;
-}
-
-const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
+const library = { connect, workflow, FatalError };
+const clientOf = ({ address }: TestNode) => connect(address, { discover: false });
 
 /** A taken session's epoch is an operation number, which depends on the reader's own operations. */
 const withoutEpoch = (text: string): string => text.replaceAll(/ epoch \d+ kind/g, " kind");
@@ -161,29 +45,132 @@ async function expectSaid(node: TestNode, said: readonly Said[]): Promise<void> 
   }
 }
 
-for (const name of readdirSync(folder).filter((each) => !each.endsWith(".json"))) {
-  const text = readFileSync(join(folder, name, "said.json"), "utf8");
-  const { atMs, repeats, reads } = JSON.parse(text) as Sample;
+async function expectLevel({ nodes }: Opened, level: number): Promise<void> {
+  const levels = () => nodes.flatMap(({ node }) => [node.cluster, ...node.replicas]);
+  await eventually(
+    () => levels().every((each) => each.level === level),
+    () => `the levels are ${pluck(levels(), "level").join()} instead of ${level}`,
+  );
+}
 
-  const skip = name.endsWith("-postgres") && noPostgres;
+/** Pops and acknowledges all waiting tasks, and returns their payloads. */
+async function drain(db: Truba, name: string): Promise<string[]> {
+  const payloads: string[] = [];
+  const queue = db.queue(name);
+  for (let task = await queue.pop(); task !== undefined; task = await queue.pop()) {
+    payloads.push(Buffer.from(task.value).toString());
+    await task.ack();
+  }
+  return payloads;
+}
 
-  suite(`the stored data of ${name} (P10)`, { skip }, () => {
+async function continueWrites(db: Truba): Promise<void> {
+  for (const name of ["first-jobs", "second-jobs"]) {
+    const waiting = await db.queue(name).peek({ count: 100, state: "waiting" });
+    assert.ok(waiting.length > 0);
+    const stored = waiting.map((task) => task.text());
+    await db.queue(name).push("new", { priority: 9 });
+    assert.deepEqual(await drain(db, name), [...stored, "new"]);
+    await db.records().set(name, "new");
+    assert.equal((await db.records().get(name))?.text(), "new");
+  }
+  await db.document("notes").patch([{ op: "add", path: "/third", value: 1 }]);
+  assert.deepEqual((await db.document("notes").get()).value, { first: 3, second: 3, third: 1 });
+}
+
+async function continueInbox(db: Truba, { database }: Opened): Promise<void> {
+  await db.queue("inbox-missing").create();
+  await must(database).until("SELECT count(*) FROM stored.inbox", "0");
+  assert.deepEqual(await drain(db, "inbox-jobs"), ["claimed", "waiting 1", "waiting 2"]);
+  assert.deepEqual(await drain(db, "inbox-missing"), ["refused"]);
+}
+
+async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Promise<void> {
+  const executed: Parameters<Executor["onWork"]>[0][] = [];
+  const today: Executor = { name: "today", library, onWork: (work) => executed.push(work) };
+  for (const name of new Set(pluck(stored, "workflow")))
+    runsOf(db, library, name).work(codeOf(name, today));
+  const all = [
+    ...stored,
+    ...(hasInbox ? [{ workflow: "second.unstarted", id: "from-inbox" }] : []),
+  ];
+  for (const run of all) {
+    const { workflow: name, id } = run;
+    const { resume, left, value = null, end = "done" } = situationOf(name);
+    const runs = runsOf(db, library, name);
+    await resume?.(runs, id);
+    await eventually(
+      async () => (await runs.get(id)).state === end,
+      () => `run ${id} of ${name} is not ${end}`,
+    );
+    const own = executed.filter((work) => work.workflow === name && work.id === id);
+    assert.deepEqual(pluck(own, "name"), left, `the work of run ${id} of ${name}`);
+    const by = (step: string) => `${step} by ${left.includes(step) ? "today" : "release"}`;
+    if (end === "done") assert.deepEqual(await runs.result(id), [by("before"), value, by("after")]);
+    if (left.length === 0) assert.deepEqual(await shownRun(runs, id), run);
+  }
+}
+
+async function continueWork(sample: Sample, opened: Opened): Promise<void> {
+  await using db = await clientOf(opened.node);
+  await continueWrites(db);
+  if (sample.hasInbox) await continueInbox(db, opened);
+  await continueRuns(db, sample);
+}
+
+for (const sample of samples()) {
+  const { name, level, repeats, reads, runs } = sample;
+  const kind = kindOf(name);
+  const isStandalone = kind === "folder" || kind === "backup";
+  const laterMs = 2 * runDelayMs;
+
+  suite(`the stored data of ${name} (P10)`, { skip: kind === "postgres" && noPostgres }, () => {
     test("contains all stored data, with digests that match the log", () =>
-      withStored(name, atMs, async (node) => {
+      withStored(sample, {}, async (opened) => {
+        const { node, nodes } = opened;
         await expectSaid(node, reads);
         const notes = `${await node.httpUrl()}/v1/documents/notes`;
         assert.deepEqual(await (await fetch(notes)).json(), { first: 3, second: 3 });
-        await until(async () => {
+        await eventually(async () => {
           const { final, transactions } = await node.node.documents.read("notes");
           return final === transactions;
         });
         assert.deepEqual(await (await fetch(`${notes}?at=2`)).json(), { first: 2 });
+        await using db = await clientOf(node);
+        for (const run of runs)
+          assert.deepEqual(await shownRun(db.workflows(run.workflow), run.id), run);
+        if (runs.length > 0) assert.deepEqual(new Set(pluck(runs, "state")), new Set(runStates));
+        if (kind === "spread")
+          assert.deepEqual(
+            nodes.map((each) => each.node.replicas.length).toSorted((a, b) => a - b),
+            [2, 2, 2, 3],
+          );
+        await expectLevel(opened, isStandalone ? maxLevel : level);
       }));
 
     test("remembers its request ids and their responses for ten minutes", () =>
-      withStored(name, atMs + limits.onceWindowMs / 2, async (node) => {
+      withStored(sample, { laterMs: limits.onceWindowMs / 2 }, async ({ node }) => {
         await expectSaid(node, repeats);
         await expectSaid(node, reads);
+      }));
+
+    // A standalone node raises its level at the start, so it never works at the stored one.
+    if (!isStandalone)
+      test("continues its work at the stored feature level", () =>
+        withStored(sample, { laterMs }, async (opened) => {
+          await continueWork(sample, opened);
+          await expectLevel(opened, level);
+        }));
+
+    test("continues its work after the upgrade is finished", () =>
+      withStored(sample, { laterMs }, async (opened) => {
+        const { node } = opened.node;
+        if (!isStandalone) {
+          await eventually(() => node.cluster.nodes().every((each) => each.maxLevel === maxLevel));
+          await finishUpgrade(node);
+        }
+        await expectLevel(opened, maxLevel);
+        await continueWork(sample, opened);
       }));
   });
 }

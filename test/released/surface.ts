@@ -44,7 +44,16 @@ function inheritedNames(part: object): string[] {
 async function methods(): Promise<readonly string[]> {
   const db = await open({ memory: true } as Parameters<typeof open>[0]);
   try {
-    const parts = { db, queue: db.queue("default"), document: db.document("notes") };
+    const queue = db.queue("default");
+    const parts = {
+      db,
+      queue,
+      document: db.document("notes"),
+      records: db.records(),
+      sessions: db.sessions("payment"),
+      workflows: db.workflows("order"),
+      schedules: queue.schedules,
+    };
     return Object.entries(parts).flatMap(([name, part]) =>
       inheritedNames(part)
         .filter((method) => method !== "constructor")
