@@ -17,7 +17,7 @@ spec:
     seccompProfile: { type: RuntimeDefault }
   containers:
     - name: truba
-      image: registry.example/truba:0.5.0
+      image: registry.example/truba:0.6.0
       command: [sleep, infinity]
       securityContext:
         allowPrivilegeEscalation: false

@@ -27,7 +27,7 @@ import {
   run,
 } from "../test/processes/fixtures/program.ts";
 
-const releaseCommit = "ee49141";
+const releaseCommit = "bfbd6d4";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
 const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
 
@@ -49,6 +49,19 @@ function buildRelease(directory: string): string {
   return directory;
 }
 
+/** A run with a step and a signal, which need feature level 2. */
+async function playWorkflow(db: current.Truba, id: string): Promise<void> {
+  const runs = db.workflows("round");
+  await runs.start(id, { id });
+  await runs.signal(id, "go", "ann");
+  assert.deepEqual(await runs.result(id), [id, "ann"]);
+}
+
+const roundCode: current.WorkflowFunction = async (ctx, input) => [
+  await ctx.step("echo", () => input),
+  await ctx.waitFor("go"),
+];
+
 /** A client of one node that plays rounds until it is closed. */
 class Player implements AsyncDisposable {
   readonly finished: string[] = [];
@@ -61,6 +74,7 @@ class Player implements AsyncDisposable {
 
   constructor(db: current.Truba, name: string) {
     this.#db = db;
+    db.workflows("round").work({ onError: () => {} }, roundCode);
     this.#loop = this.#play(name);
     // Its failure is reported by whoever waits next, after the nodes were ended.
     this.#loop.catch(() => {});
@@ -87,6 +101,7 @@ class Player implements AsyncDisposable {
       const tag = `${name}-${round}`;
       try {
         await playEveryVerb(this.#db, released, tag);
+        await playWorkflow(this.#db, tag);
         this.finished.push(tag);
       } catch (error) {
         if (!(error instanceof released.TrubaError)) throw error;
@@ -135,7 +150,7 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await step("n3 upgraded", restart(2, main));
   await step("n1 rolled back", restart(0, oldMain));
   assert.match((await command("upgrade", "finish")).stderr, /n1/);
-  const backup = join(scratch.path, "level-1.backup");
+  const backup = join(scratch.path, "before-finish.backup");
   assert.equal((await command("backup", backup)).code, 0);
   await step("n1 upgraded again", restart(0, main));
   await step("upgrade finished", async () => {

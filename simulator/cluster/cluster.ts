@@ -25,7 +25,7 @@ import { StreamNetwork } from "./network/stream-network.ts";
 import { drawInterval } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import { Upgrades } from "./upgrades.ts";
+import { type UpgradePlan, Upgrades } from "./upgrades.ts";
 
 /** The interval between checks for violations reported from promise callbacks. */
 const stepMs = 50;
@@ -46,7 +46,7 @@ export class Cluster implements ClusterPort, HostWorld {
   readonly network: Paths;
   readonly streams: StreamNetwork;
   readonly joined: JoinedNodes;
-  /** Set if the run begins at feature level 1. */
+  /** Set if the run begins below the highest feature level. */
   readonly upgrades: Upgrades | undefined;
   /** Wiped hosts return under their old names, and so replace their old members. */
   readonly keepsNames: boolean;
@@ -73,8 +73,8 @@ export class Cluster implements ClusterPort, HostWorld {
     trace: Trace;
     swarm: Swarm;
     documents?: DocumentDraw | undefined;
-    /** For the operator of a rolling upgrade. */
-    upgrade?: Random | undefined;
+    /** Set if the run has a rolling upgrade. */
+    upgrade?: UpgradePlan | undefined;
   }) {
     const { time, random, trace, swarm, documents } = parts;
     this.time = time;

@@ -1,13 +1,14 @@
 /**
- * A rolling upgrade while faults strike. All nodes begin at feature level 1. Once all have joined,
- * an operator restarts one after the other at level 2, and tries to finish at random moments.
+ * A rolling upgrade while faults strike. All nodes begin at a released feature level. Once all have
+ * joined, an operator restarts one after the other with the highest level, and tries to finish at
+ * random moments.
  *
  *     No node applies a level that it does not support.
  *     No operation exceeds its partition's level.
  *     Levels never fall.
  */
 import { must } from "../../src/base/assert.ts";
-import { firstLevel, maxLevel } from "../../src/base/feature-level.ts";
+import { maxLevel } from "../../src/base/feature-level.ts";
 import type { Random } from "../../src/base/random.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
 import { type Operation, operationCodes } from "../../src/machines/operation.ts";
@@ -31,17 +32,28 @@ const newerOperation: Operation = {
   },
 };
 
+export interface UpgradePlan {
+  /** The highest feature level of the old version. */
+  readonly oldLevel: number;
+  readonly random: Random;
+}
+
 export class Upgrades {
   readonly #world: JoinedWorld & { violate(error: Violation): void };
   readonly #random: Random;
+  readonly #oldLevel: number;
   readonly #upgraded = new Set<number>();
   /** By partition: the lowest position that was seen at the highest level. */
   readonly #raisedAt = new Map<number, number>();
   #isOver = false;
 
-  constructor(world: JoinedWorld & { violate(error: Violation): void }, random: Random) {
+  constructor(
+    world: JoinedWorld & { violate(error: Violation): void },
+    { oldLevel, random }: UpgradePlan,
+  ) {
     this.#world = world;
     this.#random = random;
+    this.#oldLevel = oldLevel;
   }
 
   get isFinished(): boolean {
@@ -53,7 +65,7 @@ export class Upgrades {
    * the new version.
    */
   maxLevelOf(host: Host): number {
-    return this.#upgraded.has(host.number) || host.disks > 1 ? maxLevel : firstLevel;
+    return this.#upgraded.has(host.number) || host.disks > 1 ? maxLevel : this.#oldLevel;
   }
 
   start(): void {
@@ -85,7 +97,7 @@ export class Upgrades {
 
   async #step(host: Host, node: Node): Promise<void> {
     if (node.cluster.nodes().length < this.#world.machines.length) return;
-    if (node.build.maxLevel === firstLevel) {
+    if (node.build.maxLevel < maxLevel) {
       await node.peers.transferLeadership();
       if (host.node !== node) return;
       this.#upgraded.add(host.number);
@@ -101,8 +113,8 @@ export class Upgrades {
       );
     };
     partition.execute(newerOperation).then(accepted, () => {});
-    // With three levels, a delayed proposal could name a lower one.
-    if (level === maxLevel) partition.execute(levelOperation(firstLevel)).catch(() => {});
+    // A delayed proposal of an earlier upgrade names a lower level.
+    if (level === maxLevel) partition.execute(levelOperation(this.#oldLevel)).catch(() => {});
     await finishUpgrade(node).catch(() => {});
   }
 }

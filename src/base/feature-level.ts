@@ -7,8 +7,11 @@
 /** The level of version 0.4.0, and the default for data and messages that state no level. */
 export const firstLevel = 1;
 
-/** The highest level that this version supports. */
-export const maxLevel = 2;
+/**
+ * The highest level that this version supports. The lower ones are released and never change. A
+ * feature compares with the number of the level that added it, never with this constant.
+ */
+export const maxLevel = 3;
 
 /** The software that a node runs. */
 export interface Build {

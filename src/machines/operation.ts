@@ -88,9 +88,10 @@ export const operationCodes = {
   workflowReceipt: 145,
 } as const;
 
-/** Returns the feature level that an operation needs. Codes of 128 and above need level 2. */
+/** Returns the feature level that an operation needs. Each level has a range of codes. */
 export function levelOfCode(code: number): number {
-  return code < 128 ? 1 : 2;
+  if (code < 128) return 1;
+  return code < 146 ? 2 : 3;
 }
 
 export function levelOfOperation({ code, level }: Operation): number {

@@ -6,17 +6,18 @@ import { helloVersion } from "../../src/cluster/messages.ts";
 import { checkUpgrade } from "../../src/cluster/upgrade-check.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
+import { levelOfCode, operationCodes } from "../../src/machines/operation.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { finishUpgrade, upgradeNotice } from "../../src/node/upgrade.ts";
 import { type Machine, Machines, threeNodes } from "./machines.ts";
 
 const old = { maxLevel: 1, cluster: { version: "0.9" } };
 
-async function oldCluster() {
+async function oldCluster(version = old) {
   const world = new Machines();
-  const a = await world.machine("a").start({ ...old, name: "a" });
-  const b = await world.join("b", { ...old, name: "b" });
-  const c = await world.join("c", { ...old, name: "c" });
+  const a = await world.machine("a").start({ ...version, name: "a" });
+  const b = await world.join("b", { ...version, name: "b" });
+  const c = await world.join("c", { ...version, name: "c" });
   await world.pass(1_000);
   const restart = async (machine: Machine, options = {}) => {
     machine.kill();
@@ -33,7 +34,7 @@ const levels = (...machines: Machine[]) =>
 suite("feature levels", () => {
   test("a new cluster starts at the highest feature level", async () => {
     const { a, b, c } = await threeNodes();
-    assert.equal(levels(a, b, c), "222222");
+    assert.equal(levels(a, b, c), "333333");
     assert.equal(upgradeNotice(c.node), undefined);
   });
 
@@ -43,11 +44,11 @@ suite("feature levels", () => {
     assert.equal(levels(a), "11");
     a.kill();
     await a.start();
-    assert.equal(levels(a), "22");
+    assert.equal(levels(a), "33");
     await world.time.drive(must(a.node.partitions[0]).execute(levelOperation(1)));
     await world.time.drive(a.node.checkpoint());
     a.kill();
-    assert.equal(levels(await a.start(old)), "22");
+    assert.equal(levels(await a.start(old)), "33");
   });
 
   test("a cluster can be rolled back until the upgrade is finished", async () => {
@@ -60,11 +61,38 @@ suite("feature levels", () => {
     assert.match(must(upgradeNotice(b.node)), /upgrade c, then run/);
     await assert.rejects(finish(), { code: "BADCHANGE", message: /c runs version 0.9/ });
     await restart(c);
-    assert.deepEqual([await finish(), await finish()], [2, 2]);
-    await world.within(1_000, () => levels(a, b, c) === "222222");
+    assert.deepEqual([await finish(), await finish()], [3, 3]);
+    await world.within(1_000, () => levels(a, b, c) === "333333");
     assert.equal(await b.get("key"), "rolled back");
     await world.pass(200);
-    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 2/ });
+    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 3/ });
+  });
+
+  test("a cluster at level 2 keeps its features, and rejects those of level 3 until it is raised", async () => {
+    const released = { ...old, maxLevel: 2 };
+    const { world, a, b, c, restart, finish } = await oldCluster(released);
+    for (const machine of [a, b]) await restart(machine);
+    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 3; c runs version 0.9/ });
+    await restart(c);
+    const start = { workflow: "w", id: "1", create: true };
+    await world.time.drive(a.node.requests.call("workflow.start", start, { owner: detached }));
+    await world.time.drive(a.node.cluster.setPlacement("spread"));
+    const newer = { code: 146, slot: 0, encode: () => assert.fail("it was encoded") };
+    await assert.rejects(must(a.node.partitions[0]).execute(newer), {
+      code: "NOTSUPPORTED",
+      message: /needs feature level 3, and the cluster is at level 2/,
+    });
+    assert.equal(levels(a, b, c), "222222");
+    assert.equal(await finish(), 3);
+    await world.within(1_000, () => levels(a, b, c) === "333333");
+    await world.pass(200);
+    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 3/ });
+  });
+
+  test("the released feature levels get no new operations", () => {
+    const needed = Object.values(operationCodes).map(levelOfCode);
+    const countAt = (level: number) => needed.filter((each) => each === level).length;
+    assert.deepEqual([countAt(1), countAt(2)], [53, 18]);
   });
 
   test("a dead member blocks the upgrade unless it is skipped", async () => {
@@ -87,7 +115,7 @@ suite("feature levels", () => {
     );
     c.kill();
     world.network.healAll();
-    await assert.rejects(c.start(old), /feature level 2/);
+    await assert.rejects(c.start(old), /feature level 3/);
   });
 
   test("skipping a name does not skip a running instance of that name", () => {
@@ -101,9 +129,9 @@ suite("feature levels", () => {
   test("the leaders complete an interrupted upgrade", async () => {
     const { world, a, b, c, restart } = await oldCluster();
     for (const machine of [a, b, c]) await restart(machine);
-    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 2, without: [] }));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 3, without: [] }));
     a.kill();
-    await world.within(5_000, () => levels(b, c) === "2222");
+    await world.within(5_000, () => levels(b, c) === "3333");
   });
 
   test("rejects operations and fields of a higher feature level before they enter the log", async () => {
@@ -139,9 +167,9 @@ suite("feature levels", () => {
   test("a node stops at a feature level that it does not support", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
-    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(3))));
+    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(4))));
     a.kill();
-    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 3/ });
+    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 4/ });
   });
 
   test("the handshake announces version 0.4.0 only at feature level 1", () => {

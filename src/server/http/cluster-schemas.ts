@@ -30,7 +30,7 @@ export const heartbeatSchema = object({
   warning: text({ description: "set while nodes or voters are missing" }).optional(),
   clusterId: clusterIdSchema,
   ready: flag("whether this node accepts writes"),
-  level: count({ description: "the feature level that this node has applied", example: 2 }),
+  level: count({ description: "the feature level that this node has applied", example: 3 }),
   placement: count({
     description: "placement version of a spread cluster; changes whenever replicas or leaders do",
     example: 7,
@@ -64,9 +64,9 @@ export const membersSchema = z
       lag: count({ description: "committed entries that it has not applied" }),
       version: text({
         description: "Truba version; empty for an embedded database",
-        example: "0.5.0",
+        example: "0.6.0",
       }),
-      maxLevel: count({ description: "the highest feature level that it supports", example: 2 }),
+      maxLevel: count({ description: "the highest feature level that it supports", example: 3 }),
       id: memberId,
       removal: removalStep,
     }),
