@@ -118,7 +118,7 @@ async function restore(
       checkCounts(counts);
       createdAtMs = header.createdAtMs;
       const settings = { ...header, partitions: counts.to };
-      share = members && new MemberShare(members, settings);
+      share = members && new MemberShare(members, settings, header.level);
       const placed =
         store === undefined ? { placement: header.placement } : { log: "store" as const };
       made = { ...newIdentity(environment, settings), ...(share?.identity ?? placed) };

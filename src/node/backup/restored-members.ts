@@ -7,7 +7,6 @@
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { SeededRandom } from "../../base/seeded-random.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -61,7 +60,9 @@ export class MemberShare {
   readonly #self: Member;
 
   /** `settings` holds the old cluster's id and the new cluster's partition count. */
-  constructor(given: NewMembers, settings: ClusterSettings) {
+  constructor(given: NewMembers, settings: ClusterSettings, backupLevel: number) {
+    // Spread placement needs level 2. A higher level would lock out the version that was backed up.
+    const level = Math.max(backupLevel, 2);
     const { replica } = soleReplica.bootstrap;
     const sorted = given.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const members = sorted.map(({ name, address }, order): Member => {
@@ -72,7 +73,7 @@ export class MemberShare {
         source: freshSource(new SeededRandom(hash.readUInt32LE(6)), name),
         address: { host: address.host, port: address.port },
         http: noAddress,
-        maxLevel,
+        maxLevel: level,
         replicas: Array.from({ length: settings.partitions }, (_, partition) =>
           partition % sorted.length === order ? replica : 0,
         ),
@@ -84,7 +85,7 @@ export class MemberShare {
       factor: settings.replicationFactor,
       nextReplica: replica + 1,
       members,
-      level: maxLevel,
+      level,
       placement: "spread",
       // Reject writes until all nodes have joined, so a mismatched node can be restored again.
       expected: members.length,

@@ -72,6 +72,17 @@ suite("a restore onto members", () => {
     await assertAll(b, "new");
   });
 
+  test("a restore onto members keeps the backup's feature level, but has at least level 2", async () => {
+    const world = new Machines();
+    const levels: unknown[] = [];
+    for (const maxLevel of [1, 2, 3]) {
+      const options = { chunks: [await firstBackup({ maxLevel })], members: membersOf("ab", "a") };
+      const { identity } = await restoreOn(world, world.machine("a"), options);
+      levels.push(identity.membership?.roster.level);
+    }
+    assert.deepEqual(levels, [2, 2, 3]);
+  });
+
   test("restores with any different input get different cluster ids", async () => {
     const chunks = [await firstBackup()];
     const members = membersOf("ab", "a");
