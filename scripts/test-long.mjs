@@ -13,7 +13,6 @@
  */
 import "./node-version.mjs";
 
-const { setMaxListeners } = await import("node:events");
 const { prepare, PrepareError } = await import("./prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
@@ -41,7 +40,6 @@ const minutes = wholeNumber("minutes", 50, 10_000);
 const isFull = values.full === true;
 const startedMs = performance.now();
 const signal = isFull ? undefined : AbortSignal.timeout(Math.round(minutes * hardEnd * 60_000));
-if (signal !== undefined) setMaxListeners(0, signal);
 /** Some rounds and tests print nothing for minutes, and more so with the full counts. */
 const limits = { signal, silenceMaxSeconds: isFull ? 3_600 : 900 };
 

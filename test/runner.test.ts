@@ -57,11 +57,11 @@ suite("the runner", () => {
       a: `suite("s", () => { test("one", () => { throw new Error("first cause"); }); ${passes} });`,
       b: "this is not JavaScript",
       c: passes,
-      d: `test("two", () => Promise.reject(new Error("second cause")));`,
+      d: `test("two", async (t) => { t.diagnostic("seed 7"); throw new Error("second cause"); });`,
     });
     assert.deepEqual(failures, { a: ["one"], b: ["end of test/b"], c: [], d: ["two"] });
     assert.equal(hasPassed, false);
-    assert.match(text, /first cause[^]*SyntaxError[^]*second cause/);
+    assert.match(text, /first cause[^]*SyntaxError[^]*second cause[^]*seed 7/);
     assert.match(
       text,
       /FAILED a\n {2}✖ one\n {2}run a\n[^]*run b\n[^]*run d\n\n3 of 4 checks failed/,

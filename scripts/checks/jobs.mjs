@@ -92,6 +92,8 @@ async function runFiles(report, run, checks) {
       failures.push({ what: event.title, detail: tail([...output, event.error]) });
       output = [];
     }
+    const failure = failures.at(-1);
+    if (event.type === "note" && failure !== undefined) failure.detail += `\n${event.text}`;
     if (event.type !== "end") return;
     cost = `${seconds(performance.now() - startedMs)}, CPU ${seconds(event.cpuMs)}`;
     // The last file is reported when the process has exited, which it may yet fail to do.

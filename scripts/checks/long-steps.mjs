@@ -16,7 +16,7 @@ export const rounds = {
     isAlone: true,
   },
   postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
-  mutants: { command: "simulator/mutants-main.ts --jobs 1" },
+  mutants: { command: "scripts/mutants.ts --jobs 1" },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
   "cluster-stalls": {
     command: "scripts/cluster-rounds.ts --faults pause,full --rounds # --seed @",

@@ -8,18 +8,21 @@ export const eventMark = "@test-event ";
 
 /**
  * @typedef {{ type: "pass" } | { type: "fail", title: string, error: string }
- *   | { type: "skip", title: string, reason: string } | { type: "end", cpuMs: number }} TestEvent
+ *   | { type: "note", text: string } | { type: "skip", title: string, reason: string }
+ *   | { type: "end", cpuMs: number }} TestEvent
  */
 
 /** @param {AsyncIterable<import("node:test/reporters").TestEvent>} events */
 export default async function* report(events) {
-  let isAtEnd = false;
+  /** Diagnostics follow the result of their test. A failed test's may name its seed. */
+  let previous = "";
   for await (const { type, data } of events) {
     if (type === "test:diagnostic") {
-      yield isAtEnd
-        ? line({ type: "end", cpuMs: Number.parseInt(data.message) })
-        : `${data.message}\n`;
-      isAtEnd = false;
+      // Only a test's own diagnostics have a file. The others are totals and stray errors.
+      if (data.file === undefined) yield `${data.message}\n`;
+      else if (previous === "end")
+        yield line({ type: "end", cpuMs: Number.parseInt(data.message) });
+      else if (previous === "test:fail") yield line({ type: "note", text: data.message });
     }
     if (type !== "test:pass" && type !== "test:fail") continue;
     const title = data.name;
@@ -36,7 +39,7 @@ export default async function* report(events) {
       if (kind !== "subtestsFailed")
         yield line({ type: "fail", title, error: describe(error.cause ?? error) });
     }
-    isAtEnd = isEnd;
+    previous = isEnd ? "end" : type;
   }
 }
 

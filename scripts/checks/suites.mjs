@@ -42,11 +42,7 @@ export function suiteJobs(report, run, files, variant) {
   const pairs = variables.split(" ").filter((pair) => pair !== "");
   const env = { ...run.env, ...Object.fromEntries(pairs.map((pair) => pair.split("="))) };
   const args = [...run.args, ...(isOnPostgres ? ["--postgres"] : []), "--files"];
-  const command = [...pairs, isOnPostgres ? "npm test -- --only postgres" : "npm test --"].join(
-    " ",
-  );
-  /** @param {string} file */
-  const groupOf = (file) => (isProcessSuite(file) ? file : path.posix.dirname(file));
+  const command = `${variables} npm test --${isOnPostgres ? " --only postgres" : ""}`.trim();
   return [...new Set(files.map(groupOf))].map((group) =>
     filesJob(
       report,
@@ -56,6 +52,11 @@ export function suiteJobs(report, run, files, variant) {
         .map((file) => ({ file, title: titleOf(file, variant), again: `${command} test/${file}` })),
     ),
   );
+}
+
+/** @param {string} file */
+function groupOf(file) {
+  return isProcessSuite(file) ? file : path.posix.dirname(file);
 }
 
 /**

@@ -86,7 +86,11 @@ function checkConstructs(source: Source): Finding[] {
     TSEnumDeclaration: (node) => report(node, "enum: use a union of strings, or a const table"),
     TSParameterProperty: (node) => report(node, "parameter property: declare the field"),
     TSModuleDeclaration: (node) => report(node, "namespace: use a file"),
-    ExportDefaultDeclaration: (node) => report(node, "default export: give it a name"),
+    ExportDefaultDeclaration: (node) => {
+      // Node accepts a test reporter only as a default export.
+      if (source.path !== "scripts/checks/reporter.mjs")
+        report(node, "default export: give it a name");
+    },
   }).visit(source.program);
 
   if (!source.path.startsWith("src/")) return findings;

@@ -1,4 +1,4 @@
-/** Checks docs/reference/attempts.md with real processes. `npm run test:long` runs 10,000 tasks. */
+/** Checks docs/reference/attempts.md with real processes. `npm run test:long` runs more tasks. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";

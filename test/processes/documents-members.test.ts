@@ -5,13 +5,14 @@ import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { Deadline } from "../durations.ts";
 import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
 
 async function add(node: ServerProcess, key: string, options: { until?: "final" } = {}) {
   await using db = await connect(node.address);
-  const signal = AbortSignal.timeout(30_000);
+  using deadline = new Deadline(30_000);
   const patch = [{ op: "add", path: `/${key}`, value: true }] as const;
-  return await db.document("notes").patch(patch, { ...options, signal });
+  return await db.document("notes").patch(patch, { ...options, signal: deadline.signal });
 }
 
 /** Waits until every node has exactly these keys, and reports that all members agree. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Deadline } from "../durations.ts";
 import { byRound } from "../round.ts";
 import {
   PlainPeer,
@@ -88,10 +89,10 @@ suite("documents in several processes (P6)", { skip: notBuilt }, () => {
     // A verdict becomes final across the chain within seconds.
     await c.replace(add("/y", 1));
     await converged([a, b, c]);
-    const started = performance.now();
+    using deadline = new Deadline(10_000);
     const { final, verdict } = JSON.parse(await a.patch([add("/z", 1)], "default?wait=stable"));
     assert.deepEqual({ final, verdict }, { final: true, verdict: { kind: "ok" } });
-    assert.ok(performance.now() - started < 10_000);
+    assert.equal(deadline.isOver, false);
   });
 
   test("a node that is paused for longer than a heartbeat interval catches up afterwards", async () => {

@@ -67,7 +67,7 @@ async function outcomeIn(html: string): Promise<unknown> {
   await using browser = await launch();
   try {
     const opened = await openPage(browser, `${origin}/?node=${encodeURIComponent(node.url)}`);
-    await opened.waitForFunction("globalThis.outcome !== undefined", { timeout: 15_000 });
+    await opened.waitForFunction("globalThis.outcome !== undefined");
     const outcome: unknown = await opened.evaluate("globalThis.outcome");
     await closePage(opened);
     return outcome;

@@ -1,15 +1,15 @@
-/** Runs every block of commands in docs/operations/runbook.md. Part of test:long. */
+/** Runs every block of commands in docs/operations/runbook.md. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { must } from "../../../src/base/assert.ts";
-import { queue } from "../../../src/index.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
-import { repository, systemdNodes } from "../fixtures/deploy-files.ts";
-import { type DeployedNode, Deployment, assertOrderKept } from "../fixtures/deployment.ts";
-import { missing, notBuilt } from "../fixtures/program.ts";
+import { must } from "../../src/base/assert.ts";
+import { queue } from "../../src/index.ts";
+import { Certificates, noOpenssl } from "../certificates.ts";
+import { repository, systemdNodes } from "./fixtures/deploy-files.ts";
+import { type DeployedNode, Deployment, assertOrderKept } from "./fixtures/deployment.ts";
+import { missing, notBuilt } from "./fixtures/program.ts";
 
 const sections = fs
   .readFileSync(join(repository, "docs/operations/runbook.md"), "utf8")

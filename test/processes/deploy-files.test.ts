@@ -1,4 +1,4 @@
-/** Validates the files in deploy/, and runs their nodes as plain processes. Part of test:long. */
+/** Validates the files in deploy/, and runs their nodes as plain processes. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseAllDocuments } from "yaml";
-import { must } from "../../../src/base/assert.ts";
+import { must } from "../../src/base/assert.ts";
 import {
   composeNodes,
   deployPath,
@@ -16,9 +16,9 @@ import {
   kubernetesNodes,
   repository,
   systemdNodes,
-} from "../fixtures/deploy-files.ts";
-import { Deployment, assertLifecycle } from "../fixtures/deployment.ts";
-import { eventually } from "../fixtures/eventually.ts";
+} from "./fixtures/deploy-files.ts";
+import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
+import { eventually } from "./fixtures/eventually.ts";
 import {
   RunningProcess,
   TemporaryDirectory,
@@ -26,7 +26,7 @@ import {
   missing,
   notBuilt,
   runTool,
-} from "../fixtures/program.ts";
+} from "./fixtures/program.ts";
 
 /** The tool must succeed without a warning. Returns its output. */
 async function accepts(tool: string, ...words: string[]): Promise<string> {

@@ -1,7 +1,7 @@
 /** The table of docs/inside/simulator.md that records what has caught each mutant. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Mutant } from "./mutation.ts";
+import type { Mutant } from "../../simulator/mutation.ts";
 
 export interface Catch {
   /** Absent if a test caught the mutant. */
@@ -10,7 +10,7 @@ export interface Catch {
   readonly cause: string;
 }
 
-const page = join(import.meta.dirname, "..", "docs", "inside", "simulator.md");
+const page = join(import.meta.dirname, "..", "..", "docs", "inside", "simulator.md");
 const tableStart = "<!-- mutants -->";
 const tableEnd = "<!-- /mutants -->";
 const head = ["| Mutant | Planted bug | Seed | Caught by |", "| --- | --- | ---: | --- |"];

@@ -15,16 +15,16 @@
 import { readFileSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { Bundles } from "../scripts/checks/bundles.mjs";
-import { execute, onLanes } from "../scripts/checks/runs.mjs";
+import { Bundles } from "./checks/bundles.mjs";
+import { execute, onLanes } from "./checks/runs.mjs";
 import { SystemClock } from "../src/base/time/system-clock.ts";
-import { type Catch, recordCatch, recordedCatch } from "./mutant-table.ts";
-import { type Mutant, applyMutant, parseMutant } from "./mutation.ts";
+import { type Catch, recordCatch, recordedCatch } from "./checks/mutant-table.ts";
+import { type Mutant, applyMutant, parseMutant } from "../simulator/mutation.ts";
 
 /** A catch, or the reason why there is none. */
 type Verdict = Catch | string;
 
-const folder = join(import.meta.dirname, "mutants");
+const folder = join(import.meta.dirname, "..", "simulator", "mutants");
 
 const { values } = parseArgs({
   options: {
