@@ -126,8 +126,10 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await whole();
   await using writes = new ClusterLoad();
   await writes.start(cluster, { connect: released.connect, connectHttp });
+  // A player stays with its node, so its calls must outlast a restart on a busy machine.
+  const patient = { discover: false, timeout: "2m" } as const;
   for (const [at, { address }] of cluster.nodes.entries())
-    players.push(new Player(await released.connect(address, { discover: false }), `p${at}`));
+    players.push(new Player(await released.connect(address, patient), `p${at}`));
   const step = async (title: string, change?: () => Promise<unknown>): Promise<void> => {
     await change?.();
     await whole();
