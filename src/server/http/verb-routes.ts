@@ -62,7 +62,7 @@ function verbRoute<V extends Verb>(
   );
   const inQuery = method === "GET" || method === "DELETE";
   const empty = Object.keys(rest.shape).length === 0;
-  const optional = rest.safeParse({}).success;
+  const optional = Object.values(rest.shape).every((field) => field instanceof z.ZodOptional);
   return {
     method,
     path,
