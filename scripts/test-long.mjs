@@ -19,7 +19,7 @@ const { programJob } = await import("./checks/jobs.mjs");
 const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
-const { onLanes } = await import("./checks/runs.mjs");
+const { onInterrupt, onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
 const { isProcessSuite, postgresFiles, testFiles } = await import("./checks/test-files.mjs");
 
@@ -53,6 +53,8 @@ try {
 console.log(`Long round with --seed ${seed}, on Node ${process.version}`);
 const report = new Report(console.log);
 const bundles = new Bundles();
+const printDetails = () => report.printDetails((detail) => bundles.withSourcePositions(detail));
+onInterrupt(printDetails);
 let lateCount = 0;
 const alone = roundJobs({ isAlone: true });
 const others = [...roundJobs({ isAlone: false }), ...(await testJobs()), ...(await seedJobs())];
@@ -66,8 +68,8 @@ if (lateCount > 0)
   console.log(
     `${lateCount} groups of test files did not fit the budget. Another seed runs others.`,
   );
-if (!report.finish({ isCi: false, rewrite: (detail) => bundles.withSourcePositions(detail) }))
-  process.exitCode = 1;
+printDetails();
+if (!report.finish({ isCi: false })) process.exitCode = 1;
 
 /** @param {{ isAlone: boolean }} which */
 function roundJobs({ isAlone }) {

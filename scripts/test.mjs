@@ -19,7 +19,7 @@ const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
-const { onLanes } = await import("./checks/runs.mjs");
+const { onInterrupt, onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs, titleOf } = await import("./checks/suites.mjs");
 const { isProcessSuite, isQuick, postgresFiles, testFiles } =
   await import("./checks/test-files.mjs");
@@ -61,6 +61,8 @@ try {
 
 const report = new Report(console.log);
 const bundles = new Bundles();
+const printDetails = () => report.printDetails((detail) => bundles.withSourcePositions(detail));
+onInterrupt(printDetails);
 const hasTests = testSteps.some((step) => chosen.includes(step));
 if (hasTests || chosen.includes("build")) {
   const args = ["scripts/build.mjs", "--within"];
@@ -90,8 +92,8 @@ await onLanes(
 
 fs.writeFileSync(failedList, JSON.stringify(report.failed.map(({ title }) => title)));
 const isCi = process.env["CI"] === "true";
-if (!report.finish({ isCi, rewrite: (detail) => bundles.withSourcePositions(detail) }))
-  process.exitCode = 1;
+printDetails();
+if (!report.finish({ isCi })) process.exitCode = 1;
 if (report.failed.length > 1) console.log("npm test -- --failed repeats them all.");
 if (isQuickTier) console.log("This was the quick tier. npm test -- --all runs every test.");
 

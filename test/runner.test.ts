@@ -38,6 +38,7 @@ async function runFiles(bodies: Record<string, string>) {
   const report = new Report((line) => void lines.push(line));
   const checks = Object.keys(bodies).map((file) => ({ file, title: file, again: `run ${file}` }));
   await filesJob(report, { args: [main] }, checks)(0);
+  report.printDetails();
   const hasPassed = report.finish({ isCi: true });
   const failures = Object.fromEntries(
     report.results.map((result) => [result.title, result.failures.map(({ what }) => what)]),

@@ -11,6 +11,7 @@ import { root } from "../prepare.mjs";
 /** A folder of bundles. It is inside the checkout, so that they find its node_modules. */
 export class Bundles {
   #folder;
+  #count = 0;
 
   constructor() {
     const parent = path.join(root, "test-artifacts");
@@ -28,45 +29,10 @@ export class Bundles {
    * @param {(file: string, source: string) => string} [options.edit] Changes each source file.
    * @param {boolean} [options.linksSourceMaps] Lets Node find the maps, at a cost in startup time.
    */
-  program(entry, { edit, linksSourceMaps = false } = {}) {
-    const sourcemap = linksSourceMaps ? "linked" : "external";
-    return this.#build(entry, { packages: "external", sourcemap }, edit);
-  }
-
-  /** Bundles the command line with its dependencies, which a starting node then need not find. */
-  commandLine() {
-    const js = `import { createRequire as makeRequire } from "node:module";
-const require = makeRequire(import.meta.url);`;
-    const external = ["pg", "light-my-request", "@fastify/fast-json-stringify-compiler"];
-    return this.#build("src/cli/main.ts", { external, banner: { js } });
-  }
-
-  /**
-   * Replaces the positions in bundles that a text names by positions in the sources.
-   * @param {string} text
-   */
-  withSourcePositions(text) {
-    return text.replaceAll(/(file:\/\/\S+?\.mjs):(\d+):(\d+)/g, (position, url, line, column) => {
-      const file = `${fileURLToPath(String(url))}.map`;
-      if (!file.startsWith(this.#folder) || !fs.existsSync(file)) return position;
-      const map = new SourceMap(JSON.parse(fs.readFileSync(file, "utf8")));
-      const entry = map.findEntry(Number(line) - 1, Number(column) - 1);
-      if (!("originalSource" in entry)) return position;
-      const source = path.relative(root, path.resolve(path.dirname(file), entry.originalSource));
-      return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
-    });
-  }
-
-  /**
-   * @param {string} entry
-   * @param {import("esbuild").BuildOptions} options
-   * @param {(file: string, source: string) => string} [edit]
-   */
-  async #build(entry, options, edit = (_file, source) => source) {
+  async program(entry, { edit = (_file, source) => source, linksSourceMaps = false } = {}) {
     // Loaded here, because esbuild may not be installed yet when this file is imported.
     const { build } = createRequire(import.meta.url)("esbuild");
-    const outdir = fs.mkdtempSync(path.join(this.#folder, `${path.basename(entry, ".ts")}-`));
-    fs.chmodSync(outdir, 0o755);
+    const outdir = this.newFolder();
     await build({
       absWorkingDir: root,
       entryPoints: { main: entry },
@@ -74,16 +40,42 @@ const require = makeRequire(import.meta.url);`;
       outExtension: { ".js": ".mjs" },
       bundle: true,
       splitting: true,
+      packages: "external",
       format: "esm",
       platform: "node",
       target: "node20.19",
-      sourcemap: "external",
+      sourcemap: linksSourceMaps ? "linked" : "external",
       sourcesContent: false,
       logLevel: "silent",
       plugins: [ownSources(edit)],
-      ...options,
     });
     return path.join(outdir, "main.mjs");
+  }
+
+  /** Creates an empty folder, which is removed when this process exits. */
+  newFolder() {
+    const folder = path.join(this.#folder, String(++this.#count));
+    fs.mkdirSync(folder);
+    return folder;
+  }
+
+  /**
+   * Replaces the positions in bundles that a text names by positions in the sources.
+   * @param {string} text
+   */
+  withSourcePositions(text) {
+    return text.replaceAll(
+      /((?:file:)?\/\S+?\.mjs):(\d+):(\d+)/g,
+      (position, name, line, column) => {
+        const file = `${String(name).startsWith("/") ? name : fileURLToPath(name)}.map`;
+        if (!file.startsWith(this.#folder) || !fs.existsSync(file)) return position;
+        const map = new SourceMap(JSON.parse(fs.readFileSync(file, "utf8")));
+        const entry = map.findEntry(Number(line) - 1, Number(column) - 1);
+        if (!("originalSource" in entry)) return position;
+        const source = path.relative(root, path.resolve(path.dirname(file), entry.originalSource));
+        return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
+      },
+    );
   }
 }
 

@@ -55,14 +55,21 @@ export class Report {
   }
 
   /**
-   * Prints the summary, and returns whether everything passed.
-   * @param {{ isCi: boolean, rewrite?: (detail: string) => string }} options
+   * Prints the output of each failure so far.
+   * @param {(detail: string) => string} rewrite
    */
-  finish({ isCi, rewrite = (detail) => detail }) {
-    const { failed, results } = this;
-    for (const { title, failures } of failed)
+  printDetails(rewrite = (detail) => detail) {
+    for (const { title, failures } of this.failed)
       for (const { what, detail } of failures)
         this.#print(`\n── ${title}: ${what}\n${rewrite(detail)}`);
+  }
+
+  /**
+   * Prints the summary, and returns whether everything passed.
+   * @param {{ isCi: boolean }} options
+   */
+  finish({ isCi }) {
+    const { failed, results } = this;
     const skips = skipReport(this.skips, { isCi });
     this.#print(`\n${skips.text}`);
     for (const { title, failures, again } of failed) {

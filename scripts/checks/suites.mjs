@@ -1,6 +1,7 @@
 /** Divides test files among processes, and runs them from a bundle. */
 import path from "node:path";
 import { filesJob } from "./jobs.mjs";
+import { buildQuickMain } from "./quick-main.mjs";
 import { isProcessSuite } from "./test-files.mjs";
 
 /**
@@ -19,7 +20,7 @@ export async function bundleSuites(bundles) {
   try {
     const [tests, main] = await Promise.all([
       bundles.program("test/all.ts"),
-      bundles.commandLine(),
+      buildQuickMain(bundles.newFolder()),
     ]);
     return { args: [tests], env: { TEST_MAIN: main } };
   } catch (error) {

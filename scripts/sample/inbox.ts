@@ -4,12 +4,13 @@ import type { Truba } from "../../src/index.ts";
 import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
 import { type Library, runsOf } from "../../test/stored-runs.ts";
 
+const rowsWith = (column: string) => `SELECT count(${column}) FROM stored.inbox`;
+
 /** Writes a refused, a claimed and three waiting rows, and calls `kill` to end the node. */
 export async function writeInbox(
   { db, library, database }: { db: Truba; library: Library; database: PostgresServer },
   kill: () => Promise<unknown>,
 ): Promise<void> {
-  const rowsWith = (column: string) => `SELECT count(${column}) FROM stored.inbox`;
   const jobs = db.queue("inbox-jobs");
   await jobs.create();
   const tx = new Client(database.checkedUrl);
