@@ -217,7 +217,7 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     await ui.sees("3 of 3 up");
 
     await cluster.node(0).kill();
-    await ui.sees("The node did not respond. Check that it is running.");
+    await ui.sees("The node is not responding. Check that it is running.");
     await checkPage(ui.page, "disconnected");
     await ui.button("Download a backup").click();
     await ui.reports("The node did not respond");
