@@ -32,7 +32,8 @@ const tools = [
   ["format", "format", "oxfmt/bin/oxfmt --check ."],
   ["unused", "unused files, exports and dependencies", "knip/bin/knip.js --no-progress"],
 ];
-const simulations = ["--seeds 8", "--members --seeds 2", "--placement --seeds 1"];
+const quickSimulations = ["--seeds 2", "--members --seeds 2", "--placement --seeds 1"];
+const simulations = [...quickSimulations, "--seed 3 --seeds 6"];
 const testSteps = ["unit", "postgres", "processes"];
 const steps = ["types", "lint", "format", "unused", "build", "simulate", ...testSteps];
 
@@ -112,7 +113,9 @@ function toolJobs() {
 }
 
 async function simulationJobs() {
-  const wanted = simulations.filter((flags) => isWanted("simulate", `simulation ${flags}`));
+  const wanted = (isQuickTier ? quickSimulations : simulations).filter((flags) =>
+    isWanted("simulate", `simulation ${flags}`),
+  );
   // If the simulator cannot be bundled, running its sources reports why.
   const program = await bundles.program("simulator/main.ts").then(
     (bundle) => [bundle],

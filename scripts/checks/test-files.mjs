@@ -45,13 +45,31 @@ export const postgresFiles = filesOf(`
   client/workflows/ways delivery/attempts
 `);
 
-/** The process suites of the quick tier. */
+/** The quick tier's process suites: one or two cheap ones for each surface and engine. */
 export const quickProcessSuites = filesOf(`
-  processes/crash processes/cluster processes/placement processes/postgres-inbox processes/console
-  processes/package
+  processes/clients processes/console-queues processes/crash processes/documents-partition
+  processes/http processes/placement processes/postgres-inbox-status processes/readme
+  processes/tasks
 `);
 
-/** The costliest unit files, which the quick tier leaves out. `npm test` prints each file's cost. */
+/**
+ * The quick tier leaves out most unit files that take three seconds of CPU time or more. `npm test`
+ * prints each file's time.
+ */
 export const slowUnitFiles = filesOf(`
-  simulator/cluster
+  cli/commands/member-removal cli/repl/routing client/attempts client/clocks
+  client/documents/document-reconnect client/documents/documents client/documents/request-ids
+  client/queues/failures client/queues/tasks client/queues/workers client/reconnect
+  client/resp/routing client/sessions/session-signals client/workflows/inferred-types
+  client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes
+  cluster/old-copy cluster/spread cluster/upgrade delivery/attempts docs-api documents/departures
+  documents/documents-crash documents/restored-member machines/queues/queue-cost node/backup/recover
+  node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
+  node/install node/large-writes node/linear-cost node/memory-limit node/replicated node/retired
+  node/routing/forwarding node/routing/gateway-work node/store-checkpoints partition/equals
+  postgres/connecting postgres/slow-line runner server/bounds server/bursts server/follower
+  server/forwarding server/gateway server/http/access server/http/api-page server/http/events
+  server/members server/redis-habits server/spread-status server/takes server/transcripts
+  simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
+  state/checkpoint-store-crash stored wal/crash-points wal/retire
 `);
