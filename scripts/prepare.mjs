@@ -214,14 +214,17 @@ function taken(lock) {
 
 /** @param {string} lock */
 function alive(lock) {
-  let owner;
   try {
-    owner = Number(fs.readFileSync(lock, "utf8"));
+    return isRunning(Number(fs.readFileSync(lock, "utf8")));
   } catch {
     return false;
   }
+}
+
+/** @param {number} pid */
+export function isRunning(pid) {
   try {
-    process.kill(owner, 0);
+    process.kill(pid, 0);
     return true;
   } catch (error) {
     return error instanceof Error && "code" in error && error.code === "EPERM";

@@ -13,13 +13,14 @@
  */
 import "./node-version.mjs";
 
-const { prepare, PrepareError } = await import("./prepare.mjs");
+const path = await import("node:path");
+const { prepare, PrepareError, root } = await import("./prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
-const { onInterrupt, onLanes } = await import("./checks/runs.mjs");
+const { onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
 const { isProcessSuite, postgresFiles, testFiles } = await import("./checks/test-files.mjs");
 
@@ -51,10 +52,12 @@ try {
   process.exit(1);
 }
 console.log(`Long round with --seed ${seed}, on Node ${process.version}`);
-const report = new Report(console.log);
 const bundles = new Bundles();
-const printDetails = () => report.printDetails((detail) => bundles.withSourcePositions(detail));
-onInterrupt(printDetails);
+const report = new Report({
+  print: console.log,
+  detailsFile: path.join(root, "test-artifacts", "long-failures.log"),
+  rewrite: (detail) => bundles.withSourcePositions(detail),
+});
 let lateCount = 0;
 const alone = roundJobs({ isAlone: true });
 const others = [...roundJobs({ isAlone: false }), ...(await testJobs()), ...(await seedJobs())];
@@ -68,16 +71,15 @@ if (lateCount > 0)
   console.log(
     `${lateCount} groups of test files did not fit the budget. Another seed runs others.`,
   );
-printDetails();
 if (!report.finish({ isCi: false })) process.exitCode = 1;
 
 /** @param {{ isAlone: boolean }} which */
 function roundJobs({ isAlone }) {
   return chosenOf(rounds)
     .filter(([, round]) => (round.isAlone ?? false) === isAlone)
-    .map(([title, { command, size }]) => {
+    .map(([title, { command, size, progress }]) => {
       const line = `--import tsx ${filledIn(command, size)}`;
-      const run = { ...limits, args: line.split(" "), notes: noteworthy };
+      const run = { ...limits, args: line.split(" "), notes: noteworthy, progress };
       return programJob(report, { ...run, title, again: `node ${line}` });
     });
 }

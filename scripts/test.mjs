@@ -19,7 +19,7 @@ const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
-const { onInterrupt, onLanes } = await import("./checks/runs.mjs");
+const { onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs, titleOf } = await import("./checks/suites.mjs");
 const { isProcessSuite, isQuick, postgresFiles, testFiles } =
   await import("./checks/test-files.mjs");
@@ -60,10 +60,12 @@ try {
   process.exit(1);
 }
 
-const report = new Report(console.log);
 const bundles = new Bundles();
-const printDetails = () => report.printDetails((detail) => bundles.withSourcePositions(detail));
-onInterrupt(printDetails);
+const report = new Report({
+  print: console.log,
+  detailsFile: path.join(root, "test-artifacts", "failures.log"),
+  rewrite: (detail) => bundles.withSourcePositions(detail),
+});
 const hasTests = testSteps.some((step) => chosen.includes(step));
 if (hasTests || chosen.includes("build")) {
   const args = ["scripts/build.mjs", "--within"];
@@ -93,7 +95,6 @@ await onLanes(
 
 fs.writeFileSync(failedList, JSON.stringify(report.failed.map(({ title }) => title)));
 const isCi = process.env["CI"] === "true";
-printDetails();
 if (!report.finish({ isCi })) process.exitCode = 1;
 if (report.failed.length > 1) console.log("npm test -- --failed repeats them all.");
 if (isQuickTier) console.log("This was the quick tier. npm test -- --all runs every test.");
@@ -116,6 +117,7 @@ async function simulationJobs() {
   const wanted = (isQuickTier ? quickSimulations : simulations).filter((flags) =>
     isWanted("simulate", `simulation ${flags}`),
   );
+  if (wanted.length === 0) return [];
   // If the simulator cannot be bundled, running its sources reports why.
   const program = await bundles.program("simulator/main.ts").then(
     (bundle) => [bundle],

@@ -35,10 +35,9 @@ async function runFiles(bodies: Record<string, string>) {
   const stdin = { contents, resolveDir: import.meta.dirname };
   buildSync({ stdin, outfile: main, bundle: true, format: "esm", platform: "node" });
   const lines: string[] = [];
-  const report = new Report((line) => void lines.push(line));
+  const report = new Report({ print: (line) => void lines.push(line) });
   const checks = Object.keys(bodies).map((file) => ({ file, title: file, again: `run ${file}` }));
   await filesJob(report, { args: [main] }, checks)(0);
-  report.printDetails();
   const hasPassed = report.finish({ isCi: true });
   const failures = Object.fromEntries(
     report.results.map((result) => [result.title, result.failures.map(({ what }) => what)]),
@@ -109,7 +108,7 @@ suite("the runner", () => {
   });
 
   test("starts the next program after one has failed", async () => {
-    const report = new Report(() => {});
+    const report = new Report({ print: () => {} });
     const jobs = ["process.exit(3)", ""].map((code) =>
       programJob(report, { title: code, again: "", args: ["--eval", `${code};`] }),
     );

@@ -6,9 +6,9 @@ import fs from "node:fs";
 import { createRequire, SourceMap } from "node:module";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { root } from "../prepare.mjs";
+import { isRunning, root } from "../prepare.mjs";
 
-/** A folder of bundles. It is inside the checkout, so that they find its node_modules. */
+/** The bundles of this process. They are inside the checkout, where they find its node_modules. */
 export class Bundles {
   #folder;
   #count = 0;
@@ -16,9 +16,14 @@ export class Bundles {
   constructor() {
     const parent = path.join(root, "test-artifacts");
     fs.mkdirSync(parent, { recursive: true });
-    this.#folder = fs.mkdtempSync(path.join(parent, "bundles-"));
-    // Some tests start a node as another user.
-    fs.chmodSync(this.#folder, 0o755);
+    // A process that a signal ended, such as a simulation at Ctrl-C, has left its folder.
+    for (const name of fs.readdirSync(parent)) {
+      const pid = Number(/^bundles-(\d+)$/.exec(name)?.[1] ?? 0);
+      if (pid > 0 && (pid === process.pid || !isRunning(pid)))
+        fs.rmSync(path.join(parent, name), { recursive: true, force: true });
+    }
+    this.#folder = path.join(parent, `bundles-${process.pid}`);
+    fs.mkdirSync(this.#folder);
     process.once("exit", () => fs.rmSync(this.#folder, { recursive: true, force: true }));
   }
 

@@ -10,7 +10,11 @@ import { skipIn } from "./skips.mjs";
  * @typedef {import("./report.mjs").Report} Report
  * @typedef {import("./runs.mjs").Job} Job
  * @typedef {import("./runs.mjs").Run} Run
- * @typedef {Check & Run & { notes?: RegExp }} Program `notes` selects output lines for the report.
+ */
+
+/**
+ * `notes` selects output lines for the summary, and `progress` those that are printed at once.
+ * @typedef {Check & Run & { notes?: RegExp, progress?: RegExp | undefined }} Program
  */
 
 /** A failure shows this much of the end of its output. */
@@ -30,7 +34,10 @@ export function programJob(report, given) {
     const startedMs = performance.now();
     /** @type {string[]} */
     const output = [];
-    const problem = await execute(program, lane, (line) => void output.push(line));
+    const problem = await execute(program, lane, (line) => {
+      output.push(line);
+      if (program.progress?.test(line)) report.note(`${program.title}: ${line.slice(0, 100)}`);
+    });
     report.skips.push(...output.flatMap((line) => skipIn(line) ?? []));
     report.add(program, {
       failures: problem === undefined ? [] : [{ what: problem, detail: tail(output) }],

@@ -4,6 +4,7 @@
  * @typedef {object} Round A script with real processes.
  * @property {string} command After `node --import tsx`. `#` stands for the size, `@` for the seed.
  * @property {readonly [usual: number, full: number]} [size]
+ * @property {RegExp} [progress] Selects output lines that are printed at once.
  * @property {boolean} [isAlone] It limits the pause after a fault, so nothing runs beside it.
  * @property {boolean} [isOptional] It runs only when `--only` names it.
  */
@@ -16,7 +17,7 @@ export const rounds = {
     isAlone: true,
   },
   postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
-  mutants: { command: "scripts/mutants.ts --jobs 1" },
+  mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
   "cluster-stalls": {
     command: "scripts/cluster-rounds.ts --faults pause,full --rounds # --seed @",
@@ -62,7 +63,7 @@ export const rounds = {
 
 /** The lines of a round's or a simulation's output that belong in the report. */
 export const noteworthy =
-  /^(All held|Unavailable|Node v|On postgres |without an owner|(again|violation|tables|failed): )|^\d+ (rounds|tasks|seeds|mutants|files)[ ,].{8}|: All held|NOT CAUGHT|^recorded in|published scenarios: /;
+  /^(All held|Unavailable|Node v|On postgres |without an owner|(again|skipped|violation|tables|failed): )|^\d+ (rounds|tasks|seeds|mutants|files)[ ,].{8}|: All held|NOT CAUGHT|^recorded in|published scenarios: /;
 
 /**
  * @typedef {object} Suites Test files, run in another way than by `npm test`.

@@ -1,4 +1,6 @@
 /** Prints the progress of the checks, and at the end each failure with the command to repeat it. */
+import { writeFileSync } from "node:fs";
+import { relative } from "node:path";
 import { skipReport } from "./skips.mjs";
 
 /**
@@ -21,11 +23,22 @@ export class Report {
   results = [];
   #startedMs = performance.now();
   #expectedCount = 0;
+  /** @type {string[]} */
+  #details = [];
   #print;
+  #detailsFile;
+  #rewrite;
 
-  /** @param {(text: string) => void} print */
-  constructor(print) {
+  /**
+   * @param {object} options
+   * @param {(text: string) => void} options.print
+   * @param {string} [options.detailsFile] Gets the output of each failure at once.
+   * @param {(detail: string) => string} [options.rewrite] Edits the output of a failure.
+   */
+  constructor({ print, detailsFile, rewrite = (detail) => detail }) {
     this.#print = print;
+    this.#detailsFile = detailsFile;
+    this.#rewrite = rewrite;
   }
 
   get failed() {
@@ -50,18 +63,22 @@ export class Report {
     const progress = `${count}/${this.#expectedCount}`.padStart(7);
     const verdict = failures.length === 0 ? "ok    " : "FAILED";
     this.#print(`${this.#elapsed()} ${progress}  ${verdict} ${check.title} (${cost})`);
-    for (const line of [...notes, ...failures.map(({ what }) => `✖ ${what}`)])
-      this.#print(`${" ".repeat(22)}${line}`);
+    for (const line of notes) this.note(line);
+    for (const { what, detail } of failures) {
+      this.note(`✖ ${what}`);
+      this.#details.push(`\n── ${check.title}: ${what}\n${this.#rewrite(detail)}`);
+    }
+    if (failures.length === 0 || this.#detailsFile === undefined) return;
+    writeFileSync(this.#detailsFile, this.#details.join("\n"));
+    this.note(`Details follow at the end, and are in ${relative("", this.#detailsFile)} now.`);
   }
 
   /**
-   * Prints the output of each failure so far.
-   * @param {(detail: string) => string} rewrite
+   * Prints a line between the progress lines.
+   * @param {string} line
    */
-  printDetails(rewrite = (detail) => detail) {
-    for (const { title, failures } of this.failed)
-      for (const { what, detail } of failures)
-        this.#print(`\n── ${title}: ${what}\n${rewrite(detail)}`);
+  note(line) {
+    this.#print(`${" ".repeat(22)}${line}`);
   }
 
   /**
@@ -70,6 +87,7 @@ export class Report {
    */
   finish({ isCi }) {
     const { failed, results } = this;
+    for (const detail of this.#details) this.#print(detail);
     const skips = skipReport(this.skips, { isCi });
     this.#print(`\n${skips.text}`);
     for (const { title, failures, again } of failed) {

@@ -83,14 +83,6 @@ export async function execute(run, lane, onLine) {
   return code === 0 ? undefined : `exited with code ${code}`;
 }
 
-/**
- * Calls `last` before the process exits at SIGINT or SIGTERM.
- * @param {() => void} last
- */
-export function onInterrupt(last) {
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, last).once(signal, interrupt);
-}
-
 function interrupt() {
   process.exit(130);
 }
