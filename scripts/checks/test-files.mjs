@@ -58,7 +58,7 @@ export const quickProcessSuites = filesOf(`
  */
 export const slowUnitFiles = filesOf(`
   cli/commands/member-removal cli/repl/routing client/attempts client/clocks
-  client/documents/document-reconnect client/documents/documents client/documents/request-ids
+  client/documents/document-reconnect client/documents/documents
   client/queues/failures client/queues/tasks client/queues/workers client/reconnect
   client/resp/routing client/sessions/session-signals client/workflows/inferred-types
   client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes
