@@ -41,6 +41,7 @@ export class JoinedNodes {
   /** By partition: the newest configuration seen, and the entry that last changed its members. */
   readonly #configurations = new Map<number, { text: string; index: number; changedAt: number }>();
   #roster: Roster | undefined;
+  #hadFactorOne = false;
   #isCalm = false;
 
   constructor(world: JoinedWorld, streams: StreamNetwork) {
@@ -136,8 +137,9 @@ export class JoinedNodes {
     if (group === undefined || group.raft.configurationIndex <= (known?.index ?? -1)) return;
     const { configuration, configurationIndex: index } = group.raft;
     const { voters } = configuration;
-    // The one exception, a sole voter that is being removed, does not occur in these runs.
-    if (voters.length > 0 && voters.length % 2 === 0)
+    // A sole voter passes its vote to the leader of partition 0 by promoting that node first.
+    const mayHandOver = this.#hadFactorOne && partition > 0 && voters.length === 2;
+    if (voters.length > 0 && voters.length % 2 === 0 && !mayHandOver)
       throw new Violation(partition, `the voters are even in number: ${voters.join(" ")}`);
     const text = JSON.stringify(configuration);
     const changedAt = text === known?.text ? known.changedAt : index;
@@ -148,6 +150,7 @@ export class JoinedNodes {
     const { directory, trace } = this.#world;
     const before = this.#roster;
     this.#roster = roster;
+    this.#hadFactorOne ||= roster.factor === 1;
     const members = roster.members.map(({ name, replicas }) => `${name} r${replicas.join(",")}`);
     trace.say(
       "members",

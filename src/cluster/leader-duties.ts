@@ -128,14 +128,11 @@ export class LeaderDuties {
     if (this.#parts.statuses.current.some((status) => status.roster > roster.version)) return;
     const preferred = isUniform(roster) ? this.#preferred(partition) : [group.replica];
     const status = group.status();
-    // After a switch from `spread` back to `full`, all sole voters must move to one node again. A
-    // sole voter on any other node is therefore treated as leaving.
+    // Sole voters can be on different nodes after a switch from `spread` back to `full`, or after
+    // an election while the factor was lowered. All but the preferred one are treated as leaving.
     const [first = 0] = preferred;
     const yields =
-      directory.forwards &&
-      group.raft.isOnlyVoter &&
-      first !== status.id &&
-      isReplicaCaughtUp(status, first);
+      group.raft.isOnlyVoter && first !== status.id && isReplicaCaughtUp(status, first);
     const assigned = this.#parts.local.holdersOf(partition).map(({ node, replicas }) => ({
       replica: must(replicas[partition]),
       state: this.stateOf(node),

@@ -1,7 +1,9 @@
-/** The only voter holds the only reliable replica, so it must never count as replaceable. */
+/** Partitions with a single voter, which holds their only reliable replica. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { emptyCluster } from "./machines.ts";
+import { must } from "../../src/base/assert.ts";
+import { changeKinds } from "../../src/raft/membership-change.ts";
+import { emptyCluster, threeNodes } from "./machines.ts";
 
 test("P7: a sole voter is never replaceable, even if the replication factor rises while voters shrink", async () => {
   const world = await emptyCluster();
@@ -25,4 +27,20 @@ test("P7: a sole voter is never replaceable, even if the replication factor rise
     await world.pass(300);
   }
   assert.ok(timesAlone > 0, "the voters never shrank to one");
+});
+
+test("the only vote of a partition moves to the node that leads the first partition", async () => {
+  const { world, a, b } = await threeNodes();
+  await world.time.drive(a.node.cluster.setReplicationFactor(1));
+  await world.within(2_000, () => a.voters === "a");
+  // The same results if the first partition elects a new leader while the factor is lowered.
+  const [from, to] = [must(a.node.groups[1]), must(b.node.groups[1])];
+  await world.within(2_000, () => from.raft.isOnlyVoter && !from.raft.isChanging);
+  const changes = [
+    { kind: changeKinds.addVoter, replica: to.replica },
+    { kind: changeKinds.addLearner, replica: from.replica },
+  ];
+  await world.time.drive(from.propose({ transition: "auto", changes }));
+  await world.within(2_000, () => !from.raft.isVoter);
+  await world.within(10_000, () => a.leads && from.raft.isOnlyVoter);
 });
