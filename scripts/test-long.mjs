@@ -22,7 +22,7 @@ const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
 const { onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
-const { isProcessSuite, postgresFiles, testFiles } = await import("./checks/test-files.mjs");
+const { isProcessSuite, postgresFiles } = await import("./checks/test-files.mjs");
 
 /** @typedef {import("./checks/runs.mjs").Job} Job */
 
@@ -88,16 +88,18 @@ async function testJobs() {
   const chosen = chosenOf(suites);
   if (chosen.length === 0) return [];
   const run = { ...(await bundleSuites(bundles)), ...limits };
-  return chosen.flatMap(([name, { words: selection, variables, size }]) => {
+  return chosen.flatMap(([name, { files, variables, size, usesPostgres }]) => {
     const variant = { name, variables: filledIn(variables, size) };
-    /** @param {readonly string[]} files */
-    const jobsOf = (files, isOnPostgres = false) =>
-      rotated(suiteJobs(report, run, files, { ...variant, isOnPostgres }));
-    const files = testFiles(selection);
+    /** @param {readonly string[]} some */
+    const jobsOf = (some, isOnPostgres = false) =>
+      rotated(suiteJobs(report, run, some, { ...variant, isOnPostgres }));
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-      jobsOf(selection.length === 0 ? postgresFiles : [], true),
+      jobsOf(
+        files.filter((file) => usesPostgres && postgresFiles.includes(file)),
+        true,
+      ),
     ]).map(unlessLate);
   });
 }

@@ -1,4 +1,5 @@
 /** The steps of `npm run test:long`, as data. */
+import { hasLongRound, testFiles } from "./test-files.mjs";
 
 /**
  * @typedef {object} Round A script with real processes.
@@ -63,35 +64,45 @@ export const rounds = {
 
 /** The lines of a round's or a simulation's output that belong in the report. */
 export const noteworthy =
-  /^(All held|Unavailable|Node v|On postgres |without an owner|(again|skipped|violation|tables|failed): )|^\d+ (rounds|tasks|seeds|mutants|files)[ ,].{8}|: All held|NOT CAUGHT|^recorded in|published scenarios: /;
+  /^(All held|Unavailable|Node v|On postgres |without an owner|(again|skipped|violation|tables|failed): )|^\d+ (rounds|tasks|seeds|mutants|files)(?!, seed)[ ,].{8}|: All held|NOT CAUGHT|^recorded in|published scenarios: /;
 
 /**
  * @typedef {object} Suites Test files, run in another way than by `npm test`.
- * @property {readonly string[]} words Select the files.
+ * @property {readonly string[]} files
  * @property {string} variables `#` stands for the size, `@` for the seed.
  * @property {readonly [usual: number, full: number]} [size]
+ * @property {boolean} [usesPostgres] The library's suites among the files also run on PostgreSQL.
  * @property {boolean} [isOptional]
  */
 
 /** @type {Readonly<Record<string, Suites>>} */
 export const suites = {
   planner: {
-    words: ["cluster/planner."],
+    files: testFiles(["cluster/planner."]),
     variables: "SEED=@ SEEDS=#",
     size: [1_000, 20_000],
   },
   "random-workflows": {
-    words: ["client/workflows/random."],
+    files: testFiles(["client/workflows/random."]),
     variables: "SEED=@ SEEDS=#",
     size: [10, 500],
   },
   gateway: {
-    words: ["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"],
+    files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]),
     variables: "TRUBA_TEST_GATEWAY=1",
   },
-  suites: { words: [], variables: "TEST_ROUND=long" },
+  suites: {
+    files: testFiles().filter(hasLongRound),
+    variables: "TEST_ROUND=long",
+    usesPostgres: true,
+  },
   whole: {
-    words: ["node/crash-points", "documents-crash", "wal/retire-random", "simulator/cluster."],
+    files: testFiles([
+      "node/crash-points",
+      "documents-crash",
+      "wal/retire-random",
+      "simulator/cluster.",
+    ]),
     variables: "TEST_ROUND=long TRUBA_TEST_WHOLE=1",
     isOptional: true,
   },

@@ -1,13 +1,14 @@
 /** The test files, by their paths below test/, and the tier and engine that each runs in. */
-import { readdirSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import path from "node:path";
+
+const folder = path.join(import.meta.dirname, "..", "..", "test");
 
 /**
  * The files whose path has one of the words, or all of them without words.
  * @param {readonly string[]} words
  */
 export function testFiles(words = []) {
-  const folder = path.join(import.meta.dirname, "..", "..", "test");
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .map((file) => file.replaceAll(path.sep, "/"))
     .filter((file) => file.endsWith(".test.ts"))
@@ -26,6 +27,14 @@ export function isProcessSuite(file) {
  */
 export function isQuick(file) {
   return isProcessSuite(file) ? quickProcessSuites.includes(file) : !slowUnitFiles.includes(file);
+}
+
+/**
+ * Whether the file does more with `TEST_ROUND=long`, judging by its imports.
+ * @param {string} file
+ */
+export function hasLongRound(file) {
+  return /\/(round|run-length|chromium)\.ts";/.test(readFileSync(path.join(folder, file), "utf8"));
 }
 
 /** @param {string} names Separated by white space, and without `.test.ts`. */
