@@ -4,7 +4,7 @@
  */
 import "./node-version.mjs";
 
-const { buildWithin, compile, prepare, PrepareError } = await import("./prepare.mjs");
+const { buildWithin, compile, exitWith, prepare } = await import("./prepare.mjs");
 
 try {
   if (process.argv.includes("--within")) await buildWithin();
@@ -13,7 +13,5 @@ try {
     await compile();
   }
 } catch (error) {
-  if (!(error instanceof PrepareError)) throw error;
-  console.error(error.message);
-  process.exit(1);
+  exitWith(error);
 }

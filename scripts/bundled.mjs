@@ -6,11 +6,11 @@
 import "./node-version.mjs";
 
 const { pathToFileURL } = await import("node:url");
-const { prepare } = await import("./prepare.mjs");
+const { exitWith, prepare } = await import("./prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 
 const [entry = ""] = process.argv.splice(2, 1);
-await prepare({ build: false });
+await prepare({ build: false }).catch(exitWith);
 const bundle = await new Bundles().program(entry, { linksSourceMaps: true });
 process.setSourceMapsEnabled(true);
 await import(pathToFileURL(bundle).href);

@@ -26,7 +26,18 @@ const unreachable =
   /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTCACHED|ERR_SOCKET_TIMEOUT|SELF_SIGNED_CERT|UNABLE_TO_/;
 
 /** An error whose message is shown to the user verbatim. */
-export class PrepareError extends Error {}
+class PrepareError extends Error {}
+
+/**
+ * Ends the process with the message of a {@link PrepareError}, and throws any other error again.
+ * @param {unknown} error
+ * @returns {never}
+ */
+export function exitWith(error) {
+  if (!(error instanceof PrepareError)) throw error;
+  console.error(error.message);
+  process.exit(1);
+}
 
 /** Installs and builds as needed. Throws {@link PrepareError}. */
 export async function prepare({ build = true } = {}) {

@@ -8,15 +8,9 @@ import "./node-version.mjs";
 
 const { pathToFileURL } = await import("node:url");
 const path = await import("node:path");
-const { prepare, PrepareError, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./prepare.mjs");
 
-try {
-  await prepare();
-} catch (error) {
-  if (!(error instanceof PrepareError)) throw error;
-  console.error(error.message);
-  process.exit(1);
-}
+await prepare().catch(exitWith);
 
 const main = path.join(root, "dist", "cli", "main.js");
 process.argv = [process.execPath, main, "serve", ...process.argv.slice(2)];

@@ -14,7 +14,7 @@
 import "./node-version.mjs";
 
 const path = await import("node:path");
-const { prepare, PrepareError, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
@@ -44,13 +44,7 @@ const signal = isFull ? undefined : AbortSignal.timeout(Math.round(minutes * har
 /** Some rounds and tests print nothing for minutes, and more so with the full counts. */
 const limits = { signal, silenceMaxSeconds: isFull ? 3_600 : 900 };
 
-try {
-  await prepare();
-} catch (error) {
-  if (!(error instanceof PrepareError)) throw error;
-  console.error(error.message);
-  process.exit(1);
-}
+await prepare().catch(exitWith);
 console.log(`Long round with --seed ${seed}, on Node ${process.version}`);
 const bundles = new Bundles();
 const report = new Report({

@@ -14,7 +14,7 @@ import "./node-version.mjs";
 const fs = await import("node:fs");
 const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
-const { prepare, PrepareError, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
@@ -52,13 +52,7 @@ const failedTitles = values.failed ? readFailed() : undefined;
 const unmatched = words.find((word) => testFiles([word]).length === 0);
 if (unmatched !== undefined) refuse(`No test file has "${unmatched}" in its path.`);
 
-try {
-  await prepare({ build: false });
-} catch (error) {
-  if (!(error instanceof PrepareError)) throw error;
-  console.error(error.message);
-  process.exit(1);
-}
+await prepare({ build: false }).catch(exitWith);
 
 const bundles = new Bundles();
 const report = new Report({
