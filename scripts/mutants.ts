@@ -144,6 +144,8 @@ async function play(program: string[], known: number | undefined, lane: number):
   const problem = await execute({ args }, lane, (line) => void (output += `${line}\n`));
   const cause = /^violation: (.*)$/m.exec(output)?.[1];
   const seed = /--seed (\d+) --seeds 1/.exec(output)?.[1];
+  // A patch is not type-checked, so it may use a name that the source no longer has.
+  if (/^(Type|Reference)Error/.test(cause ?? "")) return `the patch is out of date: ${cause}`;
   if (cause !== undefined && seed !== undefined) return { seed: Number(seed), cause };
   if (problem === undefined) return `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
   return `the run ${problem}: ${output.slice(-400)}`;
