@@ -75,7 +75,7 @@ export class Requests {
   constructor(node: RequestedNode) {
     this.#node = node;
     this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
-    const refuses = (): boolean => node.routes.every(({ local }) => local?.admitsOwn === false);
+    const refuses = (): boolean => node.routes.every(({ refusesWrites }) => refusesWrites);
     this.room = new Backpressure(node.load, refuses, node.pipelineMaxBytes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
     this.takes = new WorkDispatcher({

@@ -101,22 +101,23 @@ suite("a burst is delayed, not rejected (P8)", () => {
     assert.equal(waiting, 1_001, "the aborted push was not executed");
   });
 
-  test("reads proceed while writes wait for capacity, and a stop fails the waiting writes", async () => {
-    const server = await TestServer.start();
-    leaveRoomFor(server, -1);
-    const [writer, reader] = [server.connect(), server.connect()];
-    assert.equal(await writer.call("SET", keyOf(1), "x"), "");
-    assert.equal(await reader.call("GET", keyOf(1)), "$-1\r\n");
-    const call = server.node.requests.call(
-      "queue.push",
-      { queue: "default", payload: Buffer.from("x") },
-      { owner: detached },
-    );
-    const refused = assert.rejects(call, /SHUTTINGDOWN|the node is stopping/);
-    await server.stop();
-    await refused;
-    assert.match(writer.take(), /^-SHUTTINGDOWN /);
-  });
+  for (const gateway of [false, true])
+    test(`reads proceed while writes wait for capacity, and a stop fails the waiting writes${gateway ? " at a node without any replica" : ""}`, async () => {
+      const server = await TestServer.start({ gateway });
+      leaveRoomFor(server, -1);
+      const [writer, reader] = [server.connect(), server.connect()];
+      assert.equal(await writer.call("SET", keyOf(1), "x"), "");
+      assert.equal(await reader.call("GET", keyOf(1)), "$-1\r\n");
+      const call = server.node.requests.call(
+        "queue.push",
+        { queue: "default", payload: Buffer.from("x") },
+        { owner: detached },
+      );
+      const refused = assert.rejects(call, /SHUTTINGDOWN|the node is stopping/);
+      await server.stop();
+      await refused;
+      assert.match(writer.take(), /^-SHUTTINGDOWN /);
+    });
 });
 
 suite("unread replies (P8)", () => {

@@ -130,6 +130,11 @@ export class Route implements ProposalTarget {
     return this.#partition.idle && this.forwarder.writes.isIdle;
   }
 
+  /** Whether every write is rejected at once, so that none needs to wait for capacity. */
+  get refusesWrites(): boolean {
+    return this.#isLocal ? !this.#partition.admitsOwn : this.#stopping !== undefined;
+  }
+
   /** Like `Partition.admit`. A host may still reject the write if its disk or memory is full. */
   admit(growth?: Growth, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#isLocal) return this.#partition.admit(growth, requestId);
