@@ -131,7 +131,7 @@ export interface PreparedRequest {
   readonly waits: boolean;
   /** Whether the request leases nothing, so that a half-closed client still gets its reply. */
   readonly onlyReads?: boolean;
-  /** For a read without WAIT: later writes to its slot are held so that it does not see them. */
+  /** For a request without WAIT: later writes to its scope are held so that it misses them. */
   readonly holdsWrites?: boolean;
   /** The maximum size of the reply. */
   readonly answerMaxBytes: number;

@@ -191,10 +191,12 @@ function logCommand(
     const { requests } = client.context.node;
     const count = numberIn(request, "count") ?? 1;
     const isHeld = isTake && request["detached"] !== true;
+    const hasWait = (request["waitMs"] ?? 0) !== 0;
     return {
       scope: requests.slot(verb, request),
-      // A take of sessions joins the wait queue even without WAIT.
-      waits: isTake && (verb === "session.take" || (request["waitMs"] ?? 0) !== 0),
+      // A take of sessions joins the wait queue even without WAIT. Later writes must not pass it.
+      waits: isTake && (verb === "session.take" || hasWait),
+      holdsWrites: verb === "session.take" && !hasWait,
       answerMaxBytes: isTake ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
       begin: (requestId, sink, tag) =>
         requests.submit(

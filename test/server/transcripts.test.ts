@@ -50,6 +50,11 @@ async function play(golden: string, how: Play, gateway = isGatewayRun) {
     : ([text, wanted] as const);
 }
 
+const notPipelinedThroughGateway: Readonly<Record<string, string>> = {
+  "waiting.txt": "a pop on a stale hint is empty, and uses up a number",
+  "workflows.txt": "it closes a watch before the reply that names the watch has arrived",
+};
+
 const whole: Play = { pipelined: false, pieces: (bytes) => [bytes] };
 const answersOf = (text: string) => text.match(/^[a-z]*< .*/gm);
 
@@ -82,13 +87,21 @@ suite("golden transcripts", () => {
       },
     );
 
-    const { skip } = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
-    const pipelined = { skip: rewrite || (file === "waiting.txt" && skip) };
+    const reason = notPipelinedThroughGateway[file];
+    const pipelined = { skip: rewrite || (reason !== undefined && notThroughGateway(reason).skip) };
     test(`the replies match ${file} when requests are pipelined`, pipelined, async () => {
       const [text, wanted] = await play(golden, { ...whole, pipelined: true });
       assert.deepEqual(answersOf(text), answersOf(wanted));
     });
   }
+
+  test("a pipelined write does not pass a take of sessions at a node without any replica", async () => {
+    const golden = readFileSync(join(folder, "workflows.txt"), "utf8");
+    const upToWatches = golden.slice(0, golden.indexOf("# Readers wait"));
+    assert.match(upToWatches, /^w> SESSION.TAKE .*\n.*\nw> WORKFLOW.TURN /m);
+    const [text, wanted] = await play(upToWatches, { ...whole, pipelined: true }, true);
+    assert.deepEqual(answersOf(text), answersOf(wanted));
+  });
 
   test("the transcript directory contains at least five files", () => {
     assert.ok(files.length >= 5, `only ${files.length} in ${folder}`);
