@@ -7,6 +7,7 @@ import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
+import { withoutStall } from "../durations.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 interface Options {
@@ -112,17 +113,18 @@ for (const [protocol, start] of [
       [[0], 0],
       [[0, 1], 1],
     ] as const) {
-      test(`if only another cluster responds, the error names both ids (${given.length} configured)`, async () => {
-        await using nodes = await start();
-        await using db = await nodes.connect(given, { ...impatient, discover: false });
-        await nodes.replace(foreign, "other");
-        if (foreign !== 0) await nodes.kill(0);
-        const text = `${nodes.addresses[foreign]} belongs to cluster other, but this client uses cluster own`;
-        const refusal = { code: "NOCONNECTION", message: new RegExp(text) };
-        await assert.rejects(db.records().get(key), refusal);
-        await assert.rejects(db.records().set(key, "v"), refusal);
-        assert.deepEqual(nodes.writes(), []);
-      });
+      test(`if only another cluster responds, the error names both ids (${given.length} configured)`, () =>
+        withoutStall(async () => {
+          await using nodes = await start();
+          await using db = await nodes.connect(given, { ...impatient, discover: false });
+          await nodes.replace(foreign, "other");
+          if (foreign !== 0) await nodes.kill(0);
+          const text = `${nodes.addresses[foreign]} belongs to cluster other, but this client uses cluster own`;
+          const refusal = { code: "NOCONNECTION", message: new RegExp(text) };
+          await assert.rejects(db.records().get(key), refusal);
+          await assert.rejects(db.records().set(key, "v"), refusal);
+          assert.deepEqual(nodes.writes(), []);
+        }));
     }
 
     test("a client of a standalone server follows it to a new data directory", async () => {

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { withoutStall } from "../durations.ts";
 import { Program } from "./fixtures/library-program.ts";
 import { main, notBuilt, ServerProcess } from "./fixtures/program.ts";
 
@@ -27,16 +28,17 @@ function stopping(ms: number): Program {
 }
 
 suite("shutdown on signals", () => {
-  test("a signal that repeats immediately does not interrupt the shutdown", async () => {
-    await using program = stopping(500);
-    await program.says(/ready/);
-    for (const signal of ["SIGINT", "SIGINT", "SIGTERM"] as const) {
-      program.child.kill(signal);
-      await sleep(20);
-    }
-    await program.ended;
-    assert.equal(program.child.exitCode, 0, program.text);
-  });
+  test("a signal that repeats immediately does not interrupt the shutdown", () =>
+    withoutStall(async () => {
+      await using program = stopping(500);
+      await program.says(/ready/);
+      for (const signal of ["SIGINT", "SIGINT", "SIGTERM"] as const) {
+        program.child.kill(signal);
+        await sleep(20);
+      }
+      await program.ended;
+      assert.equal(program.child.exitCode, 0, program.text);
+    }));
 
   test("a slow shutdown logs what it waits for, and a later signal forces an exit", async () => {
     await using program = stopping(25_000);
