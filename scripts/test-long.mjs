@@ -2,14 +2,14 @@
  * `npm run test:long`: rounds with real processes, planted bugs, the long round of the suites, and
  * simulations with fresh seeds, on two lanes and within a time budget. It goes on after a failure.
  *
- *   npm run test:long                              all usual steps, in about 50 minutes
+ *   npm run test:long                              all usual steps, in about 55 minutes
  *   npm run test:long -- --only simulate,mutants   some steps; --list names them
  *   npm run test:long -- --minutes 120             another budget
  *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
  *   npm run test:long -- --seed 1766102400         the seeds of an earlier run
  *
- * Rounds and planted bugs have a fixed size. Suites start until 70 % of the budget is spent, and
- * the simulations share the rest. A step that still runs at 115 % is stopped, and has failed.
+ * Rounds and planted bugs have a fixed size. Suites start until 73 % of the budget is spent, and
+ * the simulations share the rest. A step that still runs at 108 % is stopped, and has failed.
  */
 import "./node-version.mjs";
 
@@ -27,7 +27,7 @@ const { isProcessSuite, postgresFiles } = await import("./checks/test-files.mjs"
 /** @typedef {import("./checks/runs.mjs").Job} Job */
 
 const lanes = 2;
-const [suitesEnd, hardEnd] = [0.7, 1.15];
+const [suitesEnd, hardEnd] = [0.73, 1.08];
 
 const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, ...simulations }), {
   seed: { type: "string" },
@@ -37,7 +37,7 @@ const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, 
 if (words.length > 0) refuse(`Unknown argument: ${words.join(" ")}. Name steps with --only.`);
 /** Defaults to the current second, so that each run uses new seeds. */
 const seed = wholeNumber("seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
-const minutes = wholeNumber("minutes", 50, 10_000);
+const minutes = wholeNumber("minutes", 55, 10_000);
 const isFull = values.full === true;
 const startedMs = performance.now();
 const signal = isFull ? undefined : AbortSignal.timeout(Math.round(minutes * hardEnd * 60_000));
