@@ -1,6 +1,7 @@
 /** The `traceparent` header on the routes that push a task or open a session. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { until } from "../../checks.ts";
 import { HttpWorld } from "./http-world.ts";
 
 const trace = (digit: string): string => `00-${digit.repeat(32)}-${digit.repeat(16)}-01`;
@@ -11,16 +12,20 @@ const group = [
   { verb: "session.new", request: open },
 ];
 
-/** Takes all tasks and sessions, and returns their `traceparent` values. */
-async function traces(world: HttpWorld): Promise<unknown[]> {
+/** Takes all tasks and sessions, at least `count`, and returns their `traceparent` values. */
+async function traces(world: HttpWorld, count = 1): Promise<unknown[]> {
   const taken: { traceparent?: string }[] = [];
-  for (const [path, json] of [
-    ["/v1/queue.pop", { queue: "default", count: 100 }],
-    ["/v1/session.take", { kinds: ["checkout"], count: 100 }],
-  ] as const) {
-    const answer = await world.good({ method: "POST", path, json });
-    taken.push(...Object.values(answer.json as Record<string, typeof taken>).flat());
-  }
+  // A gateway learns a moment later that a session is due.
+  await until(async () => {
+    for (const [path, json] of [
+      ["/v1/queue.pop", { queue: "default", count: 100 }],
+      ["/v1/session.take", { kinds: ["checkout"], count: 100 }],
+    ] as const) {
+      const answer = await world.good({ method: "POST", path, json });
+      taken.push(...Object.values(answer.json as Record<string, typeof taken>).flat());
+    }
+    return taken.length >= count;
+  }, `${count} tasks and sessions are taken`);
   return taken.map(({ traceparent }) => traceparent);
 }
 
@@ -41,7 +46,7 @@ suite("HTTP: the traceparent header", () => {
         const { status } = await world.ask({ method: "POST", path, headers, ...body });
         assert.ok(status < 300, `${path}: ${status}`);
       }
-      assert.deepEqual(await traces(world), Array(count).fill(trace("1")), path);
+      assert.deepEqual(await traces(world, count), Array(count).fill(trace("1")), path);
     }
   });
 
