@@ -2,7 +2,7 @@
  * `npm run test:long`: rounds with real processes, planted bugs, the long round of the suites, and
  * simulations with fresh seeds, on two lanes and within a time budget. It goes on after a failure.
  *
- *   npm run test:long                              all usual steps, in about 55 minutes
+ *   npm run test:long                              all usual steps, with a budget of 55 minutes
  *   npm run test:long -- --only simulate,mutants   some steps; --list names them
  *   npm run test:long -- --minutes 120             another budget
  *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
