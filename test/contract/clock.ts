@@ -47,14 +47,14 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       assert.deepEqual(seen, ["code", "a", "b"]);
     });
 
-    test("timers fire in order of deadline, and in order of creation for equal deadlines", async () => {
+    test("a timer that is created later but due sooner fires first", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
-      clock.after(20, () => seen.push("20"));
-      clock.after(1, () => seen.push("1"));
-      clock.after(1, () => seen.push("1 again"));
-      await run(delay(clock, 40));
-      assert.deepEqual(seen, ["1", "1 again", "20"]);
+      const late = clock.after(3_600_000, () => seen.push("late"));
+      clock.after(1, () => seen.push("soon"));
+      await run(delay(clock, 20));
+      late.cancel();
+      assert.deepEqual(seen, ["soon"]);
     });
 
     test("a cancelled timer does not fire, and cancelling a fired timer has no effect", async () => {
@@ -68,5 +68,19 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       kept.cancel();
       assert.deepEqual(seen, ["kept"]);
     });
+  });
+}
+
+/** A virtual clock also orders timers that are due at nearly the same time. */
+export function virtualClockContract(name: string, make: () => ClockUnderTest): void {
+  clockContract(name, make);
+  test(`${name}: timers fire in order of deadline, and in order of creation for equal deadlines`, async () => {
+    const { clock, run } = make();
+    const seen: string[] = [];
+    clock.after(20, () => seen.push("20"));
+    clock.after(1, () => seen.push("1"));
+    clock.after(1, () => seen.push("1 again"));
+    await run(delay(clock, 40));
+    assert.deepEqual(seen, ["1", "1 again", "20"]);
   });
 }

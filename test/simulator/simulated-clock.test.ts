@@ -5,14 +5,14 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { clockContract } from "../contract/clock.ts";
+import { virtualClockContract } from "../contract/clock.ts";
 
-clockContract("SimulatedClock", () => {
+virtualClockContract("SimulatedClock", () => {
   const clock = new SimulatedClock();
   return { clock, run: (promise) => clock.drive(promise) };
 });
 
-clockContract("ProcessClock", () => {
+virtualClockContract("ProcessClock", () => {
   const time = new SimulatedClock();
   return { clock: new ProcessClock(time), run: (promise) => time.drive(promise) };
 });

@@ -10,6 +10,7 @@ export interface Clock {
   /**
    * Runs `task` once, after at least `delayMs`, which may be any length. After a stall of the
    * process, pending input is read first. The timer keeps the process alive only with `keepsAlive`.
+   * Timers that are due within a few milliseconds of each other may run in any order.
    */
   after(delayMs: number, task: () => void, keepsAlive?: boolean): Timer;
   /**
