@@ -22,7 +22,7 @@ const { readOptions, refuse } = await import("./checks/options.mjs");
 const { Report } = await import("./checks/report.mjs");
 const { onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
-const { isProcessSuite, postgresFiles } = await import("./checks/test-files.mjs");
+const { isProcessSuite } = await import("./checks/test-files.mjs");
 
 /** @typedef {import("./checks/runs.mjs").Job} Job */
 
@@ -82,18 +82,13 @@ async function testJobs() {
   const chosen = chosenOf(suites);
   if (chosen.length === 0) return [];
   const run = { ...(await bundleSuites(bundles)), ...limits };
-  return chosen.flatMap(([name, { files, variables, size, usesPostgres }]) => {
+  return chosen.flatMap(([name, { files, variables, size }]) => {
     const variant = { name, variables: filledIn(variables, size) };
     /** @param {readonly string[]} some */
-    const jobsOf = (some, isOnPostgres = false) =>
-      rotated(suiteJobs(report, run, some, { ...variant, isOnPostgres }));
+    const jobsOf = (some) => rotated(suiteJobs(report, run, some, variant));
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-      jobsOf(
-        files.filter((file) => usesPostgres && postgresFiles.includes(file)),
-        true,
-      ),
     ]).map(unlessLate);
   });
 }

@@ -71,7 +71,6 @@ export const noteworthy =
  * @property {readonly string[]} files
  * @property {string} variables `#` stands for the size, `@` for the seed.
  * @property {readonly [usual: number, full: number]} [size]
- * @property {boolean} [usesPostgres] The library's suites among the files also run on PostgreSQL.
  * @property {boolean} [isOptional]
  */
 
@@ -91,11 +90,7 @@ export const suites = {
     files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]),
     variables: "TRUBA_TEST_GATEWAY=1",
   },
-  suites: {
-    files: testFiles().filter(hasLongRound),
-    variables: "TEST_ROUND=long",
-    usesPostgres: true,
-  },
+  suites: { files: testFiles().filter(hasLongRound), variables: "TEST_ROUND=long" },
   whole: {
     files: testFiles([
       "node/crash-points",

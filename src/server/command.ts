@@ -131,7 +131,7 @@ export interface PreparedRequest {
   readonly waits: boolean;
   /** Whether the request leases nothing, so that a half-closed client still gets its reply. */
   readonly onlyReads?: boolean;
-  /** For a request without WAIT: later writes to its scope are held so that it misses them. */
+  /** For a request without WAIT: later writes to its scope are held until it is answered. */
   readonly holdsWrites?: boolean;
   /** The maximum size of the reply. */
   readonly answerMaxBytes: number;

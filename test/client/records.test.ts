@@ -8,7 +8,6 @@ import { connect } from "../../src/index.ts";
 import { TestNode } from "./test-node.ts";
 import { open } from "../engine.ts";
 import { TestServer } from "../server/test-server.ts";
-import { notThroughGateway } from "../tested-node.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";
 
@@ -69,25 +68,20 @@ suite("records over the line protocol", () => {
       assert.equal(await client.ask(`${command}\n`), `${answer}\n`, command);
   });
 
-  const oneMember = notThroughGateway("it needs a cluster of one member");
-  test(
-    "HEARTBEAT warns every client when the replication factor exceeds the cluster size",
-    oneMember,
-    async () => {
-      await using server = await TestServer.start({ replicationFactor: 3 });
-      for (const client of [server.connect(), server.connect()]) {
-        const answer = await client.ask("HEARTBEAT\n");
-        const { replicationFactor, nodes, warning } = JSON.parse(answer) as {
-          replicationFactor: number;
-          nodes: unknown[];
-          warning: string;
-        };
-        assert.equal(replicationFactor, 3);
-        assert.equal(nodes.length, 1);
-        assert.equal(warning, "cluster size (1) is smaller than a replication factor (3)!");
-      }
-    },
-  );
+  test("HEARTBEAT warns every client when the replication factor exceeds the cluster size", async () => {
+    await using server = await TestServer.start({ replicationFactor: 3, gateway: false });
+    for (const client of [server.connect(), server.connect()]) {
+      const answer = await client.ask("HEARTBEAT\n");
+      const { replicationFactor, nodes, warning } = JSON.parse(answer) as {
+        replicationFactor: number;
+        nodes: unknown[];
+        warning: string;
+      };
+      assert.equal(replicationFactor, 3);
+      assert.equal(nodes.length, 1);
+      assert.equal(warning, "cluster size (1) is smaller than a replication factor (3)!");
+    }
+  });
 
   test("the line protocol accepts only canonical version 4 UUIDs as keys (§4.4)", async () => {
     await using server = await TestServer.start();

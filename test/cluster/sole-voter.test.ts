@@ -33,7 +33,7 @@ test("the only vote of a partition moves to the node that leads the first partit
   const { world, a, b } = await threeNodes();
   await world.time.drive(a.node.cluster.setReplicationFactor(1));
   await world.within(2_000, () => a.voters === "a");
-  // The same results if the first partition elects a new leader while the factor is lowered.
+  // Split the votes between two nodes, as an election can while the factor is being lowered.
   const [from, to] = [must(a.node.groups[1]), must(b.node.groups[1])];
   await world.within(2_000, () => from.raft.isOnlyVoter && !from.raft.isChanging);
   const changes = [

@@ -47,14 +47,15 @@ export function clockContract(name: string, make: () => ClockUnderTest): void {
       assert.deepEqual(seen, ["code", "a", "b"]);
     });
 
-    test("a timer that is created later but due sooner fires first", async () => {
+    test("timers fire in order of deadline", async () => {
       const { clock, run } = make();
       const seen: string[] = [];
       const late = clock.after(3_600_000, () => seen.push("late"));
-      clock.after(1, () => seen.push("soon"));
-      await run(delay(clock, 20));
+      clock.after(1, () => seen.push("1"));
+      clock.after(20, () => seen.push("20"));
+      await run(delay(clock, 40));
       late.cancel();
-      assert.deepEqual(seen, ["soon"]);
+      assert.deepEqual(seen, ["1", "20"]);
     });
 
     test("a cancelled timer does not fire, and cancelling a fired timer has no effect", async () => {

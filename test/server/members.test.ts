@@ -8,7 +8,6 @@ import { registryOf } from "../../src/server/http/metrics-registry.ts";
 import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
 import { statusOf } from "../../src/server/http/node-status.ts";
 import { membersOf } from "../../src/server/members.ts";
-import { notThroughGateway } from "../tested-node.ts";
 import { del, get } from "./http/exchanges.ts";
 import { HttpWorld } from "./http/http-world.ts";
 import { MemberWorld } from "./member-world.ts";
@@ -121,21 +120,15 @@ suite("warnings about voters", () => {
 suite("requests to remove a member", () => {
   const tokens = [tokenOf("app", "write"), tokenOf("boss", "admin")];
 
-  const oneMember = notThroughGateway("it needs a cluster of one member");
-
-  test(
-    "TRUBA.REMOVEMEMBER needs the admin role and accepts only FORCE after the name",
-    oneMember,
-    async () => {
-      await using server = await TestServer.start({ tokens });
-      const wire = server.connect();
-      await wire.call("AUTH", "app");
-      assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test"), /^-NOPERM/);
-      await wire.call("AUTH", "boss");
-      assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "other"), /^-ERR .* only FORCE/);
-      assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "force"), /^-BADCHANGE .* last/);
-    },
-  );
+  test("TRUBA.REMOVEMEMBER needs the admin role and accepts only FORCE after the name", async () => {
+    await using server = await TestServer.start({ tokens, gateway: false });
+    const wire = server.connect();
+    await wire.call("AUTH", "app");
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test"), /^-NOPERM/);
+    await wire.call("AUTH", "boss");
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "other"), /^-ERR .* only FORCE/);
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "force"), /^-BADCHANGE .* last/);
+  });
 
   test("a removal that leaves too few voters requires FORCE", async () => {
     const world = await MemberWorld.of("a", "b", "c");
@@ -150,22 +143,18 @@ suite("requests to remove a member", () => {
     );
   });
 
-  test(
-    "removal over HTTP needs the admin role, validates its input and honours waitMs",
-    oneMember,
-    async () => {
-      await using world = await HttpWorld.start({ tokens });
-      await world.problem(del("/v1/members/test", as("app")), "NOPERM", 403);
-      await world.problem(del("/v1/members/other", as("boss")), "NOMEMBER", 404);
-      await world.problem(del("/v1/members/test?force=yes", as("boss")), "BADVALUE", 400);
-      await world.problem(del("/v1/members/test?force=true", as("boss")), "BADCHANGE", 409);
-      await world.problem(get("/v1/removals/test", as("app")), "BADVALUE", 400);
-      const { json } = await world.good(get("/v1/members", as("app")));
-      const id = (json as { members: { id: number }[] }).members[0]?.id;
-      const startedMs = performance.now();
-      const progress = await world.good(get(`/v1/removals/${id}?waitMs=250ms`, as("app")));
-      assert.deepEqual(progress.json, { id: world.node.identity.nodeId, complete: false });
-      assert.ok(performance.now() - startedMs >= 240);
-    },
-  );
+  test("removal over HTTP needs the admin role, validates its input and honours waitMs", async () => {
+    await using world = await HttpWorld.start({ tokens, gateway: false });
+    await world.problem(del("/v1/members/test", as("app")), "NOPERM", 403);
+    await world.problem(del("/v1/members/other", as("boss")), "NOMEMBER", 404);
+    await world.problem(del("/v1/members/test?force=yes", as("boss")), "BADVALUE", 400);
+    await world.problem(del("/v1/members/test?force=true", as("boss")), "BADCHANGE", 409);
+    await world.problem(get("/v1/removals/test", as("app")), "BADVALUE", 400);
+    const { json } = await world.good(get("/v1/members", as("app")));
+    const id = (json as { members: { id: number }[] }).members[0]?.id;
+    const startedMs = performance.now();
+    const progress = await world.good(get(`/v1/removals/${id}?waitMs=250ms`, as("app")));
+    assert.deepEqual(progress.json, { id: world.node.identity.nodeId, complete: false });
+    assert.ok(performance.now() - startedMs >= 240);
+  });
 });

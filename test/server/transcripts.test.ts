@@ -52,7 +52,7 @@ async function play(golden: string, how: Play, gateway = isGatewayRun) {
 
 const notPipelinedThroughGateway: Readonly<Record<string, string>> = {
   "waiting.txt": "a pop on a stale hint is empty, and uses up a number",
-  "workflows.txt": "it closes a watch before the reply that names the watch has arrived",
+  "workflows.txt": "SUBSCRIPTION.CLOSE does not wait for the reply that opens the watch",
 };
 
 const whole: Play = { pipelined: false, pieces: (bytes) => [bytes] };

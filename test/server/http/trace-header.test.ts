@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { until } from "../../checks.ts";
+import { isGatewayRun } from "../../tested-node.ts";
 import { HttpWorld } from "./http-world.ts";
 
 const trace = (digit: string): string => `00-${digit.repeat(32)}-${digit.repeat(16)}-01`;
@@ -15,7 +16,7 @@ const group = [
 /** Takes all tasks and sessions, at least `count`, and returns their `traceparent` values. */
 async function traces(world: HttpWorld, count = 1): Promise<unknown[]> {
   const taken: { traceparent?: string }[] = [];
-  // A gateway learns a moment later that a session is due.
+  // Only a gateway may need another attempt: it learns a moment later that a session is due.
   await until(async () => {
     for (const [path, json] of [
       ["/v1/queue.pop", { queue: "default", count: 100 }],
@@ -24,7 +25,7 @@ async function traces(world: HttpWorld, count = 1): Promise<unknown[]> {
       const answer = await world.good({ method: "POST", path, json });
       taken.push(...Object.values(answer.json as Record<string, typeof taken>).flat());
     }
-    return taken.length >= count;
+    return !isGatewayRun || taken.length >= count;
   }, `${count} tasks and sessions are taken`);
   return taken.map(({ traceparent }) => traceparent);
 }
