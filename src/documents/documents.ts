@@ -658,9 +658,10 @@ export class Documents implements DocumentService, DocumentExchange {
 
   async #checkpoint(): Promise<boolean> {
     const journal = this.#journal;
-    // Write nothing if nothing changed: the write would cause a turn, and so another round.
-    const unchanged = journal.durable === this.#restated && !journal.gathered;
-    if (unchanged && [...this.#registry.values()].every((document) => document.isCheckpointed))
+    // Write nothing if that would free nothing: the write would cause a turn, and so another round.
+    const isTrimmed =
+      journal.durable === this.#restated && !journal.gathered && !journal.pinsOldSegment;
+    if (isTrimmed && [...this.#registry.values()].every((document) => document.isCheckpointed))
       return true;
     let all = true;
     for (const document of this.#registry.values()) {
@@ -668,17 +669,25 @@ export class Documents implements DocumentService, DocumentExchange {
       const done = document.isCheckpointed || (await document.checkpoint());
       if (!done) all = false;
     }
-    let trimTo = journal.next - 1;
+    // A failed checkpoint is retried every second, and must not make the log grow meanwhile.
+    if (!all && this.#firstIndex <= journal.first) return false;
+    const closed = journal.next - 1;
     try {
       await journal.whenDurable(this.#restate());
     } catch {
       // The node is stopping.
       return false;
     }
-    for (const document of this.#registry.values())
-      trimTo = Math.min(trimTo, document.firstIndex - 1);
+    const trimTo = Math.min(closed, this.#firstIndex - 1);
     if (!journal.failed && trimTo > 0) journal.trim(trimTo);
     return all;
+  }
+
+  /** The first journal entry that a document still needs, or Infinity. */
+  get #firstIndex(): number {
+    let first = Infinity;
+    for (const { firstIndex } of this.#registry.values()) first = Math.min(first, firstIndex);
+    return first;
   }
 
   /** Repeats node-wide records and checkpoint numbers ahead of a trim. Returns the last index. */

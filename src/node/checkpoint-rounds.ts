@@ -6,6 +6,9 @@
  * New rows must be written once in any case, so delaying a round saves nothing for them.
  * Overwritten rows are rewritten by every round, so a round waits until the log is twice their
  * size.
+ *
+ * A long log alone is no reason for a round, because it may be retained for another member. A round
+ * must either free the oldest segment, or follow as many new segments as make a round due.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -35,6 +38,8 @@ export class CheckpointRounds {
   #notBeforeMs = 0;
   /** The number of the WAL flush that makes the last round's trims durable. */
   #trimFlush = 0;
+  /** The active segment when the last round began. */
+  #startSegment: number;
   #stopped = false;
 
   constructor(parts: {
@@ -54,6 +59,7 @@ export class CheckpointRounds {
     this.#wake = parts.wake;
     this.#isAlone = parts.isAlone;
     this.#guest = parts.guest;
+    this.#startSegment = parts.wal.activeSegment;
     this.completedMs = parts.clock.wallMs();
   }
 
@@ -67,17 +73,19 @@ export class CheckpointRounds {
   /** The live segment count at which the last round became due. */
   segmentsCount: number = limits.checkpointSegmentsCount;
 
-  /**
-   * Starts a round if none is running and the log is long, or the disk is full and data changed.
-   */
+  /** Starts a round if one is due and none is running. */
   maybeRun(): void {
-    const { liveSegments } = this.#wal;
-    const isLong = liveSegments >= limits.checkpointSegmentsCount;
-    if (!isLong && !this.isDiskFull) return;
+    if (this.#wal.liveSegments < limits.checkpointSegmentsCount && !this.isDiskFull) return;
     if (this.#running !== undefined || this.#stopped || this.#isTrimming) return;
-    if (!this.isDiskFull && liveSegments < this.#dueSegmentsCount) return;
-    if (this.#clock.monotonicMs() < this.#notBeforeMs) return;
-    if (isLong ? !this.#isLogRetained : this.#hasChanges) void this.run();
+    if (this.#clock.monotonicMs() >= this.#notBeforeMs && this.#isDue) void this.run();
+  }
+
+  get #isDue(): boolean {
+    if (this.isDiskFull) return this.#hasChanges || this.#freesOldestSegment;
+    const { liveSegments, activeSegment } = this.#wal;
+    const dueCount = this.#dueSegmentsCount;
+    if (liveSegments < dueCount) return false;
+    return activeSegment - this.#startSegment + 1 >= dueCount || this.#freesOldestSegment;
   }
 
   /**
@@ -97,17 +105,19 @@ export class CheckpointRounds {
     return Math.min(Math.max(count, checkpointSegmentsCount), checkpointSegmentsMaxCount);
   }
 
-  /**
-   * Whether the log is being retained for a lagging member, in which case another round would free
-   * nothing. A standalone node never retains its log. It also has no ticks to redo a trim that was
-   * lost in a crash, so a round must do that.
-   */
-  get #isLogRetained(): boolean {
-    if (this.#isAlone()) return false;
-    const { groups } = this.#replicas;
-    return groups.some(
-      (group) => group?.started === true && group.raft.baseIndex < group.checkpointToken().position,
-    );
+  /** Whether a round would let the group that pins the oldest segment trim its log. */
+  get #freesOldestSegment(): boolean {
+    const id = this.#wal.pinning()?.group;
+    if (id === undefined) return false;
+    const partition = this.#replicas.partitions[id];
+    // The group is the guest's, which no other member can hold back.
+    if (partition === undefined) return true;
+    const group = this.#replicas.groups[id];
+    if (group?.started !== true) return false;
+    // In a cluster, checkpointed entries are being retained for a lagging member. A standalone node
+    // has lost their trim in a crash, and has no ticks to redo it.
+    if (group.raft.baseIndex < group.checkpointToken().position) return this.#isAlone();
+    return partition.position > partition.checkpointer.position;
   }
 
   /** Whether any partition has applied entries since its last checkpoint. */
@@ -134,6 +144,7 @@ export class CheckpointRounds {
   async #round(): Promise<boolean> {
     const started = this.#clock.monotonicMs();
     this.segmentsCount = this.#dueSegmentsCount;
+    this.#startSegment = this.#wal.activeSegment;
     let durable = true;
     // Iterate by index, because a partition object may be replaced during the round.
     for (let id = 0; id < this.#replicas.partitions.length; id++) {

@@ -264,6 +264,21 @@ export class Wal {
     return pinning && { group: pinning.id, segments: this.#segments.count };
   }
 
+  /**
+   * The number of segments that a group pins if it keeps its entries from `index` on, including the
+   * active segment. 0 if it has no such entry.
+   */
+  segmentsFrom(group: number, index: number): number {
+    const { entries } = this.#group(group);
+    const first = Math.max(index, entries.first);
+    return first > entries.last ? 0 : this.activeSegment - entries.segmentOf(first) + 1;
+  }
+
+  /** The id of the segment that is being written. Ids are consecutive. */
+  get activeSegment(): number {
+    return this.#writer.segment;
+  }
+
   /** The total size of all segments, including spares. */
   get diskBytes(): number {
     return this.#segments.bytes + this.#pool.diskBytes;

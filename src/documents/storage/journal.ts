@@ -5,7 +5,8 @@
  *     seal      the batch is staged; the node's turn syncs it with the partitions' entries
  *     confirm   waiters for committed entries are resolved
  *
- * Entries are trimmed after checkpoints. Node-wide records are first repeated in a new batch.
+ * Entries are trimmed after checkpoints. Node-wide records are first repeated in a new batch. That
+ * batch stays in the log, so it must be repeated as the log moves on, even if no document changes.
  */
 import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
@@ -82,6 +83,11 @@ export class Journal {
     this.#staged = index;
   }
 
+  /** The index of the first entry that was not trimmed. */
+  get first(): number {
+    return this.#wal.group(documentsGroup).firstIndex;
+  }
+
   /** The index of the last durable entry. */
   get durable(): number {
     return this.#wal.group(documentsGroup).lastIndex;
@@ -100,6 +106,11 @@ export class Journal {
   /** Whether every appended record is durable. */
   get idle(): boolean {
     return !this.gathered && this.durable >= this.#staged;
+  }
+
+  /** Whether an entry keeps a segment before the active one from being recycled. */
+  get pinsOldSegment(): boolean {
+    return this.#wal.segmentsFrom(documentsGroup, 0) > 1;
   }
 
   /** Bytes that are not durable yet. */
