@@ -114,6 +114,19 @@ tests:
               runbook: docs/operations/runbook.md#the-disk-is-full
   - interval: 1m
     input_series:
+      - series: truba_log_pinned{job="truba",instance="a",group="partition 3"}
+        values: _x10 1x16
+    alert_rule_test:
+      - { alertname: TrubaLogPinned, eval_time: 24m }
+      - alertname: TrubaLogPinned
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, group: partition 3, severity: warning }
+            exp_annotations:
+              summary: The log of a is not being freed, because of partition 3
+              runbook: docs/operations/runbook.md#the-log-keeps-growing
+  - interval: 1m
+    input_series:
       - series: truba_memory_fill_ratio{job="truba",instance="a"}
         values: 0.79x9 0.81x6
     alert_rule_test:

@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write checkpoints, so its log grows"
           runbook: docs/operations/runbook.md#the-disk-is-full
+      - alert: TrubaLogPinned
+        expr: truba_log_pinned == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The log of {{ $labels.instance }} is not being freed, because of {{ $labels.group }}
+          runbook: docs/operations/runbook.md#the-log-keeps-growing
       - alert: TrubaMemoryHigh
         expr: truba_memory_fill_ratio > 0.8
         for: 5m

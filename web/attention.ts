@@ -104,7 +104,11 @@ function ofDeliveries({ handlers, failingSchedules, failingSchedulesCount }: Nod
 export function clusterFindings(status: NodeStatus): Finding[] {
   const { memoryLimit: memory, disk, nodes, database, node } = status;
   const to = href(["cluster"]);
-  const warnings = new Set([status.warning, ...(status.placement?.warnings ?? [])]);
+  const warnings = new Set([
+    status.warning,
+    status.logWarning,
+    ...(status.placement?.warnings ?? []),
+  ]);
   const needed = database ? "PostgreSQL" : "a majority of the nodes";
   const isDiskLow = disk !== undefined && disk.freeBytes < diskFreeMinShare * disk.totalBytes;
   return [

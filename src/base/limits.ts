@@ -433,6 +433,8 @@ export const limits = {
   checkpointSegmentsCount: 3,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
+  /** The node warns if its log has more segments than that, and frees none for this long. */
+  logPinnedMaxMs: 60_000,
   /** After this long without starting a new segment, the log keeps only two spare segments. */
   walIdleAfterMs: 300_000,
   /** Highest configurable size of a log segment. */
@@ -553,8 +555,8 @@ export const limits = {
   rebalanceAfterMs: 60_000,
   /** A leader whose disk sync takes longer than this transfers its leadership. */
   leaderSyncMaxMs: 500,
-  /** Maximum log segments that a leader retains while it sends a checkpoint. */
-  transferSegmentsMaxCount: 16,
+  /** After sending a checkpoint, a leader keeps its log until the lag has not shrunk for this long. */
+  catchUpStallMaxMs: 30_000,
   /** Length of a Raft tick, the unit of election timeouts and heartbeat intervals. */
   raftTickMs: 50,
   /** Minimum election timeout in ticks. The actual timeout is random, up to twice this. */

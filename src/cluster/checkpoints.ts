@@ -14,6 +14,7 @@ import type { Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import { sectionKinds } from "./frames.ts";
 import type { Link } from "./link.ts";
+import type { LogRetention } from "./log-retention.ts";
 
 const pieceBytes = 1_048_576;
 /** A failure is reported after this delay, or Raft would retry in a tight loop. */
@@ -30,18 +31,16 @@ export class Checkpoints {
   installed = 0;
   readonly #environment: Environment;
   readonly #node: ClusterNode;
+  readonly #retention: LogRetention;
   /** The fraction sent so far (0 to 1) of each transfer, by partition and receiving replica. */
   readonly #sending = new Map<string, number>();
   readonly #receiving = new Set<number>();
   readonly #links = new Set<Link>();
 
-  constructor(environment: Environment, node: ClusterNode) {
+  constructor(environment: Environment, node: ClusterNode, retention: LogRetention) {
     this.#environment = environment;
     this.#node = node;
-  }
-
-  get isSending(): boolean {
-    return this.#sending.size > 0;
+    this.#retention = retention;
   }
 
   /** The fraction sent so far; `undefined` if no checkpoint is being sent to the replica. */
@@ -60,7 +59,9 @@ export class Checkpoints {
     let hasArrived = true;
     try {
       const link = await dial();
-      await this.#withLink(link, (next) => this.#write(link, next, partition, message));
+      await this.#retention.during({ partition, replica: message.to }, () =>
+        this.#withLink(link, (next) => this.#write(link, next, partition, message)),
+      );
     } catch (error) {
       logger.info({ partition, why: errorText(error) }, "failed to send checkpoint");
       hasArrived = false;

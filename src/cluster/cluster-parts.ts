@@ -100,8 +100,9 @@ export interface ClusterNode {
   readonly wal: {
     readonly busy: boolean;
     readonly flushes: number;
-    readonly liveSegments: number;
+    readonly segmentBytes: number;
     readonly spareBytes: number;
+    segmentsFrom(group: number, index: number): number;
   };
   readonly routes: readonly ClusterRoute[];
   readonly partitions: readonly Partition[];

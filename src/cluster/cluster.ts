@@ -26,6 +26,7 @@ import { sectionKinds } from "./frames.ts";
 import { isFatal, isWildcard, refusedAt } from "./join.ts";
 import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
+import { LogRetention } from "./log-retention.ts";
 import { MemberChanges } from "./member-changes.ts";
 import {
   type PeerRefusal,
@@ -54,6 +55,7 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly directory: Directory;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
+  readonly retention: LogRetention;
   readonly deadAfterTicks: number;
   /** False for an embedded database. */
   readonly isJoinable: boolean;
@@ -91,7 +93,8 @@ export class Cluster implements PeerSender, NodeWatch {
     const directory = new Directory(local, statuses);
     this.directory = directory;
     this.deadAfterTicks = Math.ceil(deadAfterMs / 1_000);
-    this.checkpoints = new Checkpoints(environment, node);
+    this.retention = new LogRetention({ node, local });
+    this.checkpoints = new Checkpoints(environment, node, this.retention);
     const known = { node, local, statuses, directory };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
@@ -192,14 +195,6 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#reporter.turnEnded();
   }
 
-  /** Whether the log has space to retain checkpointed entries for lagging members. */
-  get keepsLog(): boolean {
-    const { wal, condition, checkpoints } = this.#node;
-    const { isSending } = this.checkpoints;
-    const max = isSending ? limits.transferSegmentsMaxCount : checkpoints.segmentsCount;
-    return !this.#local.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
-  }
-
   /** Opens a dedicated connection to a member. Rejects with the reason if that fails. */
   async dial(node: number | undefined, purpose: Purpose): Promise<Link> {
     const member = memberOf(this.#local.roster, node ?? 0);
@@ -256,6 +251,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#timer = this.#environment.clock.after(tickEveryMs, () => this.#tick());
     this.#duties.advanceTime(tickEveryMs);
     this.#surveyor.advanceTime(tickEveryMs);
+    this.retention.advanceTime(tickEveryMs);
     this.view.tick();
     this.#local.follow();
     this.own.advance(tickEveryMs);

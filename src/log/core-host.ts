@@ -49,8 +49,8 @@ export interface CoreHostParts {
   /** The replica's place in its group's campaign order, starting at 0. */
   readonly priority: number;
   readonly entryMaxBytes: number;
-  /** Whether to keep entries that a member still lacks, although a checkpoint covers them. */
-  readonly keepsLog: () => boolean;
+  /** Whether to keep a group's checkpointed entries from `index` on, which a member still lacks. */
+  readonly keepsLog: (group: number, index: number) => boolean;
   readonly changes: PendingEntries<Configuration>;
   /** Called when this replica is removed from its group. */
   readonly onRemoved: () => void;
@@ -270,7 +270,8 @@ export class CoreHost {
   /** Trims the log up to the checkpoint, except for entries that are kept for other replicas. */
   #trim(): void {
     if (this.checkpoint.position <= this.#raft.baseIndex) return;
-    this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
+    const { keepsLog, group } = this.#parts;
+    this.#trimming.trim(this.#raft, this.#points, keepsLog(group, this.#raft.trimLimit + 1));
   }
 
   /**

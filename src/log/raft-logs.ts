@@ -20,7 +20,7 @@ import type { PeerSender } from "../raft/peer-sender.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { BatchStamper } from "./replica-group.ts";
 import type { ReplicaIdentity } from "./raft-group.ts";
-import { RaftLog } from "./raft-log.ts";
+import { RaftLog, type RaftLogParts } from "./raft-log.ts";
 
 export interface RaftLogsOptions {
   readonly wal: Wal;
@@ -34,8 +34,8 @@ export interface RaftLogsOptions {
   readonly onFlushed?: (() => void) | undefined;
   /** This node's place in a group's campaign order, starting at 0. Default: 0. */
   readonly priorityOf?: ((group: number) => number) | undefined;
-  /** Whether to keep entries that a member lacks although a checkpoint covers them. Default: no. */
-  readonly keepsLog?: (() => boolean) | undefined;
+  /** See `CoreHostParts.keepsLog`. Default: nothing is kept. */
+  readonly keepsLog?: RaftLogParts["keepsLog"] | undefined;
   readonly stamp?: BatchStamper | undefined;
   /** The maximum size of a batch. It must fit into a segment of this WAL. */
   readonly entryMaxBytes?: number | undefined;

@@ -40,6 +40,7 @@ import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
+import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
@@ -78,6 +79,7 @@ export class Node {
   readonly inbox: StoreInbox | undefined;
   readonly backups: Backups;
   readonly memory: MemoryLimit;
+  readonly logWatch: LogWatch;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
   /** Whether other nodes also have replicas. */
@@ -111,6 +113,7 @@ export class Node {
     this.run = randomSafeInteger(random);
     this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
+    this.logWatch = new LogWatch(this, logger);
     const idRoom = new RequestIdBudget(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
@@ -123,7 +126,7 @@ export class Node {
       entryMaxBytes: directory.entryMaxBytes,
       random,
       sender: this.peers,
-      keepsLog: () => this.peers.keepsLog,
+      keepsLog: (partition, index) => this.peers.retention.keeps(partition, index),
       stamp: (batch, isOwn) => {
         if (!isOwn || !isStamped(batch)) stampBatch(batch, logClock.now());
       },
@@ -614,7 +617,10 @@ export class Node {
       hasEnded: () => node.#ended,
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
       fail: (error) => node.fail(error),
-      secondPassed: () => node.memory.tick(),
+      secondPassed: () => {
+        node.memory.tick();
+        node.logWatch.tick();
+      },
       tickPassed: () => node.routing.tick(limits.raftTickMs),
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();

@@ -87,6 +87,8 @@ export interface NodeStatus {
     readonly full: boolean;
   };
   readonly logBytes: number;
+  /** Set while the log stays above its bound. Names the group that pins it. */
+  readonly logWarning?: string | undefined;
   /** Space on the file system of the data directory. */
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly incomplete?: boolean | undefined;

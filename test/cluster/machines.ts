@@ -4,7 +4,10 @@ import { type PlainOperation, encodeOperation } from "../../simulator/node-opera
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import {
+  SimulatedNetwork,
+  type SimulatedNetworkOptions,
+} from "../../simulator/simulated-network.ts";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Address } from "../../src/base/network/network.ts";
@@ -16,7 +19,11 @@ import type { Partition } from "../../src/partition/partition.ts";
 
 export const dataDirectory = "/srv/data";
 
-type Options = Partial<Omit<NodeOptions, "cluster">> & { cluster?: Partial<ClusterOptions> };
+type Options = Partial<Omit<NodeOptions, "cluster">> & {
+  cluster?: Partial<ClusterOptions>;
+  /** How long the start waits for the node to serve. */
+  settleMs?: number;
+};
 
 /** The responses to one operation. */
 export interface Asked {
@@ -28,6 +35,7 @@ export class Machine {
   files: SimulatedFileSystem;
   clock: ProcessClock;
   syncMs = 0;
+  logger = silentLogger;
   /** The hosts that this machine dialed, and when. */
   readonly dialed: { host: string; atMs: number }[] = [];
   /** The error with which the node stopped itself. */
@@ -166,7 +174,7 @@ export class Machine {
     return { answers };
   }
 
-  async #start(options: Options): Promise<void> {
+  async #start({ settleMs = 3_000, ...options }: Options): Promise<void> {
     const { clock, files, address } = this;
     const sockets = this.#world.network.host(address.host, clock);
     const network = {
@@ -180,7 +188,7 @@ export class Machine {
     const credentials = { version: "1.0", secret: undefined, admits: () => true };
     const cluster = { ...credentials, join: [], deadAfterMs: 10_000, network, ...options.cluster };
     const node = await Node.open(
-      { clock, files, random, network, logger: silentLogger },
+      { clock, files, random, network, logger: this.logger },
       { dataDirectory, partitions: 2, walSegmentBytes: 65_536, ...options, cluster },
     );
     this.#node = node;
@@ -188,16 +196,20 @@ export class Machine {
     node.onFatal((error) => (this.fatal = error));
     await sockets.listen(address, (connection) => connection.bind(node.peers.accept(connection)));
     node.peers.start({ address, http: undefined });
-    await node.peers.settled(3_000);
+    await node.peers.settled(settleMs);
   }
 }
 
 export class Machines {
   readonly time = new SimulatedClock();
   readonly random = new SeededRandom(1);
-  readonly network = new SimulatedNetwork({ clock: this.time, random: this.random });
+  readonly network: SimulatedNetwork;
   /** All machines, in order of creation. */
   readonly all: Machine[] = [];
+
+  constructor(network: Partial<SimulatedNetworkOptions> = {}) {
+    this.network = new SimulatedNetwork({ clock: this.time, random: this.random, ...network });
+  }
 
   machine(host: string): Machine {
     const machine = new Machine(this, host);
@@ -268,8 +280,7 @@ export class Machines {
 }
 
 /** Three voters that hold the record `key`; `a` leads. */
-export async function threeNodes(options: Options = {}) {
-  const world = new Machines();
+export async function threeNodes(options: Options = {}, world = new Machines()) {
   const a = await world.machine("a").start(options);
   await a.set("key", "first");
   const [b, c] = [await world.join("b"), await world.join("c")];

@@ -175,7 +175,12 @@ function noticePairs({ info, heartbeat, nodes, cluster }: NodeReport): [string, 
   const { placement, advice } = cluster ?? {};
   const { warning = placement ? undefined : downVotersWarning(nodes) } = heartbeat;
   const ofInbox = numbered(info, "truba_inbox_warning");
-  const warnings = new Set([warning, ...(placement?.warnings ?? []), ...ofInbox]);
+  const warnings = new Set([
+    warning,
+    info["truba_log_warning"],
+    ...(placement?.warnings ?? []),
+    ...ofInbox,
+  ]);
   const pairs: [string, string][] = [];
   for (const text of warnings) if (typeof text === "string") pairs.push(["Warning", text]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", `${info["truba_upgrade"]}`]);

@@ -124,6 +124,7 @@ function truba(context: ServerContext): readonly InfoLine[] {
   const { node, eventLoopDelay, heldBytes } = context;
   const { identity, partitions, replicas, load } = node;
   const log = node.wal.statistics;
+  const { pin } = node.logWatch;
   const sums = { requestIds: 0, idBytes: 0, memory: 0, live: 0, changed: 0, runs: 0 };
   for (const { state, stack, checkpointer } of replicas) {
     sums.requestIds += stack.once.count;
@@ -174,6 +175,7 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_log_disk_bytes", log.diskBytes],
     ["truba_log_segments", log.liveSegments],
     ["truba_log_spare_segments", log.spareSegments],
+    ...(pin === undefined ? [] : [["truba_log_warning", pin.warning] as const]),
     ["truba_log_batches", log.batches],
     ["truba_log_bytes", log.bytes],
     ["truba_log_sync_mode", log.mode],

@@ -96,7 +96,7 @@ function pipelineMetrics(node: Node): readonly Metric[] {
 }
 
 function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonly Metric[] {
-  const { wal, checkpoints } = node;
+  const { wal, checkpoints, logWatch } = node;
   const disk =
     freeBytes && metric("truba_disk_free_bytes", "Free space on the data disk.", freeBytes);
   return [
@@ -129,6 +129,11 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
       "truba_log_disk_bytes",
       "Disk space used by the log, including spare segments.",
       () => wal.statistics.diskBytes,
+    ),
+    metric(
+      "truba_log_pinned",
+      "1 for the group that keeps the log above its bound; absent while the log is being freed.",
+      () => samplesBy("group", logWatch.pin === undefined ? {} : { [logWatch.pin.group]: 1 }),
     ),
     metric(
       "truba_checkpoint_rounds_total",

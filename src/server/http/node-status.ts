@@ -100,6 +100,7 @@ export const statusSchema = object({
     full: flag("whether new data is rejected with MEMORYFULL because this or another node is full"),
   }),
   logBytes: count({ description: "disk space used by the log" }),
+  logWarning: text({ description: "why the log stays above its bound" }).optional(),
   disk: object({
     freeBytes: count({ description: "space available to the node" }),
     totalBytes: count({ description: "size of the file system" }),
@@ -234,6 +235,7 @@ export async function statusOf(
       full: node.memory.refuses,
     },
     logBytes: node.wal.statistics.diskBytes,
+    logWarning: node.logWatch.pin?.warning,
     disk: node.diskSize(),
     ...(incomplete ? { incomplete } : {}),
     records,

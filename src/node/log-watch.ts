@@ -1,0 +1,72 @@
+/**
+ * Notices a log that stays above its bound, and names the group that pins its oldest segment. Under
+ * a heavy load the log may be long as well, but then its oldest segment keeps changing.
+ */
+import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
+import { sizeText } from "../base/size.ts";
+import type { LogRetention } from "../cluster/log-retention.ts";
+import { documentsGroup } from "../documents/storage/journal.ts";
+import type { Wal } from "../wal/wal.ts";
+
+/** The parts of the node that the watch uses. */
+interface WatchedNode {
+  readonly wal: Pick<Wal, "pinning" | "activeSegment" | "liveSegments" | "diskBytes">;
+  readonly checkpoints: { readonly durable: boolean };
+  readonly peers: { readonly retention: Pick<LogRetention, "awaitedMember"> };
+}
+
+export interface LogPin {
+  /** `documents`, or `partition N`. */
+  readonly group: string;
+  readonly warning: string;
+}
+
+export class LogWatch {
+  /** Set while the log stays above its bound. */
+  pin: LogPin | undefined;
+  readonly #node: WatchedNode;
+  readonly #logger: Logger;
+  #oldestSegment = 0;
+  /** For how long the log has been above its bound with the same oldest segment. */
+  #pinnedMs = 0;
+
+  constructor(node: WatchedNode, logger: Logger) {
+    this.#node = node;
+    this.#logger = logger;
+  }
+
+  /** Called every second. */
+  tick(): void {
+    const { wal } = this.#node;
+    const oldestSegment = wal.activeSegment - wal.liveSegments + 1;
+    const isAbove = wal.liveSegments > limits.checkpointSegmentsMaxCount;
+    const stays = isAbove && oldestSegment === this.#oldestSegment;
+    this.#oldestSegment = oldestSegment;
+    this.#pinnedMs = stays ? this.#pinnedMs + 1_000 : 0;
+    const before = this.pin;
+    const group = this.#pinnedMs >= limits.logPinnedMaxMs ? wal.pinning()?.group : undefined;
+    this.pin = group === undefined ? undefined : this.#describe(group);
+    if (this.pin?.group === before?.group) return;
+    if (this.pin === undefined) this.#logger.info({}, "the log is being freed again");
+    else this.#logger.warn({ group: this.pin.group }, this.pin.warning);
+  }
+
+  #describe(id: number): LogPin {
+    const { liveSegments, diskBytes } = this.#node.wal;
+    const group = id === documentsGroup ? "documents" : `partition ${id}`;
+    const size = `${liveSegments} segments (${sizeText(diskBytes)})`;
+    const bound = `its bound of ${limits.checkpointSegmentsMaxCount}`;
+    const warning = `the log stays at ${size}, above ${bound}, because the entries of ${group} pin the oldest one: ${this.#cause(id)}`;
+    return { group, warning };
+  }
+
+  #cause(group: number): string {
+    const { peers, checkpoints } = this.#node;
+    const member = peers.retention.awaitedMember(group);
+    if (member !== undefined)
+      return `${member.name} needs them to catch up; check its disk and network if this persists`;
+    if (!checkpoints.durable) return "a checkpoint has failed; see the errors in the node's log";
+    return "no checkpoint covers them yet; check the disk's speed and the node's log";
+  }
+}
