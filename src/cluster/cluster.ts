@@ -47,6 +47,8 @@ import { Statuses } from "./statuses.ts";
 import { Surveyor } from "./surveyor.ts";
 
 const tickEveryMs = 100;
+/** See `Link.abbreviates`. */
+const abbreviationLevel = 3;
 /** Shorter than `peerSilenceMaxMs`, after which the joining node would close its link. */
 const confirmMaxMs = 2_000;
 
@@ -357,6 +359,8 @@ export class Cluster implements PeerSender, NodeWatch {
   #section(from: number, kind: number, partition: number, body: Buffer): void {
     if (kind === sectionKinds.raft) this.#step(from, partition, decodeMessage(body));
     else if (kind === sectionKinds.status) this.#noteStatus(from, readStatus(body));
+    else if (kind === sectionKinds.statusChanges)
+      this.#noteStatus(from, readStatus(body, this.#statuses.last(from)));
     else if (kind === sectionKinds.roster) {
       this.#local.follow(readRoster(body));
       this.#reporter.reportChanges();
@@ -371,8 +375,12 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#statuses.note(from, status, this.view.applied);
     this.#boundClock();
     if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
-    if (status.roster < roster.version)
-      this.#peers.linkTo(from)?.send(sectionKinds.roster, JSON.stringify(roster));
+    const link = this.#peers.linkTo(from);
+    if (link === undefined) return;
+    // A link ends with its processes, so it need not wait for the cluster's feature level.
+    const sharedLevel = Math.min(buildOf(status.facts).maxLevel, this.#node.build.maxLevel);
+    link.abbreviates = sharedLevel >= abbreviationLevel;
+    if (status.roster < roster.version) link.send(sectionKinds.roster, JSON.stringify(roster));
   }
 
   #step(from: number, partition: number, message: Message): void {

@@ -30,6 +30,10 @@ export const sectionKinds = {
   /** Forwarded requests and responses (node/routing/). Pieces precede a message's last part. */
   forward: 12,
   forwardPiece: 13,
+  /** The next two kinds are sent only to a peer that supports level 3. See heartbeat-repeats.ts. */
+  repeats: 14,
+  /** The fields of a status that differ from the previous status on the link. */
+  statusChanges: 15,
 } as const;
 
 /** `body` is a view into the frame. */

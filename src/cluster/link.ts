@@ -9,6 +9,7 @@ import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents, Network } from "../base/network/network.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
+import { RepeatReader, RepeatWriter } from "./heartbeat-repeats.ts";
 import {
   type PeerHello,
   PeerRefusal,
@@ -34,12 +35,16 @@ const lineMaxBytes = { hello: 8_192, welcome: 1_048_576 } as const;
 export class Link implements ConnectionEvents {
   /** The peer's greeting. Rejects if the link closes first. */
   readonly line: Promise<string>;
+  /** Whether the peer understands repeated heartbeats and changes of a status. */
+  abbreviates = false;
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #writer = new FrameWriter();
   readonly #reader = new FrameReader((kind, partition, body) =>
     this.#receive(kind, partition, body),
   );
+  readonly #ownRepeats = new RepeatWriter();
+  readonly #peerRepeats = new RepeatReader();
   readonly #lineMaxBytes: number;
   #greeting: { resolve(line: string): void; reject(error: Error): void } | undefined;
   /** Bytes that arrived before {@link open}. */
@@ -48,6 +53,8 @@ export class Link implements ConnectionEvents {
   #timer: Timer;
   /** Counts ticks, not elapsed time, so a pause of this process is not taken for a silent peer. */
   #silentTicks = 0;
+  /** Whether a frame was sent since the last tick. */
+  #hasWritten = false;
   #closeReason: string | undefined;
   #pings = 0;
   /** Whether queued messages must be sent by the next flush. */
@@ -100,7 +107,8 @@ export class Link implements ConnectionEvents {
   /** Queues a Raft message for {@link flush}. Drops it if the peer is too slow; Raft resends it. */
   enqueue(partition: number, message: Message): void {
     if (this.#connection.bufferedBytes > limits.peerOutputMaxBytes) return;
-    this.#writer.addMessage(partition, message);
+    if (!this.abbreviates || !this.#ownRepeats.maybeAdd(partition, message))
+      this.#writer.addMessage(partition, message);
     if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.#write();
     else if (message.type !== messageTypes.commitNotice || this.#eagerTicks > 0)
       this.#needsFlush = true;
@@ -165,7 +173,11 @@ export class Link implements ConnectionEvents {
 
   #write(): void {
     this.#needsFlush = false;
-    if (this.#writer.bytes > 0) this.#connection.writeBytes(this.#writer.take());
+    if (!this.#ownRepeats.isEmpty)
+      this.#writer.add(sectionKinds.repeats, 0, this.#ownRepeats.take());
+    if (this.#writer.bytes === 0) return;
+    this.#hasWritten = true;
+    this.#connection.writeBytes(this.#writer.take());
   }
 
   /** Delays commit notices briefly. Under load the next append carries them, saving a wake-up. */
@@ -190,7 +202,12 @@ export class Link implements ConnectionEvents {
 
   #receive(kind: number, partition: number, body: Buffer): void {
     if (this.isClosed) return;
-    if (kind === sectionKinds.ping) this.send(sectionKinds.pong, body);
+    if (kind === sectionKinds.raft) this.#peerRepeats.note(partition, body);
+    if (kind === sectionKinds.repeats)
+      this.#peerRepeats.expand(body, (id, message) =>
+        this.#receive(sectionKinds.raft, id, message),
+      );
+    else if (kind === sectionKinds.ping) this.send(sectionKinds.pong, body);
     else if (kind === sectionKinds.pong) {
       this.#probes.get(body.toString())?.(true);
       this.#probes.delete(body.toString());
@@ -203,8 +220,9 @@ export class Link implements ConnectionEvents {
     this.#eagerTicks--;
     if (this.silentMs > limits.peerSilenceMaxMs)
       this.close(`the peer sent nothing for ${limits.peerSilenceMaxMs} ms`);
-    // An unsolicited pong serves as the heartbeat.
-    else if (this.#events !== undefined) this.send(sectionKinds.pong);
+    // On a link without other traffic, an unsolicited pong serves as the heartbeat.
+    else if (this.#events !== undefined && !this.#hasWritten) this.send(sectionKinds.pong);
+    this.#hasWritten = false;
   }
 }
 

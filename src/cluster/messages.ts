@@ -144,7 +144,8 @@ export const readWelcome = readerOf<Welcome>({
   partitions: 0,
   roster,
 });
-const readFirstStatus = readerOf<Status>({
+const readFields = readerOf<object>({});
+const firstStatus: Status = {
   facts,
   lost: [{ partition: 0, replica: 0 }],
   wallMs: 0,
@@ -153,11 +154,16 @@ const readFirstStatus = readerOf<Status>({
   applied: [0],
   mayLead: false,
   stops: false,
-});
+};
 
-/** Parses and validates a status. Throws TrubaError DATADAMAGED. */
-export function readStatus(text: string | Buffer): Status {
-  const status = readFirstStatus(text);
+/**
+ * Parses and validates a status, or the fields that differ from `previous`. Throws TrubaError
+ * DATADAMAGED.
+ */
+export function readStatus(text: string | Buffer, previous?: Status): Status {
+  const status = { ...previous, ...readFields(text) };
+  if (!isLike(status, firstStatus))
+    throw new TrubaError("DATADAMAGED", "a peer's message has a missing or malformed field");
   const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0 } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);

@@ -84,6 +84,10 @@ export class Peers {
     return this.#peers.size;
   }
 
+  get links(): Link[] {
+    return [...this.#peers.values()].map(({ link }) => link);
+  }
+
   linkTo(node: number): Link | undefined {
     return this.#peers.get(node)?.link;
   }

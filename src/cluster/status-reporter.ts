@@ -4,6 +4,7 @@ import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
+import type { Link } from "./link.ts";
 import type { Status } from "./messages.ts";
 import type { OwnMembership } from "./own-membership.ts";
 import type { OwnReports } from "./own-reports.ts";
@@ -14,6 +15,9 @@ import type { LocalReplicas } from "./local-replicas.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
 
 const ticksPerStatus = 5;
+
+/** The JSON text of each field of a status. */
+type Fields = ReadonlyMap<string, string>;
 
 interface ReporterParts {
   readonly node: ClusterNode;
@@ -32,6 +36,8 @@ export class StatusReporter {
   readonly #parts: ReporterParts;
   /** For each peer, up to two sets of positions. It is sent a status when each set is applied. */
   readonly #awaited = new Map<number, (readonly number[])[]>();
+  /** The last status on each link. */
+  readonly #sent = new WeakMap<Link, Fields>();
   /** The value of {@link #progress} at the last broadcast. */
   #reported = "";
   #ticks = 0;
@@ -53,11 +59,13 @@ export class StatusReporter {
 
   broadcast(): void {
     this.#reported = this.#progress;
-    this.#parts.peers.broadcast(sectionKinds.status, this.#status());
+    const fields = fieldsOf(this.#status());
+    for (const link of this.#parts.peers.links) this.#send(link, fields);
   }
 
   sendTo(node: number): void {
-    this.#parts.peers.linkTo(node)?.send(sectionKinds.status, this.#status());
+    const link = this.#parts.peers.linkTo(node);
+    if (link !== undefined) this.#send(link, fieldsOf(this.#status()));
   }
 
   sendWhenApplied(node: number, positions: readonly number[]): void {
@@ -95,6 +103,16 @@ export class StatusReporter {
     this.broadcast();
   }
 
+  /** Sends only the changed fields, unless the status has gained or lost a field. */
+  #send(link: Link, fields: Fields): void {
+    const last = link.abbreviates ? this.#sent.get(link) : undefined;
+    const isChange = last?.size === fields.size && [...last.keys()].every((key) => fields.has(key));
+    const sent = [...fields].filter(([name, text]) => !isChange || last.get(name) !== text);
+    const body = `{${sent.map(([name, text]) => `"${name}":${text}`).join()}}`;
+    link.send(isChange ? sectionKinds.statusChanges : sectionKinds.status, body);
+    this.#sent.set(link, fields);
+  }
+
   /** The part of the status that routing, replica moves and membership changes wait for. */
   get #progress(): string {
     const { local, own, directory, reports } = this.#parts;
@@ -107,9 +125,9 @@ export class StatusReporter {
     return node.groups.map((_, partition) => duties.settledVoters(partition) ?? null);
   }
 
-  #status(): string {
+  #status(): Status {
     const { node, local, statuses, view, own, duties, directory, reports } = this.#parts;
-    return JSON.stringify({
+    return {
       facts: local.facts,
       lost: local.lost,
       wallMs: this.#clock.wallMs(),
@@ -128,8 +146,13 @@ export class StatusReporter {
         spareBytes: reports.spareBytes,
         lag: view.lag,
       }),
-    } satisfies Status);
+    };
   }
+}
+
+function fieldsOf(status: Status): Fields {
+  const present = Object.entries(status).filter(([, value]) => value !== undefined);
+  return new Map(present.map(([name, value]) => [name, JSON.stringify(value)]));
 }
 
 function stageOf({ partition, service, term, voters, lead }: ReplicaReport): unknown[] {

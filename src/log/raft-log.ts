@@ -328,11 +328,11 @@ export class RaftLog implements SharedLog, GroupReplica {
   }
 
   /** Advances timers by one tick. Returns whether there is work for the next turn. */
-  tick(): boolean {
+  tick(sendsHeartbeat: boolean): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
     const { raft } = host;
-    if (!host.isVoting) raft.tick();
+    if (!host.isVoting) raft.tick(sendsHeartbeat);
     // A learner never campaigns, so it would otherwise forward batches to a dead leader forever.
     if (raft.hasElectionTimedOut) raft.forgetLeader();
     if (raft.role === roles.leader || this.changes.count === 0) this.#undecidedTicks = 0;

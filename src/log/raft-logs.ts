@@ -51,6 +51,7 @@ export class RaftLogs {
   /** True until a flush completes with nothing more staged. By then every sole voter leads. */
   #starting = false;
   #failed = false;
+  #ticks = 0;
   readonly #onDurable = (): void => this.#durable();
 
   constructor(options: RaftLogsOptions) {
@@ -108,7 +109,9 @@ export class RaftLogs {
 
   /** Advances all groups by one tick. Call it every `raftTickMs`. */
   tick(): void {
-    for (const log of this.#logs.values()) if (log.tick()) this.#mark(log);
+    // All leaders send their heartbeats on the same tick, so that they share one frame.
+    const sendsHeartbeat = ++this.#ticks % limits.raftHeartbeatTicks === 0;
+    for (const log of this.#logs.values()) if (log.tick(sendsHeartbeat)) this.#mark(log);
     if (this.ready) this.#wake();
   }
 

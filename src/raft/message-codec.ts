@@ -56,6 +56,11 @@ export function messageBytes({ entries, snapshot }: Message): number {
   return bytes;
 }
 
+/** The type of an encoded message, without validating it. */
+export function typeOfEncoded(bytes: Buffer): number | undefined {
+  return bytes[1];
+}
+
 export function encodeMessage(message: Message): Buffer {
   const bytes = Buffer.allocUnsafe(messageBytes(message));
   writeMessage(message, bytes, 0);

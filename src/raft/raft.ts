@@ -55,11 +55,14 @@ export class Raft {
 
   // Input
 
-  /** Advances the logical clock by one tick. Ticks are the core's only notion of time. */
-  tick(): void {
+  /**
+   * Advances the logical clock by one tick. Ticks are the core's only notion of time. With
+   * `sendsHeartbeat`, a leader sends its next heartbeat now, so that a host can align its groups.
+   */
+  tick(sendsHeartbeat = false): void {
     const replica = this.#replica;
     replica.electionElapsed++;
-    if (replica.role === roles.leader) this.#tickLeader();
+    if (replica.role === roles.leader) this.#tickLeader(sendsHeartbeat);
     else if (replica.isPromotable && replica.electionElapsed >= replica.electionTimeout) {
       replica.electionElapsed = 0;
       this.campaign();
@@ -348,7 +351,7 @@ export class Raft {
     };
   }
 
-  #tickLeader(): void {
+  #tickLeader(sendsHeartbeat: boolean): void {
     const replica = this.#replica;
     const { electionTicks, heartbeatTicks } = replica.options;
     replica.heartbeatElapsed++;
@@ -360,7 +363,7 @@ export class Raft {
       // Leaving a joint configuration may have been postponed by the transfer.
       maybeLeaveJoint(replica);
     }
-    if (replica.heartbeatElapsed < heartbeatTicks) return;
+    if (replica.heartbeatElapsed < heartbeatTicks && !sendsHeartbeat) return;
     replica.heartbeatElapsed = 0;
     broadcastHeartbeat(replica);
   }
