@@ -20,6 +20,8 @@ import { Violation } from "./violation.ts";
 export interface DocumentDraw {
   readonly shape: DocumentShape;
   readonly random: Random;
+  /** While this is false, the nodes keep their links, but no client writes. */
+  readonly isWritten: () => boolean;
 }
 
 /** The needed parts of the cluster. */
@@ -41,7 +43,7 @@ export class DocumentRun {
   readonly #nodes: DocumentNodes;
 
   /** The cluster's hosts and network must already exist. */
-  constructor(cluster: DocumentWorld, { shape, random }: DocumentDraw) {
+  constructor(cluster: DocumentWorld, { shape, random, isWritten }: DocumentDraw) {
     const { time, trace, machines, network } = cluster;
     this.#cluster = cluster;
     this.#shape = shape;
@@ -67,6 +69,7 @@ export class DocumentRun {
       trace,
       nodes: this.#nodes,
       shape,
+      isWritten,
       evicting: (document) => this.watch.evicting(document),
       knowsAll: (host, document) => this.watch.knowsAll(host, document),
     });

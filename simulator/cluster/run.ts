@@ -13,6 +13,8 @@ import { Drills } from "./drills.ts";
 import { AttemptsWorkload, attemptsSwarm } from "./workloads/attempts-workload.ts";
 import { HandlerWorkload, handlerSwarm } from "./workloads/handler-workload.ts";
 import { Liveness } from "./checkers/liveness.ts";
+import { requireLogTurnover } from "./checkers/log-turnover.ts";
+import { FeatureUse } from "./workloads/feature-use.ts";
 import { withLimits } from "./small-limits.ts";
 import { Steadiness } from "./checkers/steadiness.ts";
 import { drawSwarm, recordLimits } from "./swarm.ts";
@@ -100,7 +102,10 @@ async function runSwarm(
     options.adjustDocuments === undefined
       ? documentsDrawn
       : options.adjustDocuments(documentsDrawn, swarm);
-  const documents = shape === undefined ? undefined : { shape, random: documentRandom };
+  const features = new FeatureUse(new SeededRandom(seed ^ 0xfea7), time, swarm.safetyMs);
+  if (own === undefined) trace.say("fault", -1, String(features));
+  const isWritten = (): boolean => options.documents === true || features.isOn("documents");
+  const documents = shape && { shape, random: documentRandom, isWritten };
   if (shape !== undefined) trace.say("fault", -1, `documents: ${JSON.stringify(shape)}`);
   // A separate generator, so that the seed's other draws stay the same.
   const operator = new SeededRandom(seed ^ 0xbac);
@@ -118,6 +123,7 @@ async function runSwarm(
     trace: (line, partition = -1) => trace.say("client", partition, line),
     records: recordLimits(swarm.segmentBytes),
     kinds: swarm.kinds,
+    features,
     slowestWallMs: () => Math.min(...cluster.machines.map(({ clock }) => clock?.wallMs() ?? 0)),
   });
   const handled = own && new own.Load(cluster, new SeededRandom(random.u32()));
@@ -166,6 +172,9 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   await new Steadiness(cluster).require();
   const { undecided } = workload.check();
   await drills.require();
+  await drills.settle();
+  const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
+  await requireLogTurnover({ nodes, pass: (ms) => cluster.pass(ms) }, cluster.random);
   await cluster.documents?.drill();
   await backups?.require();
   return undecided;

@@ -4,6 +4,7 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { pick } from "../cluster/swarm.ts";
+import { requireLogTurnover } from "../cluster/checkers/log-turnover.ts";
 import { Violation } from "../cluster/violation.ts";
 import { MemberLoad } from "./member-load.ts";
 import { MemberWorld } from "./member-world.ts";
@@ -71,4 +72,6 @@ async function play(operator: Operator, parts: OperatorParts): Promise<void> {
         .join(),
     );
   await operator.until("all states are equal", () => new Set(states()).size === 1);
+  const nodes = () => operator.members.map(({ node }) => must(node));
+  await requireLogTurnover({ nodes, pass: (ms) => world.pass(ms) }, random);
 }

@@ -6,6 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { type Random, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
+import { requireLogTurnover } from "../cluster/checkers/log-turnover.ts";
 import { withLimits } from "../cluster/small-limits.ts";
 import { tagsOf } from "../cluster/workloads/state-book.ts";
 import { pick, recordLimits } from "../cluster/swarm.ts";
@@ -105,7 +106,10 @@ async function play(scene: Scene, random: Random): Promise<object> {
   await outages.until("all requests are answered, and all work is drained", () => isDrained, 0);
   await operator.settle();
   await outages.until("the replicas of each partition are equal", () => areEqual(scene), 0);
-  return { ...workload.counts, undecided: workload.check().undecided };
+  const { undecided } = workload.check();
+  const nodes = () => outages.members.map(({ node }) => must(node));
+  await requireLogTurnover({ nodes, pass: (ms) => world.pass(ms) }, random);
+  return { ...workload.counts, undecided };
 }
 
 function newWorkload({ shape, world }: Scene, cluster: PlacementPort): Workload {

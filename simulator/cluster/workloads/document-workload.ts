@@ -21,6 +21,7 @@ export interface DocumentWorkloadParts {
   readonly trace: Trace;
   readonly nodes: DocumentNodes;
   readonly shape: DocumentShape;
+  readonly isWritten: () => boolean;
   /** Called before a node is evicted from this document. */
   readonly evicting: (document: string) => void;
   /** Whether the node's final verdicts will hold, barring new members. */
@@ -61,7 +62,7 @@ export class DocumentWorkload {
     const { clock, random, shape } = this.#parts;
     clock.after((shape.thinkMaxMs * randomBelow(random, 1_001)) / 1_000, () => {
       if (this.#stopped || this.writes.length >= shape.writesMaxCount) return;
-      this.#write();
+      if (this.#parts.isWritten()) this.#write();
     });
   }
 

@@ -7,7 +7,7 @@ import type { StateCall } from "./state-call.ts";
 
 export interface MachineWorkload {
   /**
-   * A client's next action: one request, or several at once, or its connections end. Draws from
+   * A client's next action: any number of requests at once, or its connections end. Draws from
    * `random` only.
    */
   next(client: number, random: Random): readonly Request[] | "leave";

@@ -11,6 +11,7 @@ import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import type { TaskState } from "../../../src/protocol/requests.ts";
 import { SimulationError } from "../../node-state.ts";
+import type { FeatureUse } from "./feature-use.ts";
 import type { Request } from "./request.ts";
 import { LogTimes } from "../checkers/log-times.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
@@ -40,6 +41,7 @@ export interface StateWorkloadParts {
   readonly sessions?: Partial<SessionShape> | undefined;
   /** The fraction of requests that are for sessions. */
   readonly sessionShare?: number | undefined;
+  readonly features?: FeatureUse | undefined;
 }
 
 export class StateWorkload implements MachineWorkload {
@@ -48,12 +50,14 @@ export class StateWorkload implements MachineWorkload {
   readonly #book: StateBook;
   readonly #clock: Clock;
   readonly #sessionShare: number;
+  readonly #features: FeatureUse | undefined;
   /** The fraction of requests that are barrier reads. */
   readonly #barrierReadShare: number;
 
   constructor(parts: StateWorkloadParts) {
     const { random, clock, partitions, kinds, listener } = parts;
     this.#clock = clock;
+    this.#features = parts.features;
     this.#book = new StateBook(clock, partitions, listener);
     this.sessions = new SessionWorkload({ random, book: this.#book, kinds, shape: parts.sessions });
     this.queues = new QueueWorkload({
@@ -69,8 +73,8 @@ export class StateWorkload implements MachineWorkload {
 
   next(client: number, random: Random): ReturnType<MachineWorkload["next"]> {
     if (chance(random, this.#barrierReadShare)) return [this.#look(random)];
-    const machine = chance(random, this.#sessionShare) ? this.sessions : this.queues;
-    return machine.next(client, random);
+    const feature = chance(random, this.#sessionShare) ? "sessions" : "queues";
+    return this.#features?.isOn(feature) === false ? [] : this[feature].next(client, random);
   }
 
   #look(random: Random): StateLook {

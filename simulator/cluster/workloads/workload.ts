@@ -11,6 +11,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Client, repeatMaxMs } from "./client.ts";
 import type { ClientShape } from "./client.ts";
 import type { Request } from "./request.ts";
+import type { FeatureUse } from "./feature-use.ts";
 import type { ClusterPort } from "../cluster-port.ts";
 import { textOfCall } from "../checkers/history.ts";
 import { HostLives } from "../host-lives.ts";
@@ -61,6 +62,8 @@ export interface WorkloadOptions {
   readonly kinds?: readonly KindSettings[];
   /** The earliest wall clock among all hosts. If set, a third of the runs have schedules. */
   readonly slowestWallMs?: () => number;
+  /** Default: all features are used throughout. */
+  readonly features?: FeatureUse;
 }
 
 /** Clients slow down after this many requests, because checking them takes real time. */
@@ -122,6 +125,7 @@ export class Workload {
       queues: options.queues,
       sessions: options.sessions,
       sessionShare: options.sessionShare,
+      features: options.features,
     });
     const tick = (): number => ++this.#moment;
     this.#lives = new HostLives(cluster, tick);
@@ -225,7 +229,11 @@ export class Workload {
     let machine: MachineWorkload = chance(random, this.shape.states) ? this.states : this.records;
     if (this.#schedules !== undefined && chance(random, 0.05)) machine = this.#schedules;
     if (this.#tasks !== undefined && chance(random, 0.3)) machine = this.#tasks;
-    const requests = machine.next(number, random);
+    const requests = this.#isOn(machine) ? machine.next(number, random) : [];
+    if (requests.length === 0) {
+      this.#options.clock.after(pollMs, () => this.#think(index));
+      return;
+    }
     if (requests === "leave") {
       client.leave();
       for (const each of this.#machines) each.left?.(number, random);
@@ -240,6 +248,14 @@ export class Workload {
         if (open === 0) this.#think(index);
       });
     }
+  }
+
+  #isOn(machine: MachineWorkload): boolean {
+    const { features } = this.#options;
+    // That workload serves two features, and checks them itself.
+    if (features === undefined || machine === this.states) return true;
+    if (machine === this.records) return features.isOn("records");
+    return features.isOn(machine === this.#tasks ? "queues" : "schedules");
   }
 
   #end(): EndState {
