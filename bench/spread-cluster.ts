@@ -1,4 +1,4 @@
-/** A spread cluster of real processes for scale.ts: how it grows, and what its nodes report. */
+/** A spread cluster of real processes: how it grows, and what its nodes report. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../src/base/assert.ts";
 import { loadRecords, type RecordSet } from "./load.ts";
@@ -27,10 +27,15 @@ export class SpreadCluster {
   }
 
   /** Fills three nodes and then adds the others, which get their share by moves. */
-  static async grow(arena: Arena, size: number, records: RecordSet): Promise<SpreadCluster> {
-    const first = await arena.startWith("truba", [...FOUNDING, ...FLAGS]);
+  static async grow(
+    arena: Arena,
+    size: number,
+    records: RecordSet,
+    flags: readonly string[] = [],
+  ): Promise<SpreadCluster> {
+    const first = await arena.startWith("truba", [...FOUNDING, ...FLAGS, ...flags]);
     const servers = [first];
-    const join = [...FLAGS, "--join", `127.0.0.1:${first.port}`];
+    const join = [...FLAGS, ...flags, "--join", `127.0.0.1:${first.port}`];
     const add = (length: number): Promise<RunningServer[]> =>
       Promise.all(Array.from({ length }, () => arena.startWith("truba", join)));
     servers.push(...(await add(FACTOR - 1)));
@@ -63,6 +68,14 @@ export class SpreadCluster {
     const { version } = await placementOf(this.servers);
     if (version !== this.#version)
       throw new Error(`the placement of ${this.servers.length} nodes changed during the run`);
+  }
+
+  /** Whether every partition has all its replicas elsewhere. Arriving ones are not listed. */
+  async isWholeWithout(lost: RunningServer): Promise<boolean> {
+    const { replicas, hasLeaders } = await placementOf(
+      this.servers.filter((each) => each !== lost),
+    );
+    return hasLeaders && replicas.every(({ length }) => length === FACTOR);
   }
 
   /** Log entries of all partitions so far. Each is one batch. */
