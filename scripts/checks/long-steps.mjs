@@ -18,6 +18,10 @@ export const rounds = {
     isAlone: true,
   },
   postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
+  soak: {
+    command: "scripts/soak.ts --scenarios once --segment-bytes 16MiB --minutes # --seed @",
+    size: [2, 10],
+  },
   mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
   "cluster-stalls": {
