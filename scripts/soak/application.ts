@@ -93,8 +93,8 @@ async function tagsOfPartitions(): Promise<string[]> {
 
 async function useOnce(name: LoadName, lane: Lane): Promise<void> {
   await checked(name, lane.operate());
-  await checked(name, lane.rest?.());
-  await checked(name, lane.stop?.());
+  await checked(`${name}, coming to rest,`, lane.rest?.());
+  await checked(`${name}, stopping its worker,`, lane.stop?.());
 }
 
 /** A late lane catches up by one operation at most, because a burst would raise the live data. */
@@ -108,10 +108,10 @@ async function pace(name: LoadName, lane: Lane, everyMs: number): Promise<void> 
     dueMs = Math.max(dueMs + everyMs, performance.now() - everyMs);
     await sleep(Math.max(0, dueMs - performance.now()));
   } while (!rested.signal.aborted);
-  await checked(name, lane.rest?.());
+  await checked(`${name}, coming to rest,`, lane.rest?.());
 }
 
-async function checked<Result>(name: LoadName, work: Result): Promise<Awaited<Result>> {
+async function checked<Result>(name: string, work: Result): Promise<Awaited<Result>> {
   const timer = setTimeout(() => fail(name, `no progress for ${stallMs} ms`), stallMs);
   try {
     return await work;
@@ -122,7 +122,7 @@ async function checked<Result>(name: LoadName, work: Result): Promise<Awaited<Re
   }
 }
 
-function fail(name: LoadName, error: unknown): never {
+function fail(name: string, error: unknown): never {
   console.error(`the load ${name} has failed: ${String(error)}`);
   return process.exit(1);
 }

@@ -57,6 +57,8 @@ export async function play(
     outcome.faults.push(...judgeRestart(outcome.restart));
   } catch (error) {
     const texts = [String(error), ...(target?.lastWords() ?? [])];
+    for (const subject of target?.subjects ?? [])
+      outcome.logs[subject.name] = linesOf(subject).slice(-100);
     outcome.faults.push(...texts.map((text) => ({ text })));
   } finally {
     await target?.[Symbol.asyncDispose]();
