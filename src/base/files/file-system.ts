@@ -14,7 +14,7 @@ export interface FileSystem {
   /** Names in a directory, sorted. */
   listSync(directory: string): string[];
   existsSync(path: string): boolean;
-  /** Creates a directory and its parents. Does nothing if it exists. */
+  /** Creates a directory and its parents, private to their owner. Does nothing if it exists. */
   makeDirectorySync(path: string): void;
   /** Atomically replaces `to` if it exists. */
   renameSync(from: string, to: string): void;
@@ -42,6 +42,12 @@ export interface FileSystem {
  * page.
  */
 export type OpenMode = "read" | "write" | "append" | "create";
+
+/**
+ * The permissions of new files and directories. Each file is private itself, because an operator
+ * may have created the data directory with access for everyone.
+ */
+export const privateModes = { file: 0o600, directory: 0o700 } as const;
 
 /** Receives the events of a lock. */
 export interface LockListener {

@@ -21,7 +21,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode, TrubaError } from "../errors.ts";
-import type { LockListener } from "./file-system.ts";
+import { type LockListener, privateModes } from "./file-system.ts";
 import {
   claimFolder,
   ownerFile,
@@ -164,7 +164,7 @@ const exclusiveFlags = 0x20 | 0x4;
 function openExclusively(path: string): LockResult {
   const { O_RDWR, O_CREAT } = fs.constants;
   try {
-    const descriptor = fs.openSync(path, O_RDWR | O_CREAT | exclusiveFlags, 0o644);
+    const descriptor = fs.openSync(path, O_RDWR | O_CREAT | exclusiveFlags, privateModes.file);
     return () => fs.closeSync(descriptor);
   } catch (error) {
     const code = systemErrorCode(error);

@@ -12,7 +12,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TrubaError } from "../errors.ts";
-import type { LockListener } from "./file-system.ts";
+import { type LockListener, privateModes } from "./file-system.ts";
 
 export interface HeartbeatTiming {
   /** The interval between heartbeats. */
@@ -208,7 +208,7 @@ function read(path: string): string {
 function write(path: string, owner: Owner, mode: "w" | "r+", beats = 0): void {
   const text = JSON.stringify({ ...owner, beats });
   ignoringFailure(() => {
-    const descriptor = fs.openSync(path, mode);
+    const descriptor = fs.openSync(path, mode, privateModes.file);
     try {
       fs.writeSync(descriptor, `${text.padEnd(fileBytes - 1)}\n`, 0);
     } finally {

@@ -5,7 +5,13 @@ import { dirname } from "node:path";
 import { AssertionError } from "../assert.ts";
 import { DirectAppender } from "./direct-appender.ts";
 import { errorText, systemErrorCode } from "../errors.ts";
-import type { FileHandle, FileSystem, LockListener, OpenMode } from "./file-system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  type LockListener,
+  type OpenMode,
+  privateModes,
+} from "./file-system.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { type Logger, silentLogger } from "../logger.ts";
 
@@ -38,7 +44,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    const cached = new NodeFileHandle(fs.openSync(path, openFlags[mode]), path);
+    const cached = new NodeFileHandle(fs.openSync(path, openFlags[mode], privateModes.file), path);
     if (mode !== "append" || this.#platform !== "linux") return cached;
     let direct: FileHandle | undefined;
     try {
@@ -63,14 +69,14 @@ export class NodeFileSystem implements FileSystem {
   makeDirectorySync(path: string): void {
     // Node's `recursive` option loops forever, with growing memory, in places such as /proc.
     try {
-      fs.mkdirSync(path);
+      fs.mkdirSync(path, privateModes.directory);
     } catch (error) {
       if (fs.existsSync(path) && fs.statSync(path).isDirectory()) return;
       const parent = dirname(path);
       if (systemErrorCode(error) !== "ENOENT" || fs.existsSync(parent) || parent === path)
         throw error;
       this.makeDirectorySync(parent);
-      fs.mkdirSync(path);
+      fs.mkdirSync(path, privateModes.directory);
     }
   }
 

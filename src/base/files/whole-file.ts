@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
 import { limits } from "../limits.ts";
+import { privateModes } from "./file-system.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
 import { randomHex } from "../random.ts";
 import { SystemRandom } from "../system-random.ts";
@@ -22,7 +23,7 @@ export async function writeWholeFile(
   const path = found === undefined ? given : await fs.realpath(given);
   // Two writers of one path must not share a temporary file.
   const partial = `${path}.${randomHex(new SystemRandom(), 4)}.partial`;
-  const file = await fs.open(partial, "wx", 0o600);
+  const file = await fs.open(partial, "wx", privateModes.file);
   const remove = (): void => rmSync(partial, { force: true });
   process.once("exit", remove);
   try {

@@ -28,6 +28,23 @@ fileSystemContract("NodeFileSystem with locks as on macOS", () => ({
 }));
 
 suite("NodeFileSystem", () => {
+  test("new directories and files are private, and existing ones keep their mode", async (t) => {
+    using folder = new TemporaryDirectory();
+    const umask = process.umask(0);
+    t.after(() => process.umask(umask));
+    const volume = `${folder.path}/volume`;
+    fs.mkdirSync(volume, 0o755);
+    const files = new NodeFileSystem();
+    files.makeDirectorySync(volume);
+    files.makeDirectorySync(`${volume}/parent/data`);
+    files.openSync(`${volume}/file`, "create").closeSync();
+    (await files.lock(volume)).release();
+    const modes = ["", "parent", "parent/data", "file", "owner.json"].map((name) =>
+      (fs.statSync(join(volume, name)).mode & 0o777).toString(8),
+    );
+    assert.deepEqual(modes, ["755", "700", "700", "600", "600"]);
+  });
+
   test("a directory and a symbolic link to it share one lock", async () => {
     using folder = new TemporaryDirectory();
     const root = folder.path;
