@@ -491,6 +491,8 @@ export const limits = {
   memoryEmbeddedMinBytes: 16_777_216,
   /** Part of `--max-memory` that is reserved for Node.js, the code and the JavaScript heap. */
   memoryProcessBytes: 184_549_376,
+  /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */
+  memoryRuntimeBytes: 67_108_864,
   /** Fraction of `--max-memory`, minus `memoryProcessBytes`, that data can use. */
   memoryDataRatio: 0.7,
   /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */

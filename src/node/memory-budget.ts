@@ -12,8 +12,12 @@ export interface MemoryOptions {
 }
 
 export interface OwnProcess {
+  /** The resident memory, without the memory that is free inside the allocator. */
   residentBytes(): number;
-  /** Collects garbage if allocations other than the data have grown by `maxBytes`. */
+  /**
+   * Collects garbage whenever allocations other than the data have grown by `maxBytes`. The bound
+   * applies until the next call.
+   */
   boundGarbage(bound: { dataBytes: number; maxBytes: number }): void;
 }
 
@@ -54,8 +58,7 @@ export function replicaBytesWithin(budget: MemoryBudget, ratio: number): number 
 
 /**
  * Raises a fill ratio if the process is larger than its data accounts for, as with a fragmented
- * heap. Process size alone must not decide, because the allocator keeps freed memory for reuse, and
- * deleting data must make writes possible again.
+ * heap. Process size alone must not decide, because deleting data must make writes possible again.
  */
 export function withResident(ratio: number, budget: MemoryBudget, residentBytes: number): number {
   const resident = residentBytes / (budget.limitBytes * limits.memoryResidentMaxRatio);

@@ -1,0 +1,48 @@
+/** How a server measures its memory and bounds its garbage, each in a process of its own. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { resolve } from "node:path";
+import { suite, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+
+const mib = 1_048_576;
+
+/** Runs `code` with a ProcessMemory named `memory`, and returns the JSON that it prints. */
+async function measured(code: string): Promise<Record<string, number>> {
+  const program = `
+    import { setTimeout as sleep } from "node:timers/promises";
+    import { ProcessMemory } from "${pathToFileURL(resolve("src/cli/process-memory.ts")).href}";
+    const memory = new ProcessMemory();
+    ${code}`;
+  const flags = ["--import", "tsx", "--expose-gc", "--input-type=module", "-e", program];
+  const { stdout } = await promisify(execFile)(process.execPath, flags);
+  return JSON.parse(stdout) as Record<string, number>;
+}
+
+suite("the memory of a server's process", () => {
+  test("garbage is bounded while the data does not change, as during a backup", async () => {
+    const { peak = NaN } = await measured(`
+      memory.boundGarbage({ dataBytes: 0, maxBytes: ${8 * mib} });
+      const before = process.memoryUsage().arrayBuffers;
+      let peak = 0;
+      for (let piece = 0; piece < 150; piece++) {
+        Buffer.allocUnsafe(${mib / 2});
+        await sleep(5);
+        peak = Math.max(peak, process.memoryUsage().arrayBuffers - before);
+      }
+      console.log(JSON.stringify({ peak }));`);
+    assert.ok(peak < 16 * mib, `${peak} bytes of garbage`);
+  });
+
+  test("memory that is free inside the allocator does not count as resident", async () => {
+    const { before = NaN, after = NaN } = await measured(`
+      const before = memory.residentBytes();
+      let buffers = Array.from({ length: 5_000 }, () => Buffer.alloc(60_000, 1));
+      // The survivors keep the allocator from returning the gaps between them.
+      buffers = buffers.filter((_, at) => at % 100 === 99);
+      for (let round = 0; round < 3; round++) await sleep(10, gc());
+      console.log(JSON.stringify({ before, after: memory.residentBytes(), kept: buffers.length }));`);
+    assert.ok(after - before < 100 * mib, `${after - before} more bytes count`);
+  });
+});
