@@ -497,6 +497,8 @@ export const limits = {
   memoryDataRatio: 0.7,
   /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */
   memoryResidentMaxRatio: 0.9,
+  /** How often a worker retries finished work that a full disk or memory has refused. */
+  fullNodeRetryMs: 500,
   /** The retry delay suggested with MEMORYFULL. */
   memoryRetryAfterMs: 1_000,
 

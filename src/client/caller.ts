@@ -306,6 +306,29 @@ export class Caller {
     }
   }
 
+  /**
+   * Repeats the write of finished work for as long as the node is full. `onFull` is called at each
+   * refusal, and may throw to give up.
+   */
+  async whileFull<T>(
+    write: () => Promise<T>,
+    onFull: (error: unknown, tries: number) => void,
+    limited?: CallLimits,
+  ): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await write();
+      } catch (error) {
+        if (!isNodeFull(error)) throw error;
+        onFull(error, tries);
+      }
+      this.#hold?.acquire();
+      await pause(this.clock, limits.fullNodeRetryMs, limited?.signal).finally(() =>
+        this.#hold?.release(),
+      );
+    }
+  }
+
   /** The delay after `attempts` failures, the last of which was `error`. */
   waitMs(attempts: number, error: TrubaError | undefined): number {
     return Math.max(this.#backoff.delayMs(attempts), error?.retryAfterMs ?? 0);
@@ -344,15 +367,16 @@ export function isTriedAgain(error: unknown): error is TrubaError {
   return error.code === "UNKNOWNOUTCOME" || (error.retryable && !leftToTheCaller.has(error.code));
 }
 
-/** Whether a write failed because its value is invalid, or because the node is full. */
+/** Whether a write failed because its value can never be stored. */
 export function isUnstorable(error: unknown): boolean {
   if (!(error instanceof TrubaError)) return true;
-  return isNodeFull(error) || invalid.has(refusedCode(error));
+  return invalid.has(refusedCode(error));
 }
 
+/** Whether a write had no effect for lack of disk, memory, or capacity for request ids. */
 export function isNodeFull(error: unknown): boolean {
   const code = error instanceof TrubaError ? refusedCode(error) : undefined;
-  return code === "DISKFULL" || code === "MEMORYFULL";
+  return code === "DISKFULL" || code === "MEMORYFULL" || code === "OVERLOADED";
 }
 
 /** The error's code; for an atomic group, the code of the operation that failed. */

@@ -58,6 +58,11 @@ export interface GroupOperation<V extends Verb = Verb, Result = unknown> {
   done?(response: ResponseOf<V>): Result | Promise<Result>;
   /** Called when the group was not applied. `code` is set if this operation was the cause. */
   undone?(code: ErrorCode | undefined, error: Error): void;
+  /**
+   * Set if the operation records finished work, so that its group waits for a full node. Called at
+   * each refusal, and may throw to give up.
+   */
+  readonly onFull?: ((error: unknown, tries: number) => void) | undefined;
 }
 
 export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
@@ -217,12 +222,13 @@ export class GroupSession<In, Out> {
   }
 
   /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
-  #owned(): Pick<GroupOperation, "key" | "undone"> & { request: SessionHandle } {
+  #owned(): Pick<GroupOperation, "key" | "undone" | "onFull"> & { request: SessionHandle } {
     const { held, keeper } = Session.partsOf(this.#session);
     held.mustBeHeld();
     return {
       request: { session: held.session, epoch: held.epoch },
       key: { text: held.session, of: "session" },
+      onFull: held.onFull,
       undone(code, error) {
         if (isSessionLoss(code)) keeper.lose(held, error);
       },

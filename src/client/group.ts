@@ -90,7 +90,10 @@ export class Group {
     return new GroupQueue(defined, this.#record);
   }
 
-  /** Acknowledges a task. Aborts the group if the lease is lost. */
+  /**
+   * Acknowledges a task. Aborts the group if the lease is lost. Like `task.ack`, the group then
+   * waits while the node's disk or memory is full.
+   */
   ack(task: Task<unknown>, options?: AckOptions): void {
     const { result } = optionsOf(options, ackNames, "ack");
     const leases = leasesOf(task);
@@ -154,8 +157,13 @@ export class Group {
       verb,
       request,
       key: { text: keeper.queue, of: "queue" },
-      done: () => keeper.release(held, verb === "queue.ack" ? "acknowledged" : "given back"),
+      onFull: verb === "queue.ack" ? (error) => keeper.keepWaiting(held, error) : undefined,
+      done() {
+        keeper.release(held, verb === "queue.ack" ? "acknowledged" : "given back");
+        keeper.endWait(held);
+      },
       undone(code, error) {
+        keeper.endWait(held);
         if (held.fate === "grouped") held.fate = "held";
         if (code === "LEASELOST") keeper.lose(held, error);
       },
@@ -189,7 +197,12 @@ export class Group {
     if (recorded.length === 0) return;
     let responses: readonly unknown[];
     try {
-      responses = await caller.atomic(await this.#requests(), options);
+      const requests = await this.#requests();
+      const onFull = (error: unknown, tries: number): void => {
+        if (recorded.every((one) => one.onFull === undefined)) throw error;
+        for (const one of recorded) one.onFull?.(error, tries);
+      };
+      responses = await caller.whileFull(() => caller.atomic(requests, options), onFull, options);
     } catch (error) {
       this.#undo(error as Error);
       throw withKeys(error, recorded);

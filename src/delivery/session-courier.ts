@@ -43,6 +43,8 @@ export class SessionCourier implements Courier<DeliveredSession> {
   hold(delivered: DeliveredSession): Delivery {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, { detached: false, touchEveryMs: this.#touchEveryMs });
+    // A step that the handler has done waits for a full node, which logs the cause itself.
+    held.onFull = () => {};
     // If the final write fails, the session is redelivered after its silence timeout.
     const lose = (error: Error): void => keeper.lose(held, error);
     const release = (): void => {
@@ -93,7 +95,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
         end === undefined
           ? last && keeper[last.how](held, last.data)
           : keeper.finish(held, end, last);
-      await (last === undefined ? send() : keeper.recordStep(held, send));
+      await (last === undefined ? send() : keeper.recordStep(send));
       if (write?.how === "replace") records.length = 0;
       if (write !== undefined) records.push(jsonBytes(write.record));
     }

@@ -49,9 +49,12 @@ export class NodeCondition {
     if (this.#phase === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
     if (space === undefined) return this.#forming;
+    const outcome = diskFull(space);
+    if (space.level === "none") return { outcome, admits: undefined };
+    // Workers can drain a queue only if their results are stored.
     return {
-      outcome: diskFull(space),
-      admits: space.level === "short" ? growthRanks.none : undefined,
+      outcome,
+      admits: space.fitsResults === true ? growthRanks.finishing : growthRanks.none,
     };
   }
 

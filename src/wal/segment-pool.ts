@@ -43,6 +43,8 @@ const sparesMax = 2;
 const sparesMaxWhenFull = 1;
 /** The fraction of the active segment reserved for staged records if no next segment fits. */
 const reservedShare = 1 / 8;
+/** The fraction of the disk reserve that results must leave to checkpoints. */
+const checkpointsShare = 1 / 2;
 /**
  * The write size for zero-filling. Each write waits for the event loop, so small ones are too slow.
  */
@@ -219,8 +221,14 @@ export class SegmentPool {
     if (!this.#outOfSpace && freeBytes >= neededBytes)
       return { level: "enough", freeBytes, neededBytes };
     const hasNext = this.#spares.length > 0 || (!this.#outOfSpace && freeBytes >= segmentBytes);
-    const canWrite = hasNext || roomBytes() >= segmentBytes * reservedShare;
-    return { level: canWrite ? "short" : "none", freeBytes, neededBytes };
+    const hasRoom = roomBytes() >= segmentBytes * reservedShare;
+    if (!hasNext && !hasRoom) return { level: "none", freeBytes, neededBytes };
+    // The next segment counts only when it is due. Otherwise workers would stop as soon as the last
+    // spare is taken, with a whole segment unused.
+    const nextBytes = hasRoom || this.#spares.length > 0 ? 0 : segmentBytes;
+    const keptBytes = this.#reserveBytes() * checkpointsShare;
+    const fitsResults = !this.#outOfSpace && freeBytes - nextBytes >= keptBytes;
+    return { level: "short", freeBytes, neededBytes, fitsResults };
   }
 
   #freeBytes(): number {

@@ -14,6 +14,8 @@ export interface DiskSpace {
   readonly freeBytes: number;
   /** The free space required to accept new data. */
   readonly neededBytes: number;
+  /** Whether a `short` disk still has half of its reserve, so that results can be stored. */
+  readonly fitsResults?: boolean;
 }
 
 export interface WalOptions {

@@ -7,9 +7,6 @@ import { once } from "node:events";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
-import type { TrubaError } from "../../src/base/errors.ts";
-import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
-import { isNodeFull } from "../../src/client/caller.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
@@ -259,41 +256,6 @@ suite("graceful shutdown of a node", () => {
     assert.deepEqual(await left("stopping"), ["worked 0", "consumed 0"]);
     const { sessions } = await read.call("session.list", {}, context);
     assert.deepEqual([sessions[0]?.state, sessions[0]?.repeats], ["stored", 0]);
-  });
-});
-
-suite("a node whose disk is full", () => {
-  test("a full disk neither kills a session nor repeats its step", async (t) => {
-    const files = new MemoryFileSystem();
-    await using server = await TestNode.start({ files });
-    await using db = await connect(server.address);
-    const orders = db.sessions(session("orders", { repeats: 1 }));
-    await orders.create();
-    const ids = [await orders.start("append"), await orders.start("sleep")];
-    const [gate, codes] = [new Gate(), [] as unknown[]];
-    let steps = 0;
-    const options = { concurrency: 2, onError: (e: unknown) => codes.push((e as TrubaError).code) };
-    await using _handling = orders.handle(options, async ({ records }) => {
-      if (records.length > 1) return { sleep: "1d" };
-      steps++;
-      await gate.opened;
-      return String(records) === "sleep" ? { append: "done", sleep: "1d" } : { append: "done" };
-    });
-    await until(() => steps === 2);
-    t.mock.method(files, "totalBytesSync", () => 2 ** 40);
-    const full = t.mock.method(files, "freeBytesSync", () => 0);
-    await until(() =>
-      db
-        .records()
-        .set("key", "value")
-        .then(() => false, isNodeFull),
-    );
-    gate.open();
-    await until(() => codes.length === 2);
-    full.mock.restore();
-    for (const id of ids) await until(async () => (await orders.get(id)).state === "stored");
-    for (const id of ids) assert.equal((await orders.get(id)).recordsCount, 2);
-    assert.deepEqual([steps, ...codes], [2, "DISKFULL", "DISKFULL"]);
   });
 });
 

@@ -64,7 +64,7 @@ suite("a full disk (P8)", () => {
     assert.equal((await waiting).tasks.length, 1);
   });
 
-  test("no operation that carries client data may use the disk reserve", () => {
+  test("no operation that carries client data may use the whole disk reserve", () => {
     const { recordSet, queueCreate, queueAlter, queuePush, sessionNew } = operationCodes;
     const { sessionAppend, sessionReplace } = operationCodes;
     for (const code of [recordSet, queueCreate, queueAlter, queuePush, sessionNew])

@@ -236,6 +236,23 @@ suite("P8: low disk space", () => {
     assert.equal(run.space[0], true);
   });
 
+  test("results fit until the next segment would take the second half of the reserve", async () => {
+    const disk = newDisk({ capacityBytes: 5 * segmentBytes });
+    let fitsResults: boolean | undefined;
+    await using run = await settledRun(disk, {
+      reserveBytes: 7 * segmentBytes,
+      onSpace: (space) => void ({ fitsResults } = space),
+    });
+    const seen = new Set([fitsResults]);
+    for (let i = 1; i <= 18 && !seen.has(false); i++) {
+      run.wal.stageEntry(1, i, 1, Buffer.alloc(segmentBytes / 18, i));
+      assert.ok(await run.flush());
+      await disk.clock.advanceSettled(1_000);
+      seen.add(fitsResults);
+    }
+    assert.deepEqual([run.wal.liveSegments, ...seen], [1, true, false]);
+  });
+
   test("ENOSPC while creating a segment leaves no partial file, and is retried", async () => {
     const { disk } = await withoutSpare();
     disk.files.fail({ on: "write", code: "ENOSPC", path: /spare/, times: 3 });

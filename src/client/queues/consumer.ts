@@ -40,6 +40,7 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
 export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
   readonly #parts: ConsumerParts<Out>;
   readonly #reader: FeedReader<TaskFeed>;
+  readonly #prefetch: number;
   /** The number of pending `next` calls. */
   #waiting = 0;
   #last: HeldTask | undefined;
@@ -47,6 +48,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
   constructor(parts: ConsumerParts<Out>, options: ConsumeOptions) {
     this.#parts = parts;
     const prefetch = atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch");
+    this.#prefetch = prefetch;
     // A loop that has settled its task is about to ask for the next.
     const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
     const feed = { prefetch, lease: options.lease, freeHandlers };
@@ -61,7 +63,9 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
   /** Waits for the next task. */
   async next(): Promise<IteratorResult<Task<Out>, undefined>> {
     do {
-      const held = this.#reader.isOpen ? this.#reader.feed.take() : undefined;
+      // A loop that does not await its acknowledgements must pause too while the node is full.
+      const mayTake = this.#reader.isOpen && this.#reader.feed.waitingForSpace < this.#prefetch;
+      const held = mayTake ? this.#reader.feed.take() : undefined;
       if (held === undefined) continue;
       this.#last = held;
       return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };

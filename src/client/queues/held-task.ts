@@ -7,8 +7,12 @@ export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "los
 
 /** Hands tasks to the user, and regains credit when a task is settled or lost. */
 export interface TaskHolder {
+  /** True once the holder has stopped. Its tasks then do not wait for a full node. */
+  readonly isClosed: boolean;
   /** Called once per task, when it is settled or lost. */
   gone(held: HeldTask): void;
+  /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
+  waitsChanged(change: 1 | -1): void;
 }
 
 export class HeldTask {
@@ -34,11 +38,16 @@ export class HeldTask {
   kept = false;
   /** True while an extension is in flight. */
   extending = false;
-  /** Set if the handler finished but its result could not be stored. */
+  /** True while its acknowledgement waits for a full node. The lease is extended meanwhile. */
+  waitsForSpace = false;
+  /** Reports the refusal that began the wait. Default: it is logged. */
+  onFull: ((error: unknown) => void) | undefined;
+  /** Set if the handler finished but its result can never be stored. */
   unstored: { readonly error: unknown } | undefined;
   /** True if the consumer's loop exited without settling the task, as when its body throws. */
   abandoned = false;
   #controller: AbortController | undefined;
+  #isGone = false;
   /** The error that caused the loss of the lease. */
   lostBy: Error | undefined;
 
@@ -70,6 +79,13 @@ export class HeldTask {
   extendedBy(leaseMs: number): void {
     this.grantedMs = leaseMs;
     this.seenMs = undefined;
+  }
+
+  /** Notifies the holder once, although a refused acknowledgement makes the task held again. */
+  leaveHolder(): void {
+    if (this.#isGone) return;
+    this.#isGone = true;
+    this.holder?.gone(this);
   }
 
   /** Marks the lease as lost; another consumer may receive the task. */

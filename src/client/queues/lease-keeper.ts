@@ -1,13 +1,14 @@
 /**
  * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
  * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
+ * If a full node refuses an acknowledgement, the task is kept until the node accepts it.
  */
 import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
-import { type Caller, isUnstorable } from "../caller.ts";
+import { type Caller, isNodeFull, isUnstorable } from "../caller.ts";
 import { HeldTask, type TaskHolder } from "./held-task.ts";
 import { TaskEnds } from "./task-ends.ts";
 
@@ -51,6 +52,9 @@ export class LeaseKeeper {
   /** True while the node is asked for its time, because leases appear to have expired. */
   #ending = false;
   #shortestLeaseMs = Infinity;
+  #isClosing = false;
+  /** The number of tasks that wait for a full node. */
+  #waitingCount = 0;
 
   constructor(caller: Caller, queue: string) {
     this.#caller = caller;
@@ -70,6 +74,11 @@ export class LeaseKeeper {
     const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
     const held = new HeldTask(delivered, lentMs, holder);
     this.#stamped(leaseEndsAtMs - lentMs, lentMs);
+    this.#track(held);
+    return held;
+  }
+
+  #track(held: HeldTask): void {
     this.#held.add(held);
     if (held.leaseMs < this.#shortestLeaseMs) {
       this.#shortestLeaseMs = held.leaseMs;
@@ -77,7 +86,6 @@ export class LeaseKeeper {
       this.#watch = undefined;
     }
     this.#scheduleCheck();
-    return held;
   }
 
   /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
@@ -119,12 +127,46 @@ export class LeaseKeeper {
   beforeClose(): void {
     const hasConnection = this.#caller.channel.onLoss !== undefined;
     const reason = "its consumer was closed without settling it";
+    this.#isClosing = true;
     for (const held of this.#held) {
+      if (held.waitsForSpace) this.refuse(held);
       if (held.fate !== "held") continue;
       if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
       else if (held.abandoned || (held.holder === undefined && hasConnection))
         this.#drop(held, { reason });
     }
+  }
+
+  /**
+   * Call each time a full node refuses the task's acknowledgement, and {@link endWait} after the
+   * last attempt. Keeps the task and its lease. Throws if the task is lost. If its worker or client
+   * has stopped, gives the task back uncounted and throws `refusal`.
+   */
+  keepWaiting(held: HeldTask, refusal: unknown): void {
+    if (held.fate === "given back") throw refusal;
+    if (held.lostBy !== undefined) throw held.lostBy;
+    if (this.#isClosing || held.holder?.isClosed === true) {
+      this.refuse(held);
+      throw refusal;
+    }
+    if (held.waitsForSpace) return;
+    held.waitsForSpace = true;
+    this.#waitingCount++;
+    this.#track(held);
+    held.holder?.waitsChanged(1);
+    if (held.onFull !== undefined) held.onFull(refusal);
+    else if (this.#waitingCount === 1) {
+      const text = `a finished task of queue "${this.queue}" waits: ${reasonOf(refusal)}`;
+      this.#caller.logger.warn({ task: held.task }, text);
+    }
+  }
+
+  endWait(held: HeldTask): void {
+    if (!held.waitsForSpace) return;
+    held.waitsForSpace = false;
+    this.#waitingCount--;
+    if (held.fate === "acknowledged") this.#held.delete(held);
+    held.holder?.waitsChanged(-1);
   }
 
   cancelled({ task, lease }: Lease): void {
@@ -140,7 +182,7 @@ export class LeaseKeeper {
     return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
   }
 
-  /** Rejects with TrubaError LEASELOST if the task is not held. */
+  /** Rejects with TrubaError LEASELOST if the task is not held. A full node drops the report. */
   async progress(held: HeldTask, progress: string): Promise<void> {
     this.#mustBeHeld(held);
     const { task, lease } = held;
@@ -149,12 +191,14 @@ export class LeaseKeeper {
     } catch (error) {
       // A progress report that was not awaited may arrive after the settlement.
       if (held.fate === "acknowledged" || held.fate === "given back") return;
+      // A report is not worth failing the work for.
+      if (isNodeFull(error)) return;
       if (error instanceof TrubaError && error.code === "LEASELOST") this.lose(held, error);
       throw error;
     }
   }
 
-  /** Returns a buffered task without counting the delivery. */
+  /** Returns a task without counting the delivery. */
   refuse(held: HeldTask): void {
     this.#drop(held, { uncounted: true });
   }
@@ -162,7 +206,7 @@ export class LeaseKeeper {
   lose(held: HeldTask, error: Error): void {
     const wasHeld = this.#held.delete(held);
     held.lose(error);
-    if (wasHeld) held.holder?.gone(held);
+    if (wasHeld) held.leaveHolder();
   }
 
   /** Marks one holder's tasks as lost: the node has requeued them. */
@@ -189,13 +233,24 @@ export class LeaseKeeper {
     });
   }
 
-  /** If the node cannot store the result, marks the task dead so that its work is not repeated. */
+  /** If the result can never be stored, marks the task dead so that its work is not repeated. */
   async #ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
     try {
       await this.#add(this.#open({ ...acknowledge, result }), held);
     } catch (error) {
-      if (isUnstorable(error)) this.#drop(held, deadBy(error));
+      if (held.fate === "acknowledged" && isUnstorable(error)) this.#drop(held, deadBy(error));
       throw error;
+    }
+  }
+
+  /** Repeats an acknowledgement that a full node has refused. */
+  async #ackWhenAccepted(held: HeldTask, manner: Manner, refusal: unknown): Promise<void> {
+    const ack = (): Promise<void> => this.#add(this.#batchOf(manner), held);
+    try {
+      this.keepWaiting(held, refusal);
+      await this.#caller.whileFull(ack, (error) => this.keepWaiting(held, error), held);
+    } finally {
+      this.endWait(held);
     }
   }
 
@@ -216,7 +271,7 @@ export class LeaseKeeper {
   release(held: HeldTask, fate: "acknowledged" | "given back"): void {
     held.fate = fate;
     // A group's response may arrive after its task was marked lost, which notified the holder.
-    if (this.#held.delete(held)) held.holder?.gone(held);
+    if (this.#held.delete(held)) held.leaveHolder();
   }
 
   #batchOf(manner: Manner): SettlementBatch {
@@ -253,24 +308,29 @@ export class LeaseKeeper {
       const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
       const response = await this.#caller.call(verb, request);
       const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
-      this.#answer(batch, response.lost, endsAtMs);
+      this.#answer(manner, batch, response.lost, endsAtMs);
       if (leaseMs !== undefined && endsAtMs > 0) {
         for (const { held } of batch) held.extendedBy(leaseMs);
         this.#stamped(endsAtMs - leaseMs, leaseMs);
       }
     } catch (error) {
-      this.#fail(batch, error);
+      this.#fail(manner, batch, error);
     }
     if (--this.#inFlight > 0 || this.#batches.length > 0) return;
     while (this.#idle.length > 0) this.#idle.shift()?.();
   }
 
-  #answer(batch: readonly Settlement[], lostTasks: readonly number[], leaseEndsAtMs: number): void {
+  #answer(
+    manner: Manner,
+    batch: readonly Settlement[],
+    lostTasks: readonly number[],
+    leaseEndsAtMs: number,
+  ): void {
     const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
     for (const { held, resolve, reject } of batch) {
       if (lost?.has(held.task) === true) {
         const error = leaseLost(this.queue, held, "its lease was lost");
-        this.lose(held, error);
+        if (meansLoss(manner, held)) this.lose(held, error);
         reject(error);
         continue;
       }
@@ -279,11 +339,13 @@ export class LeaseKeeper {
     }
   }
 
-  #fail(batch: readonly Settlement[], error: unknown): void {
+  #fail(manner: Manner, batch: readonly Settlement[], error: unknown): void {
+    const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
     const isLost = error instanceof TrubaError && error.code === "LEASELOST";
-    for (const { held, reject } of batch) {
-      if (isLost) this.lose(held, error);
-      reject(error);
+    for (const { held, resolve, reject } of batch) {
+      if (isLost && meansLoss(manner, held)) this.lose(held, error);
+      if (!mustWait || held.waitsForSpace) reject(error);
+      else this.#ackWhenAccepted(held, manner, error).then(resolve, reject);
     }
   }
 
@@ -308,11 +370,12 @@ export class LeaseKeeper {
       // The queue's partition may have another leader, whose time is ahead of the channel's.
       held.seenMs ??= ownMs;
       const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
+      const isKept = held.kept || held.waitsForSpace;
       if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
       else if (leftMs <= 0) hasEnded = true;
-      else if (held.unstored !== undefined && !held.kept && leastMs < held.leaseMs / 4)
+      else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)
         this.#drop(held, deadBy(held.unstored.error));
-      else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
+      else if (isKept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
     }
     if (hasEnded) void this.#dropExpired();
   }
@@ -337,17 +400,23 @@ export class LeaseKeeper {
   }
 
   #renew(held: HeldTask): void {
-    if (held.fate !== "held") return;
+    if (held.fate !== "held" && !held.waitsForSpace) return;
     held.extending = true;
     const ended = (): void => {
       held.extending = false;
     };
-    this.extend(held, held.leaseMs).then(ended, ended);
+    const batch = this.#batchOf({ verb: "queue.extend", leaseMs: held.leaseMs });
+    this.#add(batch, held).then(ended, ended);
   }
 }
 
 function deadBy(error: unknown): NackFields {
   return { dead: true, reason: `its result cannot be stored: ${reasonOf(error)}` };
+}
+
+/** The extension of a waiting task may follow its acknowledgement, and then finds no lease. */
+function meansLoss({ verb }: Manner, held: HeldTask): boolean {
+  return verb !== "queue.extend" || held.fate === "held";
 }
 
 function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {
@@ -362,6 +431,7 @@ function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
 function sameManner(a: Manner, b: Manner): boolean {
   return (
     a.verb === b.verb &&
+    a.result === b.result &&
     a.delayMs === b.delayMs &&
     a.uncounted === b.uncounted &&
     a.reason === b.reason &&

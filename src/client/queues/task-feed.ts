@@ -18,9 +18,13 @@ export interface TaskFeedOptions {
 }
 
 export class TaskFeed implements TaskHolder {
+  isClosed = false;
+  /** The number of finished tasks that wait for a full node. Each occupies a handler. */
+  waitingForSpace = 0;
   readonly #keeper: LeaseKeeper;
   readonly #subscription: LastingSubscription<DeliveredTask>;
   readonly #waiting = new Fifo<HeldTask>();
+  readonly #listener: FeedListener;
   #started = 0;
 
   constructor(
@@ -30,6 +34,7 @@ export class TaskFeed implements TaskHolder {
   ) {
     const { prefetch, lease } = options;
     this.#keeper = keeper;
+    this.#listener = listener;
     const request = { queue: keeper.queue, ...present({ leaseMs: optionalMs(lease, "lease") }) };
     this.#subscription = new LastingSubscription({
       caller,
@@ -67,6 +72,12 @@ export class TaskFeed implements TaskHolder {
     this.#subscription.giveBack(1);
   }
 
+  waitsChanged(change: 1 | -1): void {
+    this.waitingForSpace += change;
+    this.handlersChanged();
+    if (change < 0) this.#listener.ready();
+  }
+
   /** The number of free handlers has changed. */
   handlersChanged(): void {
     this.#subscription.scheduleFlush();
@@ -74,6 +85,7 @@ export class TaskFeed implements TaskHolder {
 
   /** Stops deliveries and returns the buffered tasks uncounted. */
   close(): void {
+    this.isClosed = true;
     this.#subscription.close();
     for (let held = this.take(); held !== undefined; held = this.take()) this.#keeper.refuse(held);
   }

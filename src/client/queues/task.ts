@@ -162,7 +162,8 @@ export class Task<Out> implements AsyncDisposable {
   /**
    * Marks the task done; resolves when that is durable. The acknowledgements of one event loop turn
    * are batched. Rejects with TrubaError LEASELOST if the lease is lost or the task was settled.
-   * If the result cannot be stored, it rejects too, and the task ends dead unless you settle it.
+   * If the result is invalid or too large, it rejects too, and the task ends dead unless you settle
+   * it. While the node's disk or memory is full, the call waits and the lease is extended.
    */
   async ack(options?: AckOptions): Promise<void> {
     const { result } = optionsOf(options, ackNames, "ack");
@@ -178,7 +179,10 @@ export class Task<Out> implements AsyncDisposable {
     await this.#keeper.nack(this.#held, nackFields(options));
   }
 
-  /** Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
+  /**
+   * Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. A report is dropped if
+   * the node is too full for it.
+   */
   async progress(value: unknown): Promise<void> {
     await this.#keeper.progress(this.#held, jsonText(value, "the progress"));
   }

@@ -29,8 +29,9 @@ export interface WorkOptions {
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal;
   /**
-   * Receives handler errors, failed settlements, and the error that ended the worker. Default: they
-   * are logged (`logger` of `open`, else the console).
+   * Receives handler errors, failed settlements, the refusal for which a finished task waits, and
+   * the error that ended the worker. Default: they are logged (`logger` of `open`, else the
+   * console).
    */
   readonly onError?: (error: unknown, task: Task<unknown> | undefined) => void;
 }
@@ -72,7 +73,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const feed = {
       prefetch: Math.max(prefetch, this.concurrency),
       lease: options.lease,
-      freeHandlers: () => this.concurrency - this.#activeCount,
+      freeHandlers: () => this.#freeHandlers,
     };
     this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
@@ -98,8 +99,12 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     return this.#parts.keeper.settled();
   }
 
+  get #freeHandlers(): number {
+    return Math.max(0, this.concurrency - this.#activeCount - this.#feed.waitingForSpace);
+  }
+
   #fill(): void {
-    while (this.isTaking && this.#activeCount < this.concurrency) {
+    while (this.isTaking && this.#freeHandlers > 0) {
       const held = this.#feed.take();
       if (held === undefined) return;
       this.#activeCount++;
@@ -113,6 +118,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
+    held.onFull = (error) => this.#reportFailure(error, task);
     try {
       const { traceparent, deliveries } = held;
       const work = { destination: keeper.queue, id: held.task, attempt: deliveries, traceparent };

@@ -79,6 +79,10 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
     const { keeper } = this.#parts;
     let session: Session<In, Out> | undefined;
     const { kind: destination, session: id, repeats: attempt, traceparent } = delivered;
+    held.onFull = (error, tries) => {
+      if (!this.isTaking) throw error;
+      if (tries === 1) this.report(error, session, { session: id });
+    };
     const run = async (): Promise<void> => {
       try {
         session = await this.#sessionOf(held, delivered);
@@ -136,11 +140,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
       held.mustBeHeld();
       return keeper.finish(held, end, last);
     };
-    const onFull = (error: unknown, tries: number): void => {
-      if (!this.isTaking) throw error;
-      if (tries === 1) this.report(error, session, { session: session.id });
-    };
-    await (write === undefined ? send() : keeper.recordStep(held, send, onFull));
+    await (write === undefined ? send() : keeper.recordStep(send));
   }
 
   async #retryLater(

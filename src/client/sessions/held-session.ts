@@ -14,14 +14,7 @@ import type {
   VerbOf,
   WaitingSignal,
 } from "../../protocol/requests.ts";
-import { pause } from "../backoff.ts";
-import {
-  type Caller,
-  isNodeFull,
-  isUnstorable,
-  refusedCode,
-  type WriteOptions,
-} from "../caller.ts";
+import { type Caller, isUnstorable, refusedCode, type WriteOptions } from "../caller.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
@@ -30,7 +23,6 @@ export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
 /** The number of heartbeats per silence timeout. */
 export const heartbeatsPerSilence = 3;
-const fullNodeRetryMs = 500;
 
 /** A record that is written together with the end of a delivery. */
 export interface LastRecord {
@@ -60,6 +52,11 @@ export class HeldSession implements SessionHandle {
   onSignal: ((signal: WaitingSignal) => void) | undefined;
   /** For a workflow run: called when a signal is waiting at the node. */
   onNudge: (() => void) | undefined;
+  /**
+   * Set while a handler runs the session: its writes then wait for a full node. Called at each
+   * refusal, and may throw to give up.
+   */
+  onFull: ((error: unknown, tries: number) => void) | undefined;
 
   constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
     this.session = handle.session;
@@ -135,7 +132,9 @@ export class SessionKeeper {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<ResponseOf<"session.append">> {
-    return this.#write(held, "session.append", { data }, inTraceOf(held, options));
+    return this.#whileFull(held, options, () =>
+      this.#write(held, "session.append", { data }, inTraceOf(held, options)),
+    );
   }
 
   replace(
@@ -143,7 +142,9 @@ export class SessionKeeper {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<ResponseOf<"session.replace">> {
-    return this.#write(held, "session.replace", { data }, inTraceOf(held, options));
+    return this.#whileFull(held, options, () =>
+      this.#write(held, "session.replace", { data }, inTraceOf(held, options)),
+    );
   }
 
   touch(held: HeldSession, options?: WriteOptions): Promise<unknown> {
@@ -151,13 +152,17 @@ export class SessionKeeper {
   }
 
   delete(held: HeldSession, options?: WriteOptions): Promise<unknown> {
-    this.end(held, "deleted");
-    return this.#write(held, "session.delete", {}, inTraceOf(held, options));
+    return this.#whileFull(held, options, () => {
+      this.end(held, "deleted");
+      return this.#write(held, "session.delete", {}, inTraceOf(held, options));
+    });
   }
 
   store(held: HeldSession, afterMs?: number, options?: WriteOptions): Promise<StoredResponse> {
-    this.end(held, "stored");
-    return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
+    return this.#whileFull(held, options, () => {
+      this.end(held, "stored");
+      return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
+    });
   }
 
   /** Ends the delivery as the handler requested, atomically with the last record. */
@@ -176,8 +181,13 @@ export class SessionKeeper {
       { verb: `session.${last.how}`, request: { session, epoch, data: last.data } },
       { verb: "session.store", request: { session, epoch, afterMs } },
     ];
-    this.end(held, "stored");
-    return this.#send(held, async () => (await this.caller.atomic(requests))[1] as StoredResponse);
+    return this.#whileFull(held, undefined, () => {
+      this.end(held, "stored");
+      return this.#send(
+        held,
+        async () => (await this.caller.atomic(requests))[1] as StoredResponse,
+      );
+    });
   }
 
   /** Stores the session with an optional record, and resets its repeats. Needs feature level 2. */
@@ -187,26 +197,17 @@ export class SessionKeeper {
     options?: WriteOptions,
   ): Promise<unknown> {
     const written = last && { records: [last.data], replace: last.how === "replace" };
-    return this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options));
+    return this.#whileFull(held, options, () =>
+      this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options)),
+    );
   }
 
-  /**
-   * Writes the record of a step that is done. While the node is full the session is kept and the
-   * write is retried, unless `onFull` throws. An invalid record rejects with {@link Unstored}.
-   */
-  async recordStep(
-    held: HeldSession,
-    write: () => Promise<unknown>,
-    onFull?: (error: unknown, tries: number) => void,
-  ): Promise<void> {
-    for (let tries = 1; ; tries++) {
-      try {
-        return void (await write());
-      } catch (error) {
-        if (!isNodeFull(error)) throw isUnstorable(error) ? new Unstored(error) : error;
-        onFull?.(error, tries);
-      }
-      await pause(this.caller.clock, fullNodeRetryMs, held.signal);
+  /** Writes the record of a step that is done. An invalid record rejects with {@link Unstored}. */
+  async recordStep<T>(write: () => Promise<T>): Promise<T> {
+    try {
+      return await write();
+    } catch (error) {
+      throw isUnstorable(error) ? new Unstored(error) : error;
     }
   }
 
@@ -262,6 +263,23 @@ export class SessionKeeper {
     held.fate = fate;
     this.#held.delete(held);
     this.#touched.delete(held);
+  }
+
+  /** Repeats a handler's write while the node is full. The session keeps its heartbeats. */
+  #whileFull<T>(
+    held: HeldSession,
+    options: WriteOptions | undefined,
+    write: () => Promise<T>,
+  ): Promise<T> {
+    const { onFull } = held;
+    if (onFull === undefined) return write();
+    let isRetry = false;
+    const attempt = (): Promise<T> => {
+      if (isRetry) held.mustBeHeld();
+      isRetry = true;
+      return write();
+    };
+    return this.caller.whileFull(attempt, onFull, options);
   }
 
   #track(held: HeldSession): void {

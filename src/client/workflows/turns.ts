@@ -140,11 +140,8 @@ export class Turns {
   }
 
   /** Repeats a write for as long as the node is full. Rejects with `Unstored` if it is invalid. */
-  async persistently<T>(write: () => Promise<T>): Promise<T> {
-    let result: T | undefined;
-    const attempt = async (): Promise<void> => void (result = await write());
-    await this.#keeper.recordStep(this.#held, attempt, this.#onFull);
-    return result as T;
+  persistently<T>(write: () => Promise<T>): Promise<T> {
+    return this.#keeper.recordStep(() => this.#caller.whileFull(write, this.#onFull, this.#held));
   }
 
   #count({ record, used }: Unwritten): void {

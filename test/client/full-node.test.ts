@@ -1,0 +1,179 @@
+/** Finished work on a node whose disk is full: it is stored from the reserve, or it waits. */
+import assert from "node:assert/strict";
+import { suite, test, type TestContext } from "node:test";
+import type { TrubaError } from "../../src/base/errors.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { limits } from "../../src/base/limits.ts";
+import { isNodeFull } from "../../src/client/caller.ts";
+import { json, queue, session } from "../../src/client/definitions.ts";
+import type { Task } from "../../src/client/queues/task.ts";
+import { connect } from "../../src/embedded/connect.ts";
+import { Gate, until } from "../checks.ts";
+import { enough, none } from "../node/disk-space.ts";
+import { TestNode } from "./test-node.ts";
+
+/** A node with a queue whose tasks have one attempt, and a disk that the test can fill. */
+async function start(t: TestContext) {
+  const files = new MemoryFileSystem();
+  const server = await TestNode.start({ files });
+  const db = await connect(server.address);
+  let freeBytes = 2 ** 40;
+  t.mock.method(files, "totalBytesSync", () => 2 ** 40);
+  t.mock.method(files, "freeBytesSync", () => freeBytes);
+  const definition = queue("jobs", { result: json(), maxDeliveries: 1 });
+  const jobs = db.queue(definition);
+  await jobs.create();
+  const codes: unknown[] = [];
+  const isRefused = () =>
+    db
+      .records()
+      .set("key", "value")
+      .then(() => false, isNodeFull);
+  return {
+    server,
+    db,
+    definition,
+    jobs,
+    codes,
+    onError: (error: unknown) => void codes.push((error as TrubaError).code),
+    async fill(leftBytes = 0) {
+      freeBytes = leftBytes;
+      await until(isRefused);
+    },
+    free: () => void (freeBytes = 2 ** 40),
+    async [Symbol.asyncDispose]() {
+      await db.close();
+      await server[Symbol.asyncDispose]();
+    },
+  };
+}
+
+type World = Awaited<ReturnType<typeof start>>;
+
+async function drained({ jobs }: World): Promise<void> {
+  await until(async () => {
+    const { waiting, delayed, leased } = await jobs.count();
+    return waiting + delayed + leased === 0;
+  });
+  assert.equal((await jobs.count()).dead, 0);
+}
+
+/** The ways in which a handler finishes its task with a result. */
+const finishes: Record<string, (task: Task<unknown>, db: World["db"]) => unknown> = {
+  returned: () => "sent",
+  acknowledged: (task) => task.ack({ result: "sent" }),
+  grouped: (task, db) => db.atomic((group) => group.ack(task, { result: "sent" })),
+};
+
+suite("finished work on a full disk", () => {
+  test("results use the first half of the reserve", async (t) => {
+    await using world = await start(t);
+    await world.jobs.pushMany(["a", "b", "c"]);
+    await world.fill(0.6 * limits.diskReserveBytes);
+    await using _worker = world.jobs.work({ onError: world.onError }, () => "sent");
+    await drained(world);
+    assert.deepEqual(world.codes, []);
+  });
+
+  test("below half of the reserve, a worker keeps its tasks and extends their leases", async (t) => {
+    await using world = await start(t);
+    const { jobs, db, codes, onError } = world;
+    const ways = Object.keys(finishes);
+    await jobs.pushMany(ways);
+    await world.fill(0.4 * limits.diskReserveBytes);
+    const started: Task<unknown>[] = [];
+    await using _worker = jobs.work({ concurrency: 3, lease: "2s", onError }, async (task) => {
+      started.push(task);
+      await task.progress(50);
+      return finishes[task.text()]?.(task, db);
+    });
+    await until(() => codes.length === ways.length);
+    const firstEndsAtMs = Math.max(...started.map(({ leaseEndsAt }) => leaseEndsAt.getTime()));
+    await until(() => started.every(({ leaseEndsAt }) => leaseEndsAt.getTime() > firstEndsAtMs));
+    world.free();
+    await until(async () => (await jobs.count()).leased === 0);
+    for (const { task } of started) assert.equal(await jobs.result(task), "sent");
+    assert.deepEqual([started.length, ...codes], [3, "DISKFULL", "DISKFULL", "DISKFULL"]);
+  });
+
+  test("a worker starts no task in place of one that waits", async (t) => {
+    await using world = await start(t);
+    const { jobs, codes, onError } = world;
+    await jobs.pushMany(Array.from({ length: 20 }, () => "a"));
+    await world.fill();
+    const started: Task<unknown>[] = [];
+    await using _worker = jobs.work({ lease: "2s", onError }, (task) => started.push(task));
+    await until(() => codes.length > 0);
+    const leaseEndsAtMs = () => started[0]?.leaseEndsAt.getTime();
+    const firstEndsAtMs = leaseEndsAtMs();
+    await until(() => leaseEndsAtMs() !== firstEndsAtMs);
+    // The next task may have started before the first refusal arrived.
+    assert.ok(started.length <= 3, `${started.length} tasks have started`);
+    world.free();
+    await drained(world);
+    assert.equal(started.length, 20);
+  });
+
+  for (const [way, finish] of Object.entries(finishes))
+    test(`a worker that stops or closes gives back a waiting task uncounted (${way})`, async (t) => {
+      await using world = await start(t);
+      const { jobs, codes, onError } = world;
+      await jobs.push("a");
+      await world.fill();
+      for (const end of ["stop", "close"]) {
+        await using db = await connect(world.server.address);
+        codes.length = 0;
+        const worker = db.queue(world.definition).work({ onError }, (task) => finish(task, db));
+        await until(() => codes.length === 1);
+        await (end === "stop" ? worker.stop() : db.close());
+        assert.deepEqual(
+          (await jobs.peek()).map(({ deliveries }) => deliveries),
+          [0],
+        );
+      }
+    });
+
+  test("the acknowledgement of a popped task waits, also without a result", async (t) => {
+    await using world = await start(t);
+    const { jobs, server } = world;
+    await jobs.pushMany(["a", "b"]);
+    const tasks = await jobs.popMany(2);
+    const warnings = t.mock.method(console, "warn", () => {});
+    server.node.setDiskSpace(none);
+    const acks = tasks.map((task, at) => task.ack(at === 0 ? {} : { result: "sent" }));
+    await until(() => warnings.mock.callCount() === 1);
+    server.node.setDiskSpace(enough);
+    await Promise.all(acks);
+    await drained(world);
+  });
+
+  test("a full disk neither kills a session nor repeats its step", async (t) => {
+    await using world = await start(t);
+    const { db, codes, onError } = world;
+    const orders = db.sessions(session("orders", { repeats: 1 }));
+    await orders.create();
+    const ids: string[] = [];
+    for (const way of ["append", "sleep", "own", "grouped"]) ids.push(await orders.start(way));
+    const gate = new Gate();
+    let steps = 0;
+    await using _handling = orders.handle({ concurrency: 4, onError }, async (order) => {
+      if (order.records.length > 1) return { sleep: "1d" };
+      steps++;
+      await gate.opened;
+      const way = String(order.records);
+      if (way === "append") return { append: "done" };
+      if (way === "sleep") return { append: "done", sleep: "1d" };
+      if (way === "own") await order.append("done");
+      else await db.atomic((group) => group.session(order).append("done"));
+      return { sleep: "1d" };
+    });
+    await until(() => steps === ids.length);
+    await world.fill();
+    gate.open();
+    await until(() => codes.length === ids.length);
+    world.free();
+    for (const id of ids) await until(async () => (await orders.get(id)).state === "stored");
+    for (const id of ids) assert.equal((await orders.get(id)).recordsCount, 2);
+    assert.deepEqual([steps, ...codes], [ids.length, ...ids.map(() => "DISKFULL")]);
+  });
+});
