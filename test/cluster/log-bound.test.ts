@@ -32,6 +32,23 @@ function breakCheckpoints(machine: Machine, directory: RegExp): void {
   machine.files.fail({ on: "create", path: directory, code: "EACCES", times: Infinity });
 }
 
+/** A link carries 3 MB a second. `c` is down, and has missed 6 MB of records. */
+async function farBehind() {
+  const network = { latencyMs: { min: 10, max: 10 }, splitProbability: 0 };
+  const nodes = await threeNodes({}, new Machines(network));
+  const { world, a, c } = nodes;
+  let count = 0;
+  /** Writes 800 KB a second. */
+  const write = async (keyOf: (count: number) => string): Promise<void> => {
+    const set = { kind: "set", condition: "none", version: 0, expiryMs: 0 } as const;
+    a.ask({ ...set, key: keyOf(count++), value: Buffer.from(value) });
+    await world.pass(10);
+  };
+  c.kill();
+  for (let i = 0; i < 750; i++) await write(String);
+  return { ...nodes, overwrite: () => write(() => "key") };
+}
+
 suite("the bound of the log", () => {
   test("P8: a single node frees its log after a document was written once", async () => {
     const world = new Machines();
@@ -87,23 +104,6 @@ suite("the bound of the log", () => {
 });
 
 suite("a member that needs a checkpoint", () => {
-  /** A link carries 3 MB a second. `c` is down, and has missed 6 MB of records. */
-  async function farBehind() {
-    const network = { latencyMs: { min: 10, max: 10 }, splitProbability: 0 };
-    const nodes = await threeNodes({}, new Machines(network));
-    const { world, a, c } = nodes;
-    let count = 0;
-    /** Writes 800 KB a second. */
-    const write = async (keyOf: (count: number) => string): Promise<void> => {
-      const set = { kind: "set", condition: "none", version: 0, expiryMs: 0 } as const;
-      a.ask({ ...set, key: keyOf(count++), value: Buffer.from(value) });
-      await world.pass(10);
-    };
-    c.kill();
-    for (let i = 0; i < 750; i++) await write(String);
-    return { ...nodes, overwrite: () => write(() => "key") };
-  }
-
   test("one transfer is enough, although the log grows by many segments meanwhile", async () => {
     const { world, a, c, overwrite } = await farBehind();
     await c.start({ settleMs: 0 });
