@@ -1,6 +1,6 @@
 /** A partition's state without a running node or a log, for offline backups and for restores. */
+import { assert } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError } from "../base/errors.ts";
 import type { LogEntry } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
@@ -14,11 +14,6 @@ import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck } from "./digest-check.ts";
 import type { ManifestState } from "./manifest-state.ts";
 import { Writers } from "./writers.ts";
-
-/**
- * Stored responses hold operation numbers in 48 bits. Half of that range is left for new writes.
- */
-const numberMax = 2 ** 47;
 
 const noWaiters: OwnBatches = {
   waitersOfBatch: () => undefined,
@@ -69,17 +64,13 @@ export class OfflinePartition {
   }
 
   /**
-   * Removes everything that ties the state to its original cluster. That cluster may have kept
-   * running after the backup, so `bump` operation numbers are skipped to avoid reusing its ids,
-   * leases, epochs and versions. Throws TrubaError BADVALUE if too few numbers are left.
+   * Removes everything that ties the state to its original cluster, and skips ahead to the
+   * operation `number`, so that none of that cluster's ids, leases, epochs and versions is reused.
    */
-  detach(bump: number): void {
+  detach(number: number): void {
     const { moment } = this;
-    if (moment.number + bump > numberMax) {
-      const text = `bump is ${bump}; partition ${this.id} allows at most ${numberMax - moment.number}`;
-      throw new TrubaError("BADVALUE", text);
-    }
-    moment.number += bump;
+    assert(number > moment.number, "a restore must skip operation numbers");
+    moment.number = number;
     this.stack.detach(moment);
     this.#writers.restore("");
     this.#digest.noted = { number: 0, digest: 0 };

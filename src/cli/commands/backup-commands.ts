@@ -89,5 +89,5 @@ function withShapeFlags<Arguments extends unknown[], Options extends OptionValue
       "--cluster-id <ID>",
       "with --members: a new id of your choice, identical on all members",
     )
-    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)");
+    .option("--bump <N>", "skip at least this many operation numbers (default: by the clock)");
 }

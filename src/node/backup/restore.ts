@@ -24,6 +24,7 @@ import type { BackupSummary } from "./backup-reader.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import { RestoredInbox } from "./restored-inbox.ts";
 import { MemberShare, type NewMembers, checkMembers, documentHolder } from "./restored-members.ts";
+import { restoredNumber } from "./restored-number.ts";
 import {
   type PartitionCounts,
   checkCounts,
@@ -33,15 +34,12 @@ import {
 } from "./split.ts";
 import { type BackupInput, unpackBackup } from "./unpacking.ts";
 
-/** Exceeds the number of operations that a partition applies in a week at 100,000 per second. */
-export const defaultBump = 2 ** 36;
-
 export interface RestoreOptions extends BackupInput {
   /** Must be empty and locked by the caller. */
   readonly directory: string;
   /** An empty store for the log. If absent, the log is kept in the data directory. */
   readonly store?: StoreImport | undefined;
-  /** See `OfflinePartition.detach`. Default {@link defaultBump}. */
+  /** The least count of operation numbers to skip. See restored-number.ts. */
   readonly bump?: number | undefined;
   /** Must be a multiple of the backup's partition count. Defaults to that count. */
   readonly partitions?: number | undefined;
@@ -88,7 +86,7 @@ async function restore(
   inbox: RestoredInbox,
 ): Promise<Omit<Restored, "refusals">> {
   const { files, random } = environment;
-  const { directory, store, members, bump = defaultBump } = options;
+  const { directory, store, members, bump } = options;
   assert(store === undefined || members === undefined, "store and members are mutually exclusive");
   if (members !== undefined) checkMembers(members);
   const term = 1;
@@ -131,7 +129,7 @@ async function restore(
         ? parentDirectory(directory, parent, counts)
         : undefined,
     async partition(partition) {
-      partition.detach(bump);
+      partition.detach(restoredNumber(environment, partition, bump));
       if (counts.to === counts.from) await write(partition);
       else await splitPartition(environment, partition, { directory, counts, isKept, write });
     },

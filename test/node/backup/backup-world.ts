@@ -71,7 +71,9 @@ export async function restored(
   files.makeDirectorySync("data");
   const { partitions } = setup;
   const options = { chunks: [backup], directory: "data", bump, partitions, withoutDocuments };
-  await restoreBackup(environmentOf({ clock, files }), options);
+  // The virtual clock begins where the restored numbers do, which would make them random.
+  const later = new VirtualClock(clock.wallMs() + 60_000);
+  await restoreBackup(environmentOf({ clock: later, files }), options);
   await world.start();
   return world;
 }

@@ -7,7 +7,7 @@ import { must } from "../../../src/base/assert.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
-import { defaultBump, restoreBackup } from "../../../src/node/backup/restore.ts";
+import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { type Machine, threeNodes } from "../../cluster/machines.ts";
 import { openNode } from "../../node-builder.ts";
@@ -72,9 +72,7 @@ suite("a restored node", () => {
       assert.equal(await codeOf(copy.call("session.delete", { session, epoch })), "FENCED");
     const again = await copy.call("queue.pop", { queue: "q", count: 9 });
     assert.deepEqual(payloadsOf(again.tasks), ["one", "two"]);
-    assert.ok(
-      again.tasks.every(({ deliveries, lease }) => deliveries === 1 && lease > defaultBump),
-    );
+    assert.ok(again.tasks.every(({ deliveries, lease }) => deliveries === 1 && lease > 1_000));
     const take = async () => (await copy.call("session.take", { kinds: ["job"] })).sessions.length;
     assert.deepEqual([await take(), await take()], [1, 1]);
   });
