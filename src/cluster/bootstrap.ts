@@ -15,11 +15,10 @@ import { errorText } from "../base/errors.ts";
 import type { Listener } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
-import { checkSecret } from "./hello-check.ts";
-import { Link, answerHello } from "./link.ts";
-import { type PeerHello, PeerRefusal, helloStart } from "./messages.ts";
+import type { PeerHello, PeerRefusal } from "./messages.ts";
+import { listenWhileWaiting } from "./waiting-port.ts";
 
-/** An empty node's reply: its address and its list. Sent as `NO BUSY`, which all versions retry. */
+/** An empty node's reply: its address and its list. */
 const emptyAnswer = /^empty (\S+) (\S+)$/;
 
 const waitingText = "the node is empty and is waiting for the nodes listed in --join";
@@ -44,16 +43,9 @@ export class Bootstrap {
 
   /** Listens on the client port. Rejects with the system's error. */
   async listen(): Promise<void> {
-    this.#listener = await this.#options.port?.listen((connection) => {
-      const link = new Link(connection, this.#environment.clock, "hello");
-      connection.bind(link);
-      const greeted = (line: string): void => {
-        if (line.startsWith(helloStart))
-          answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
-        // A line protocol client would mistake a RESP error for a value.
-        else link.sendLine(`${line.startsWith("*") ? "-LOADING" : "Error:"} ${waitingText}`, true);
-      };
-      link.line.then(greeted, () => {});
+    this.#listener = await listenWhileWaiting(this.#environment, this.#options, {
+      waitingText,
+      answer: (hello) => this.#answer(hello),
     });
   }
 
@@ -85,10 +77,8 @@ export class Bootstrap {
     return `that node is also empty; the node that advertises ${this.#list[0]} creates the cluster once all listed nodes are running`;
   }
 
-  /** Returns the reply to a hello. Throws {@link PeerRefusal} if the secret is wrong. */
-  #answer(hello: PeerHello): PeerRefusal {
-    checkSecret(hello, this.#options);
-    if (this.#isClosed) return new PeerRefusal("BUSY", "the node is starting");
+  #answer(hello: PeerHello): string {
+    if (this.#isClosed) return "the node is starting";
     if (hello.cluster !== "" && !this.#wasContacted) {
       this.#wasContacted = true;
       const text =
@@ -97,9 +87,8 @@ export class Bootstrap {
     }
     // Once the cluster is known to exist, stop reporting "empty", or the founder could create
     // a second one.
-    if (this.#wasContacted)
-      return new PeerRefusal("BUSY", "that node is waiting to join its cluster");
+    if (this.#wasContacted) return "that node is waiting to join its cluster";
     if (hello.address === this.#list[0]) this.answersToFounder++;
-    return new PeerRefusal("BUSY", `empty ${this.#own} ${this.#list.join()}`);
+    return `empty ${this.#own} ${this.#list.join()}`;
   }
 }

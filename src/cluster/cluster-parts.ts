@@ -31,6 +31,8 @@ export interface ClusterOptions extends Credentials {
   readonly network: Network;
   /** Absent if the address is unknown. The node then cannot replace a member or found a cluster. */
   readonly port?: OwnPort | undefined;
+  /** Called when a restored node begins to wait for the other members. Closed when that ends. */
+  readonly showWaiting?: (() => Promise<Pick<Listener, "close">>) | undefined;
 }
 
 /** The node's client port, as used before the node is open. */

@@ -6,7 +6,7 @@
  * the one that refuses.
  */
 import { type Build, buildOf, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
-import { type PeerHello, PeerRefusal, type Welcome } from "./messages.ts";
+import { type PeerHello, PeerRefusal, type Welcome, wantsOnlyWelcome } from "./messages.ts";
 import { isRemoved, levelOf } from "./roster.ts";
 
 /** How nodes authenticate each other. */
@@ -29,7 +29,7 @@ export function checkSecret({ secret }: PeerHello, credentials: Credentials): vo
 export function checkHello(hello: PeerHello, self: Welcome, build: Build): void {
   // Replica ids, terms and positions mean something only within one cluster, so another cluster's
   // leader could overwrite this log. A node without a cluster may only ask for the welcome.
-  if (hello.cluster !== "" ? hello.cluster !== self.clusterId : hello.purpose !== "ask") {
+  if (hello.cluster !== "" ? hello.cluster !== self.clusterId : !wantsOnlyWelcome(hello)) {
     const text = `that node belongs to cluster "${self.clusterName}" (${self.clusterId}), but this data directory belongs to another cluster (${hello.cluster}); check the address, and do not delete this directory, which may hold its cluster's only data`;
     throw new PeerRefusal("CLUSTER", text);
   }

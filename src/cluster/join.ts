@@ -16,7 +16,8 @@ import { dial } from "./link.ts";
 import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } from "./messages.ts";
 import { stayingMemberNamed, stayingMembers } from "./roster.ts";
 
-const pauseMs = 250;
+/** The pause between two rounds of asking other nodes. */
+export const askPauseMs = 250;
 /** Refusal codes that are worth retrying. */
 const transientCodes: ReadonlySet<string> = new Set(["BUSY", "MAXCONNECTIONS"]);
 
@@ -71,7 +72,7 @@ export async function findCluster(
         logged.add(why);
       }
       if (bootstrap.mayFound(refusals)) return { expected: refusals.length + 1 };
-      await delay(environment.clock, pauseMs);
+      await delay(environment.clock, askPauseMs);
     }
   } finally {
     await bootstrap.close();
@@ -127,7 +128,8 @@ export function isWildcard({ host }: Address): boolean {
   return host === "0.0.0.0" || host === "::";
 }
 
-async function ask(
+/** Requests the welcome of the node at `address`. Resolves with the error if there is none. */
+export async function ask(
   { clock }: Environment,
   options: Options,
   address: Address,
@@ -155,7 +157,7 @@ async function ask(
   }
 }
 
-function isPermanent(error: Error): error is PeerRefusal {
+export function isPermanent(error: Error): error is PeerRefusal {
   return error instanceof PeerRefusal && !transientCodes.has(error.code);
 }
 

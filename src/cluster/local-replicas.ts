@@ -158,7 +158,9 @@ export class LocalReplicas {
 
   /** Reads the newest committed roster through a quorum. Rejects with the TrubaError of a read. */
   async confirm(): Promise<Roster> {
-    return readRoster(await must(this.#node.routes[0]).query("roster", undefined));
+    const logged = readRoster(await must(this.#node.routes[0]).query("roster", undefined));
+    // A restore onto members logs its first roster without them (node/backup/restored-members.ts).
+    return logged.members.length === 0 ? this.roster : logged;
   }
 
   /**

@@ -16,7 +16,10 @@ import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts"
 export const helloStart = "PEER 1 ";
 
 export interface PeerHello {
-  /** `ask` requests only the welcome, before a join. With any other purpose, frames follow. */
+  /**
+   * `ask` requests only the welcome, before a join. So does `restored`, at the first start of a
+   * restored member (restore-meeting.ts). With any other purpose, frames follow.
+   */
   readonly purpose: string;
   readonly version: string;
   /** The cluster's feature level as the dialer knows it. Version 0.4.0 sends neither level. */
@@ -35,6 +38,10 @@ export interface PeerHello {
   readonly callee?: string | undefined;
   /** The dialer's own address, as text. */
   readonly address?: string | undefined;
+}
+
+export function wantsOnlyWelcome({ purpose }: PeerHello): boolean {
+  return purpose === "ask" || purpose === "restored";
 }
 
 /** The part of a node's identity that survives a disk wipe, because it comes from the options. */

@@ -17,7 +17,14 @@ import {
   copiedDirectoryRefusal,
 } from "./hello-check.ts";
 import { Link, answerHello, dial } from "./link.ts";
-import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } from "./messages.ts";
+import {
+  type PeerHello,
+  PeerRefusal,
+  type Welcome,
+  calleeText,
+  helloVersion,
+  wantsOnlyWelcome,
+} from "./messages.ts";
 import { isRemoved, levelOf, memberOf } from "./roster.ts";
 
 export interface PeerEvents {
@@ -168,8 +175,9 @@ export class Peers {
     checkHello(hello, this.#events.welcome(), this.#events.build);
     // Welcome a new node only with a confirmed roster. It picks its document source from that
     // roster, and a stale one could give it a source that is already in use. Without a majority it
-    // could not be added anyway.
-    if (hello.cluster === "" && this.#isOpen && !(await this.#events.confirmRoster())) {
+    // could not be added anyway. A restored member needs no majority, because it may be part of it.
+    const isNew = hello.cluster === "" && purpose === "ask";
+    if (isNew && this.#isOpen && !(await this.#events.confirmRoster())) {
       const text = `that node cannot reach a majority of its cluster; if most voters are permanently lost, run "truba recover" on a surviving node`;
       throw new PeerRefusal("BUSY", text);
     }
@@ -180,7 +188,7 @@ export class Peers {
     if (known !== undefined && known.run !== run && (await known.link.probe()))
       throw copiedDirectoryRefusal();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
-    link.sendLine(`OK ${JSON.stringify(this.#events.welcome())}`, purpose === "ask");
+    link.sendLine(`OK ${JSON.stringify(this.#events.welcome())}`, wantsOnlyWelcome(hello));
     if (purpose === "link") this.#install(from, { link, run, dialer: from });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
     else if (purpose === "forward") this.#events.forward(link, run);

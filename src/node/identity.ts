@@ -30,7 +30,8 @@ import {
 } from "./replication-factor.ts";
 
 interface IdentityFacts {
-  readonly format: 1;
+  /** 2 while `restoreId` is set, so that version 0.5.0 does not start on the directory. */
+  readonly format: 1 | 2;
   readonly clusterId: string;
   readonly clusterName: string;
   /** Unique to this node, and not reused after the disk is wiped. */
@@ -56,6 +57,11 @@ export type StoredIdentity = IdentityFacts &
     readonly log?: "store";
     /** Set from a restore until the first start, which may choose the node's name. */
     readonly isRestored?: true;
+    /**
+     * Set from a restore onto members until they have met (cluster/restore-meeting.ts). Until then,
+     * `clusterId` repeats it, and the roster lacks the other members' node ids and sources.
+     */
+    readonly restoreId?: string;
     /** Set once this node has been contacted by its former cluster. The node never serves again. */
     readonly formerCluster?: FormerCluster;
   };
@@ -328,7 +334,7 @@ function isIdentity(value: unknown): value is StoredIdentity {
   const isText = (name: string): boolean => typeof fields.get(name) === "string";
   const isCount = (name: string): boolean => Number.isSafeInteger(fields.get(name));
   return (
-    fields.get("format") === 1 &&
+    fields.get("format") === (isText("restoreId") ? 2 : 1) &&
     ["clusterId", "clusterName", "name"].every(isText) &&
     ["nodeId", "partitions", "replicationFactor"].every(isCount) &&
     Number(fields.get("partitions")) <= limits.partitionsMaxCount

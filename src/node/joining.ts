@@ -1,4 +1,5 @@
 /** Decides which cluster a data directory belongs to, before its log is opened. */
+import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
@@ -8,6 +9,7 @@ import { removalText } from "../cluster/hello-check.ts";
 import { checkCluster, findCluster } from "../cluster/join.ts";
 import type { Welcome } from "../cluster/messages.ts";
 import { formerClusterError } from "../cluster/own-membership.ts";
+import { meetRestoredMembers } from "../cluster/restore-meeting.ts";
 import { isRemoved, isSourceTaken, memberOf, nameConflict, sourceOf } from "../cluster/roster.ts";
 import { freshSource } from "../documents/source-name.ts";
 import {
@@ -48,6 +50,12 @@ export async function identify(
   // Continuing would delete the local replicas, because the roster does not list them.
   if (stored.membership !== undefined && isRemoved(stored.membership.roster, stored.nodeId))
     throw new TrubaError("BADCONFIG", removalText(stored.clusterId));
+  if (cluster !== undefined && stored.restoreId !== undefined) {
+    const { restoreId, ...rest } = stored;
+    const own = { restoreId, nodeId: stored.nodeId, roster: must(stored.membership).roster };
+    const { clusterId, roster } = await meetRestoredMembers(environment, cluster, own);
+    return { ...rest, format: 1, clusterId, membership: { roster, isReplaceable: false } };
+  }
   if (cluster !== undefined) await checkCluster(environment, cluster, stored);
   else if (stored.membership !== undefined || stored.expected !== undefined) {
     const text = `the data directory ${path} belongs to a cluster member; start it with "truba serve" and connect to that server`;

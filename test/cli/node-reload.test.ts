@@ -102,7 +102,7 @@ suite("reloading tokens and secrets", () => {
   test("a reload rotates the cluster secret without requiring tokens from clients", () => {
     const [old, fresh] = [`${word}-old`, `${word}-new`];
     const { reload, credentials } = nodeWith({ "peer-token-file": "p" }, { p: old });
-    const peers = clusterOptions(must(credentials.loaded.values), credentials, "");
+    const peers = clusterOptions(must(credentials.loaded.values), credentials, { version: "" });
     const step = (p: string) => {
       reload({}, { p });
       assert.equal(credentials.access.required, false);

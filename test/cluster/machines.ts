@@ -12,7 +12,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Address } from "../../src/base/network/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
+import type { ClusterOptions, OwnPort } from "../../src/cluster/cluster-parts.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -113,6 +113,20 @@ export class Machine {
       throw error;
     }
     return this;
+  }
+
+  /**
+   * Starts a node that listens while it waits for others. Does not advance the clock. Resolves with
+   * the error if the start fails.
+   */
+  async launch(options: Options = {}): Promise<unknown> {
+    const sockets = this.#world.network.host(this.address.host, this.clock);
+    const listen: OwnPort["listen"] = (accept) => sockets.listen(this.address, accept);
+    const port = { advertised: this.address, listen };
+    this.#options = options;
+    return await this.#start({ ...options, cluster: { port, ...options.cluster } }).catch(
+      (error: unknown) => error,
+    );
   }
 
   /** Starts with the options of the last start. */

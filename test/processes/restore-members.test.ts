@@ -1,5 +1,6 @@
 /** Runs `truba restore --members` as an operator would. See also long/spread-backup.test.ts. */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
 import type { PlacementStatus } from "../../src/protocol/cluster-status.ts";
@@ -23,5 +24,22 @@ suite("truba restore --members", { skip: notBuilt }, () => {
       await assertAll(db, at === 0 ? "old" : "new");
       await setAll(db, "new");
     }
+  });
+
+  test("members can be started one after the other, and one that is restored again is refused", async () => {
+    await using cluster = new ProcessCluster();
+    const restore = await restoreOnto(cluster, ["a", "b"], async ([first, second]) => {
+      const { url } = await cluster.add({ ...first, join: [] });
+      assert.equal((await fetch(`${url}/health/live`)).status, 200);
+      const ready = await fetch(`${url}/health/ready`);
+      assert.equal(ready.status, 503);
+      assert.match(await ready.text(), /waiting for all nodes listed in --members/);
+      await cluster.add({ ...second, join: [] });
+    });
+    const a = cluster.node(0);
+    await a.kill();
+    rmSync(a.data, { recursive: true });
+    await restore("a");
+    await assert.rejects(a.start(), /ended with 2 [^]* formed without it.* --join/);
   });
 });

@@ -24,11 +24,7 @@ suite("a spread cluster", { skip: notBuilt }, () => {
 
     const restore = ["restore", place("second.backup"), "--data", place("copy")];
     const named = [...restore, "--name", "a", "--cluster-id", "x", "--members"];
-    await ends(
-      [...restore, "--name", "a"],
-      2,
-      /--members, --name and --cluster-id must be used together/,
-    );
+    await ends([...restore, "--name", "a"], 2, /--members and --name must be used together/);
     await ends([...named, "a,b"], 2, /is "a"; it must be NAME=HOST:PORT/);
     await ends([...restore, "--partitions", "12"], 2, /it must be a multiple of 8/);
     assert.equal(existsSync(place("copy")), false);

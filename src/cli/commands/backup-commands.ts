@@ -85,9 +85,6 @@ function withShapeFlags<Arguments extends unknown[], Options extends OptionValue
       "--name <NAME>",
       "with --members: the member whose replicas are written to this directory",
     )
-    .option(
-      "--cluster-id <ID>",
-      "with --members: a new id of your choice, identical on all members",
-    )
+    .option("--cluster-id <ID>", "with --members: an optional label, identical on all members")
     .option("--bump <N>", "skip at least this many operation numbers (default: by the clock)");
 }

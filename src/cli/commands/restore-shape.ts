@@ -38,10 +38,10 @@ export function shapeOf(
 
 /** Describes the partitions restored for one of `--members`, and the next steps. */
 export function shareText({ identity, kept }: Restored): string {
-  const { name, partitions, clusterId } = identity;
-  return `${cellText(name)} holds ${kept} of ${counted(partitions, "partition")} of the new cluster ${clusterId}
-Repeat the command on the other members, each with its own --name. All must print this cluster id.
-The cluster accepts writes once all members are running and every partition has its replicas.
+  const { name, partitions, restoreId } = identity;
+  return `${cellText(name)} holds ${kept} of ${counted(partitions, "partition")}; the restore id is ${restoreId}
+Repeat the command on the other members, each with its own --name. All must print this restore id.
+The members serve nothing until all of them are running, and accept writes once every partition has its replicas.
 `;
 }
 
@@ -60,8 +60,8 @@ function bumpOf(given: string | undefined): number | undefined {
 
 function membersOf({ members, name, clusterId }: ShapeFlags): NewMembers | undefined {
   if ((members ?? name ?? clusterId) === undefined) return undefined;
-  if (members === undefined || name === undefined || clusterId === undefined)
-    throw badUsage("--members, --name and --cluster-id must be used together");
+  if (members === undefined || name === undefined)
+    throw badUsage("--members and --name must be used together, and --cluster-id needs both");
   const list = members.split(",").map((item) => {
     const at = item.lastIndexOf("=");
     if (at < 0)
@@ -74,7 +74,7 @@ function membersOf({ members, name, clusterId }: ShapeFlags): NewMembers | undef
   const given = {
     list,
     name: read("--name", name, machineName()),
-    clusterId: read("--cluster-id", clusterId, machineName()),
+    label: clusterId === undefined ? undefined : read("--cluster-id", clusterId, machineName()),
   };
   checkMembers(given);
   return given;

@@ -50,6 +50,7 @@ import { withAddressHint } from "../own-port.ts";
 import { ProcessMemory } from "../process-memory.ts";
 import { StopSignals } from "../stop-signals.ts";
 import { systemEnvironment } from "../system-environment.ts";
+import { WaitingNotice, httpAddressHint } from "../waiting-notice.ts";
 
 const startFailedExitCode = 1;
 const emergencyExitCode = 70;
@@ -91,6 +92,19 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   warnOfOwnLog(logger, loaded);
   try {
     const credentials = new NodeCredentials(loaded);
+    const notice = new WaitingNotice({
+      http: values.http,
+      tls: loaded.tls,
+      announce: (http) =>
+        process.stdout.write(
+          readyLine({
+            version,
+            address: values.listen,
+            url: urlOf(http, loaded),
+            place: values.data,
+          }),
+        ),
+    });
     const node = await Node.open(environment, {
       dataDirectory: values.data,
       partitions: chosen("partitions"),
@@ -107,7 +121,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
         machineBytes: machineBytes(),
         ownProcess: new ProcessMemory(),
       },
-      cluster: clusterOptions(values, credentials, version),
+      cluster: clusterOptions(values, credentials, { version, showWaiting: () => notice.show() }),
       log: loaded.postgres && {
         store: new PostgresStore(loaded.postgres, environment),
         deadAfterMs: values.deadAfter,
@@ -120,7 +134,8 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     });
     const load: ReloadParts["load"] = (files) =>
       loadConfiguration({ flags, unplaced, environment: process.env, files });
-    await serve({ node, environment, values, credentials, load, version, signals });
+    const parts = { node, environment, credentials, load, version, signals };
+    await serve({ ...parts, values: { ...values, http: notice.http } });
   } catch (error) {
     const code = error instanceof TrubaError ? `${error.code}: ` : "";
     process.stderr.write(`truba: ${code}${errorText(error)}${optionHint(error)}\n`);
@@ -209,9 +224,7 @@ async function serve(parts: ServeParts): Promise<void> {
       .catch(withAddressHint("--listen HOST:PORT"));
     if (advertised.port === 0) advertised.port = address.port;
     if (values.http !== "off")
-      httpAddress = await http
-        ?.listen(values.http)
-        .catch(withAddressHint("--http HOST:PORT, or disable HTTP with --http off"));
+      httpAddress = await http?.listen(values.http).catch(withAddressHint(httpAddressHint));
     const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
     await contactPeers(node, { address: advertised, http: reached });
   } catch (error) {
@@ -233,16 +246,27 @@ async function serve(parts: ServeParts): Promise<void> {
     // Pending HTTP responses can only be errors, so they are not awaited.
     void port.stop().finally(() => process.exit(exitCode));
   });
-  const url =
-    httpAddress === undefined
-      ? undefined
-      : `${tls === undefined ? "http" : "https"}://${addressText(httpAddress)}`;
-  const addresses = url === undefined ? addressText(address) : `${addressText(address)}, ${url}`;
+  const url = urlOf(httpAddress, loaded);
   const place = node.cluster.database?.name ?? values.data;
-  process.stdout.write(`truba ${version} ready on ${addresses}, data in ${place}\n`);
+  process.stdout.write(readyLine({ version, address, url, place }));
   process.stdout.write(
     hints({ address, url, secret: access.required, encrypted: tls !== undefined }),
   );
+}
+
+function urlOf(http: Address | undefined, { tls }: LoadedConfiguration): string | undefined {
+  return http && `${tls === undefined ? "http" : "https"}://${addressText(http)}`;
+}
+
+function readyLine(parts: {
+  version: string;
+  address: Address;
+  url: string | undefined;
+  place: string;
+}): string {
+  const { version, address, url, place } = parts;
+  const addresses = url === undefined ? addressText(address) : `${addressText(address)}, ${url}`;
+  return `truba ${version} ready on ${addresses}, data in ${place}\n`;
 }
 
 async function contactPeers(

@@ -12,10 +12,10 @@ import { ownPort } from "../own-port.ts";
 export function clusterOptions(
   values: OptionValues,
   credentials: NodeCredentials,
-  version: string,
+  own: Pick<ClusterOptions, "version" | "showWaiting">,
 ): ClusterOptions {
   return {
-    version,
+    ...own,
     join: values.join ?? [],
     deadAfterMs: values.deadAfter,
     rebuildAfterMs: values.rebuildAfter,

@@ -119,7 +119,8 @@ async function restore(
       share = members && new MemberShare(members, settings, header.level);
       const placed =
         store === undefined ? { placement: header.placement } : { log: "store" as const };
-      made = { ...newIdentity(environment, settings), ...(share?.identity ?? placed) };
+      const fresh = newIdentity(environment, settings);
+      made = { ...fresh, ...(share?.identity(random, fresh.nodeId) ?? placed) };
       beginRestore(files, directory, made);
     },
     // A store has one inbox for all partitions.
@@ -136,9 +137,10 @@ async function restore(
   });
   let identity = must(made);
   if (share !== undefined) {
-    // The cluster id depends on the backup's hash, which is known only after it is fully read.
-    const input = [options.contentId ?? summary.sha256, bump, options.withoutDocuments === true];
-    identity = { ...identity, clusterId: share.clusterId(input) };
+    // The restore id depends on the backup's hash, which is known only after it is fully read.
+    const content = [summary.clusterId, options.contentId ?? summary.sha256];
+    const restoreId = share.restoreId([content, bump, options.withoutDocuments === true]);
+    identity = { ...identity, format: 2, clusterId: restoreId, restoreId };
     beginRestore(files, directory, identity);
   }
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });

@@ -1,14 +1,14 @@
 /**
  * Restores a backup onto several nodes, for data that does not fit on one. The nodes do not
- * communicate during the restore. Each derives the same roster from the same input and becomes the
- * sole voter of its share of the partitions. Once they are running, the planner adds the other
- * replicas.
+ * communicate during the restore. Each derives the same shares from the same input and becomes the
+ * sole voter of its own. They learn each other's ids at their first start
+ * (cluster/restore-meeting.ts). Once they are running, the planner adds the other replicas.
  */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { SeededRandom } from "../../base/seeded-random.ts";
+import type { Random } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
 import { addressText } from "../../client/addresses.ts";
 import { isWildcard } from "../../cluster/join.ts";
@@ -26,8 +26,8 @@ export interface NewMembers {
   readonly list: readonly Pick<Member, "name" | "address">[];
   /** This node's name in the list. */
   readonly name: string;
-  /** Any string. It must be the same on all of these nodes and different for each restore. */
-  readonly clusterId: string;
+  /** Any string, which becomes part of the restore id. It must be the same on all nodes. */
+  readonly label?: string | undefined;
 }
 
 /** Throws TrubaError BADVALUE. */
@@ -58,28 +58,26 @@ export function documentHolder({ list }: NewMembers): string {
 export class MemberShare {
   readonly #roster: Roster;
   readonly #self: Member;
+  readonly #label: string | undefined;
 
-  /** `settings` holds the old cluster's id and the new cluster's partition count. */
+  /** `settings` holds the new cluster's partition count. */
   constructor(given: NewMembers, settings: ClusterSettings, backupLevel: number) {
     // Spread placement needs level 2. A higher level would lock out the version that was backed up.
     const level = Math.max(backupLevel, 2);
     const { replica } = soleReplica.bootstrap;
     const sorted = given.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    const members = sorted.map(({ name, address }, order): Member => {
-      const hash = hashOf([given.clusterId, settings.clusterId, name]);
-      return {
-        node: hash.readUIntLE(0, 6) + 1,
-        name,
-        source: freshSource(new SeededRandom(hash.readUInt32LE(6)), name),
-        address: { host: address.host, port: address.port },
-        http: noAddress,
-        maxLevel: level,
-        replicas: Array.from({ length: settings.partitions }, (_, partition) =>
-          partition % sorted.length === order ? replica : 0,
-        ),
-      };
-    });
+    const members = sorted.map(({ name, address }, order): Member => ({
+      node: 0,
+      name,
+      address: { host: address.host, port: address.port },
+      http: noAddress,
+      maxLevel: level,
+      replicas: Array.from({ length: settings.partitions }, (_, partition) =>
+        partition % sorted.length === order ? replica : 0,
+      ),
+    }));
     this.#self = must(members.find(({ name }) => name === given.name));
+    this.#label = given.label;
     this.#roster = {
       version: 1,
       factor: settings.replicationFactor,
@@ -87,39 +85,46 @@ export class MemberShare {
       members,
       level,
       placement: "spread",
-      // Reject writes until all nodes have joined, so a mismatched node can be restored again.
+      // Reject writes until all nodes have joined, because each partition has only one replica.
       expected: members.length,
       wasRestored: true,
     };
   }
 
-  get identity(): Pick<StoredIdentity, "nodeId" | "name" | "source" | "membership"> {
-    const { node: nodeId, name, source } = this.#self;
-    return { nodeId, name, source, membership: { roster: this.#roster, isReplaceable: false } };
+  /** The fields of a new identity that make it this member's. */
+  identity(random: Random, node: number): Pick<StoredIdentity, "name" | "source" | "membership"> {
+    const { name } = this.#self;
+    const source = freshSource(random, name);
+    const members = this.#roster.members.map((member) =>
+      member === this.#self ? { ...member, node, source } : member,
+    );
+    const roster = { ...this.#roster, members };
+    return { name, source, membership: { roster, isReplaceable: false } };
   }
 
   keeps(partition: number): boolean {
     return this.#self.replicas[partition] !== 0;
   }
 
-  /** Writes the roster to partition 0, where its next version will be committed. */
+  /**
+   * Writes the roster's version to partition 0, where the next one will be committed. The members
+   * are left out, because their ids are not known yet. Nodes take them from `node.json`.
+   */
   addRoster(partition: OfflinePartition): void {
     if (partition.id !== 0) return;
     const writer = new OperationWriter();
-    writer.write(rosterOperation(this.#roster), undefined);
+    const roster: Roster = { ...this.#roster, members: [] };
+    writer.write(rosterOperation(roster), undefined);
     const operation = new OperationReader();
     operation.open(writer.take(), 0);
     partition.stack.members.apply(operation);
   }
 
-  /** Nodes with a different roster or `input` derive different ids, and so reject each other. */
-  clusterId(input: readonly unknown[]): string {
-    return hashOf([this.#roster, input]).toString("hex", 0, 16);
+  /** Nodes with a different roster or `input` derive different ids, and so form no cluster. */
+  restoreId(input: readonly unknown[]): string {
+    const hash = createHash("sha256").update(JSON.stringify([this.#roster, this.#label, input]));
+    return hash.digest().toString("hex", 0, 16);
   }
-}
-
-function hashOf(parts: readonly unknown[]): Buffer {
-  return createHash("sha256").update(JSON.stringify(parts)).digest();
 }
 
 function refuse(text: string): never {

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { RestoreOptions } from "../../../src/node/backup/restore.ts";
 import { checkMembers } from "../../../src/node/backup/restored-members.ts";
-import { readinessError } from "../../../src/node/readiness.ts";
 import { Machines } from "../../cluster/machines.ts";
 import { add, bytesOf, restored } from "./backup-world.ts";
 import {
@@ -34,7 +33,7 @@ suite("a restore onto members", () => {
         // Each node gets the member list in a different order.
         const members = membersOf(hosts.slice(at) + hosts.slice(0, at), host);
         const { identity, kept } = await restoreOn(world, machine, { chunks, partitions, members });
-        clusters.add(JSON.stringify([identity.clusterId, identity.membership]));
+        clusters.add(must(identity.restoreId));
         const files = machine.files
           .paths()
           .flatMap((path) => /partitions\/(\d+)\/./.exec(path)?.[1] ?? []);
@@ -83,7 +82,7 @@ suite("a restore onto members", () => {
     assert.deepEqual(levels, [2, 2, 3]);
   });
 
-  test("restores with any different input get different cluster ids", async () => {
+  test("restores with any different input get different restore ids", async () => {
     const chunks = [await firstBackup()];
     const members = membersOf("ab", "a");
     const moved = members.list.map(({ name }) => ({ name, address: { host: name, port: 2 } }));
@@ -101,12 +100,12 @@ suite("a restore onto members", () => {
     const ids = new Set<string>();
     for (const variant of variants) {
       const options = { chunks, members, ...variant };
-      ids.add((await restoreOn(world, world.machine("a"), options)).identity.clusterId);
+      ids.add(must((await restoreOn(world, world.machine("a"), options)).identity.restoreId));
     }
     assert.equal(ids.size, variants.length);
   });
 
-  test("nodes restored from different backups of one cluster accept no writes", async () => {
+  test("nodes restored from different backups of one cluster form no cluster", async () => {
     await using old = await restored(await firstBackup());
     await using world = new Machines();
     for (const host of "ab") {
@@ -114,13 +113,9 @@ suite("a restore onto members", () => {
       const chunks = [await bytesOf(old.node.backups.stream())];
       await restoreOn(world, world.machine(host), { chunks, members: membersOf("ab", host) });
     }
-    for (const machine of world.all) await machine.start(restoredOptions);
+    for (const machine of world.all) void machine.launch(restoredOptions);
     await world.pass(5_000);
-    for (const machine of world.all) {
-      assert.equal(machine.node.cluster.nodes().filter(({ isUp }) => isUp).length, 1);
-      assert.notEqual(readinessError(machine.node), undefined);
-      for (const key of ["a", "b", "c", "d"]) await assert.rejects(machine.set(key, "new"));
-    }
+    assert.ok(world.all.every(({ isUp }) => !isUp));
   });
 
   test("rejects a member list that cannot form a cluster", () => {

@@ -169,7 +169,7 @@ function recoverOn(
   const { environment, folders } = copyFolders(old, hosts, machine);
   machine.files.makeDirectorySync(dataDirectory);
   const survivors = { folder: must(folders[0]), folders: folders.slice(1) };
-  const own = { ...environment, clock: world.time };
+  const own = { ...environment, clock: world.time, random: world.random };
   return world.time.drive(
     recoverCluster(own, { ...survivors, directory: dataDirectory, ...options }),
   );

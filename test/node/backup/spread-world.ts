@@ -25,30 +25,32 @@ export async function firstBackup(setup: NodeSetup = {}): Promise<Buffer> {
 }
 
 /** Builds a member list. `hosts` has one letter for each member. */
-export function membersOf(hosts: string, name: string, clusterId = "new"): NewMembers {
+export function membersOf(hosts: string, name: string, label?: string): NewMembers {
   const list = hosts.split("").map((host) => ({ name: host, address: { host, port: 1 } }));
-  return { list, name, clusterId };
+  return { list, name, label };
 }
 
 export function restoreOn(
-  { time: clock }: Machines,
+  { time: clock, random }: Machines,
   { files }: Machine,
   options: Omit<RestoreOptions, "directory">,
 ): Promise<Restored> {
   files.makeDirectorySync(dataDirectory);
-  const environment = environmentOf({ clock, files });
+  const environment = environmentOf({ clock, files, random });
   return clock.drive(restoreBackup(environment, { ...options, directory: dataDirectory }));
 }
 
 /** Starts all machines, and waits until they are ready. */
 export async function startAll(world: Machines): Promise<void> {
-  for (const machine of world.all) await machine.start(restoredOptions);
+  const launched = world.all.map((machine) => machine.launch(restoredOptions));
+  for (const error of await world.time.drive(Promise.all(launched))) assert.ifError(error);
   await world.within(20_000, () =>
     world.all.every(({ node }) => readinessError(node) === undefined),
   );
 }
 
-export async function restoredCluster(
+/** Returns machines with restored directories, of which none is running. */
+export async function restoredMachines(
   backup: Buffer,
   hosts: string,
   options: Pick<RestoreOptions, "partitions"> = {},
@@ -58,6 +60,13 @@ export async function restoredCluster(
     const members = membersOf(hosts, host);
     await restoreOn(world, world.machine(host), { ...options, chunks: [backup], members });
   }
+  return world;
+}
+
+export async function restoredCluster(
+  ...given: Parameters<typeof restoredMachines>
+): Promise<Machines> {
+  const world = await restoredMachines(...given);
   await startAll(world);
   return world;
 }
