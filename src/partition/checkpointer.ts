@@ -15,7 +15,12 @@ import type { ExportedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { RunInfo } from "../state/run-format.ts";
 import type { State } from "../state/state.ts";
 import type { DigestCheck } from "./digest-check.ts";
-import { type ManifestState, readManifestState } from "./manifest-state.ts";
+import {
+  type ContentCounts,
+  type ManifestState,
+  countContents,
+  readManifestState,
+} from "./manifest-state.ts";
 import type { Writers } from "./writers.ts";
 
 export interface CheckpointerParts {
@@ -226,7 +231,7 @@ export class Checkpointer {
   }
 
   /** The state that a checkpoint taken now would store in addition to the rows. */
-  manifestState(): ManifestState {
+  manifestState(): ManifestState & ContentCounts {
     const { state, stack, moment, digest, writers, log } = this.#parts;
     const { token, term } = log.status();
     return {
@@ -241,6 +246,7 @@ export class Checkpointer {
       writers: String(writers),
       installed: 0,
       token: Buffer.from(token).toString("hex"),
+      ...countContents(stack),
     };
   }
 }

@@ -1,5 +1,6 @@
 /** The part of a partition's state that is stored in the manifest instead of in tables. */
 import { TrubaError } from "../base/errors.ts";
+import type { MachineStack } from "../machines/stack.ts";
 
 /** The integer fields. Manifests of every version have them. */
 const counts = [
@@ -25,6 +26,22 @@ export interface ManifestState extends Readonly<Record<(typeof counts)[number], 
    * 1 if installed from a peer, in which case this node's log may end earlier or conflict with it.
    */
   readonly installed: 0 | 1;
+}
+
+/** Stored beside the state, so that a backup can be summarized without loading its rows. */
+export type ContentCounts = Readonly<Record<"records" | "tasks", number>>;
+
+export function countContents({ records, queues }: MachineStack): ContentCounts {
+  const { waiting, delayed, leased, dead } = queues.totals;
+  return { records: records.count, tasks: waiting + delayed + leased + dead };
+}
+
+/** Returns `undefined` for a manifest of version 0.5.0 or earlier. */
+export function readContentCounts(
+  state: Readonly<Record<string, unknown>>,
+): ContentCounts | undefined {
+  const { records, tasks } = state;
+  return typeof records === "number" && typeof tasks === "number" ? { records, tasks } : undefined;
 }
 
 /** Reads a manifest's state. Throws TrubaError DATADAMAGED when it is malformed. */

@@ -103,9 +103,12 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     await fails(["backup", file, ...from, writer.secret], /admin/);
     assert.deepEqual(fs.readdirSync(dirname(file)), []);
     const { stdout } = await succeeds(["backup", file, ...from, admin.secret]);
-    assert.match(stdout, /^backed up cluster .* 4 partitions, 1 document, /);
+    assert.match(stdout, /^backed up cluster .* 4 partitions, 1 document, 1 record, 3 tasks, /);
     assert.equal(fs.statSync(file).mode & 0o777, 0o600);
-    assert.match((await succeeds(["backup", "verify", file])).stdout, /is intact/);
+    assert.match(
+      (await succeeds(["backup", "verify", file])).stdout,
+      /is intact.* 1 record, 3 tasks/,
+    );
     const data = place();
     await using backup = begin(["backup", "-", ...from, admin.secret]);
     await using restore = begin(["restore", "-", "--data", data]);

@@ -40,6 +40,11 @@ export function summaryText(summary: BackupSummary): string {
   const { clusterName, createdAtMs, partitions, documents, inboxRows, bytes } = summary;
   const contents = [counted(partitions, "partition"), counted(documents, "document")];
   if (inboxRows > 0) contents.push(counted(inboxRows, "inbox row"));
+  if (summary.contents !== undefined)
+    contents.push(
+      counted(summary.contents.records, "record"),
+      counted(summary.contents.tasks, "task"),
+    );
   const time = new Date(createdAtMs).toISOString();
   return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
 }

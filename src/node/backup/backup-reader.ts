@@ -12,6 +12,8 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { isDocumentName } from "../../documents/document-name.ts";
 import type { InboxPush } from "../../log/inbox.ts";
+import { type ContentCounts, readContentCounts } from "../../partition/manifest-state.ts";
+import { decodeManifest } from "../../state/manifest.ts";
 import {
   type BackupHeader,
   backupFormat,
@@ -32,6 +34,8 @@ export type BackupItem =
   | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer; readonly at: number };
 
 export interface BackupSummary extends BackupHeader {
+  /** `undefined` if a partition's manifest does not have them. */
+  readonly contents: ContentCounts | undefined;
   readonly documents: number;
   readonly inboxRows: number;
   readonly bytes: number;
@@ -52,6 +56,7 @@ export class BackupReader {
   #offset = 0;
   #header: BackupHeader | undefined;
   #partitions = 0;
+  readonly #contents: (ContentCounts | undefined)[] = [];
   #inboxRows = 0;
   #documents = 0;
   #document = "";
@@ -98,7 +103,8 @@ export class BackupReader {
     }
     if (this.#bufferedBytes > 0) throw this.#damaged("unexpected data after the trailer");
     const counts = { documents: this.#documents, inboxRows: this.#inboxRows };
-    return { ...must(this.#header), ...counts, bytes, sha256: this.#sha256 };
+    const contents = totalContents(this.#contents);
+    return { ...must(this.#header), ...counts, contents, bytes, sha256: this.#sha256 };
   }
 
   #consume(bytes: Buffer, count: number): Buffer {
@@ -135,9 +141,10 @@ export class BackupReader {
     this.#files.clear();
     this.#file = undefined;
     if (this.#partitions < this.#header.partitions) {
-      if (kind === recordKinds.partition)
-        return { kind: "partition", partition: this.#partitions++, manifest: body };
-      throw this.#damaged(`partition ${this.#partitions} is missing`);
+      if (kind !== recordKinds.partition)
+        throw this.#damaged(`partition ${this.#partitions} is missing`);
+      this.#contents.push(contentsOf(body, this.#partitions));
+      return { kind: "partition", partition: this.#partitions++, manifest: body };
     }
     if (kind === recordKinds.document) return this.#beginDocument(body.toString());
     if (kind === recordKinds.trailer) return this.#checkTrailer(body);
@@ -235,6 +242,29 @@ export async function* checked(
     yield chunk;
   }
   reader.end();
+}
+
+/** Returns `undefined` unless the counts of all partitions are known. */
+export function totalContents(
+  partitions: readonly (ContentCounts | undefined)[],
+): ContentCounts | undefined {
+  const total = { records: 0, tasks: 0 };
+  for (const counts of partitions) {
+    if (counts === undefined) return undefined;
+    total.records += counts.records;
+    total.tasks += counts.tasks;
+  }
+  return total;
+}
+
+function contentsOf(manifest: Buffer, partition: number): ContentCounts | undefined {
+  try {
+    return readContentCounts(decodeManifest(manifest, "the backup", partition).state ?? {});
+  } catch (error) {
+    // A damaged manifest is reported when its partition is loaded.
+    if (error instanceof TrubaError) return undefined;
+    throw error;
+  }
 }
 
 function checkStart(bytes: Buffer): void {

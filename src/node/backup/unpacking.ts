@@ -5,12 +5,18 @@ import type { FileHandle } from "../../base/files/file-system.ts";
 import { directoryOf } from "../../documents/document-name.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
 import type { InboxPush } from "../../log/inbox.ts";
+import { type ContentCounts, countContents } from "../../partition/manifest-state.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
 import { partitionDirectory } from "../disk-replicas.ts";
 import type { BackupHeader } from "./backup-format.ts";
-import { type BackupItem, BackupReader, type BackupSummary } from "./backup-reader.ts";
+import {
+  type BackupItem,
+  BackupReader,
+  type BackupSummary,
+  totalContents,
+} from "./backup-reader.ts";
 
 export interface BackupInput {
   readonly chunks: AsyncIterable<Buffer> | Iterable<Buffer>;
@@ -53,6 +59,14 @@ export async function unpackBackup(
   const reader = new BackupReader();
   let partitions = 0;
   let writer: PartWriter | undefined;
+  const loaded: ContentCounts[] = [];
+  const counting: UnpackOptions = {
+    ...unpacking,
+    partition(partition) {
+      loaded.push(countContents(partition.stack));
+      return unpacking.partition(partition);
+    },
+  };
   const take = async (item: BackupItem | undefined): Promise<void> => {
     if (item?.kind === "piece") return writer?.write(item.file, item.bytes);
     await writer?.finish();
@@ -63,7 +77,7 @@ export async function unpackBackup(
       unpacking.begin(item.header);
     } else if (item?.kind === "inbox") await unpacking.inbox?.(item.rows);
     else if (item?.kind === "partition")
-      writer = await partitionWriter(environment, unpacking, { ...item, partitions });
+      writer = await partitionWriter(environment, counting, { ...item, partitions });
     else if (item?.kind === "document" && unpacking.withoutDocuments !== true)
       writer = documentWriter(environment, unpacking, item.name);
   };
@@ -77,7 +91,8 @@ export async function unpackBackup(
     }
     const summary = reader.end();
     await take(undefined).catch(asDamage);
-    return summary;
+    // The manifests of older versions have no counts, but the loaded rows do.
+    return loaded.length < partitions ? summary : { ...summary, contents: totalContents(loaded) };
   } finally {
     await writer?.close();
   }

@@ -1,11 +1,15 @@
 /** What a restored node keeps from its backup, and what it discards. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
+import { brotliDecompressSync } from "node:zlib";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../../simulator/simulated-file-system.ts";
 import { must } from "../../../src/base/assert.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { detached } from "../../../src/machines/owner.ts";
+import { BackupReader } from "../../../src/node/backup/backup-reader.ts";
 import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
@@ -23,6 +27,12 @@ import {
 import { byRound } from "../../round.ts";
 
 const backupOf = (world: RequestsWorld) => bytesOf(world.node.backups.stream());
+
+function contentsOf(backup: Buffer) {
+  const reader = new BackupReader();
+  reader.push(backup);
+  return reader.end().contents;
+}
 
 const folderBackup = (parts: Pick<Machine | RequestsWorld, "clock" | "files">, path: string) => {
   const environment = environmentOf({ clock: parts.clock, files: parts.files });
@@ -86,6 +96,22 @@ suite("a restored node", () => {
     assert.ok(second.task > 2 ** 46);
     assert.deepEqual(await push(copy, "after"), second);
     await assert.rejects(restored(await backupOf(copy)), { code: "BADVALUE", message: /bump is/ });
+  });
+
+  test("the summary counts records and tasks, from the manifests or from the loaded rows", async () => {
+    await using world = await filledWorld();
+    await world.call("queue.pop", { queue: "q" });
+    const backup = await backupOf(world);
+    const stored = join(import.meta.dirname, "../../stored/0.5.0-backup/backup.br");
+    const released = brotliDecompressSync(readFileSync(stored));
+    assert.deepEqual([backup, released].map(contentsOf), [{ records: 1, tasks: 2 }, undefined]);
+    const environment = environmentOf();
+    environment.files.makeDirectorySync("data");
+    const { contents } = await restoreBackup(environment, {
+      chunks: [released],
+      directory: "data",
+    });
+    assert.ok(contents !== undefined && contents.records > 0 && contents.tasks > 0);
   });
 
   test("a restored node closes a session kind that its configuration lacks", async () => {
