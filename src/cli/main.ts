@@ -202,7 +202,8 @@ log
 log
   .command("dump")
   .description("print every batch and record of the log")
-  .option("-d, --data <DIR>", "data directory", "./data")
+  .option("-d, --data <DIR>", "data directory (default: as for serve)")
+  .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
   .option("--json", "print one JSON object per line", false)
   .action(async (options) => {
     const { runLogDump } = await import("./commands/log-commands.ts");
@@ -211,7 +212,8 @@ log
 log
   .command("verify")
   .description("check the log and checkpoints; exit with code 1 if anything is damaged")
-  .option("-d, --data <DIR>", "data directory", "./data")
+  .option("-d, --data <DIR>", "data directory (default: as for serve)")
+  .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
   .option("--json", "print one line of JSON", false)
   .action(async (options) => {
     const { runLogVerify } = await import("./commands/log-commands.ts");

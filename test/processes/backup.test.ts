@@ -121,6 +121,12 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     await assertFilled(copy);
   });
 
+  test("restore, log verify and log dump use the directory of TRUBA_DATA", async () => {
+    const options = { environment: { TRUBA_DATA: place() }, directory: dirname(place()) };
+    await succeeds(["restore", await filledBackup()], options);
+    for (const command of ["verify", "dump"]) await succeeds(["log", command], options);
+  });
+
   test("restores backups that were taken over HTTP and from the library's stream", async () => {
     await using db = await open(place());
     await fill(db);
@@ -285,6 +291,26 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
       logger: silentLogger,
     });
     await assertFilled(db, { documents: false, tasks: 4 });
+  });
+
+  test("a backup follows TRUBA_LOG to its node or database, unless an address is given", async () => {
+    const [data, { schema }] = [place(), freshLog(server)];
+    await succeeds(["restore", await filledBackup(), "--data", data, ...flagsOf(schema)]);
+    await using own = await ServerProcess.start({ data, flags: flagsOf(schema) });
+    await using other = await ServerProcess.start();
+    const log = { TRUBA_LOG: server.url, TRUBA_LOG_SCHEMA: schema, TRUBA_LISTEN: other.address };
+    for (const [words, variables, summary] of [
+      [[], {}, /0 documents, 1 record, 3 tasks/],
+      [[], { TRUBA_LISTEN: own.address }, /1 document, 1 record, 3 tasks/],
+      [["--address", other.address], {}, /0 records, 0 tasks/],
+      [[], { TRUBA_ADDRESS: other.address }, /0 records, 0 tasks/],
+    ] as const) {
+      const environment = { ...log, ...variables };
+      assert.match(
+        (await succeeds(["backup", place(), ...words], { environment })).stdout,
+        summary,
+      );
+    }
   });
 
   test("a rejected or killed restore leaves the database unchanged", async () => {

@@ -6,6 +6,8 @@ import { holdFolder } from "../../base/files/folder-lock.ts";
 import { limits } from "../../base/limits.ts";
 import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
 import { writeWholeFile } from "../../base/files/whole-file.ts";
+import { addressText } from "../../client/addresses.ts";
+import { isWildcard } from "../../cluster/join.ts";
 import { BackupReader, checked } from "../../node/backup/backup-reader.ts";
 import { backUpFolder } from "../../node/backup/folder-backup.ts";
 import type { BackupStream } from "../../node/backup/online-backup.ts";
@@ -15,11 +17,18 @@ import { PostgresStore } from "../../postgres/postgres-store.ts";
 import { backupOfNode } from "./backup-download.ts";
 import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
-import { badConfigurationExitCode, processConfiguration } from "../config/configuration.ts";
+import {
+  badConfigurationExitCode,
+  loadConfiguration,
+  processConfiguration,
+} from "../config/configuration.ts";
+import { systemConfigurationFiles } from "../config/configuration-file.ts";
+import { environmentNameOf } from "../config/options.ts";
 import { findDataDirectory } from "./data-directory.ts";
 import { print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import type { NodeFlags } from "../connection-flags.ts";
+import { type NodeFlags, addressVariable } from "../connection-flags.ts";
+import { stateAt } from "./recover-probe.ts";
 import { firstReachableAddress } from "../resp-connection.ts";
 import { systemEnvironment } from "../system-environment.ts";
 
@@ -56,12 +65,36 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
 
 async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
   const { hasAddress, data, log = flags.logSchema } = flags;
-  if (data === undefined && log === undefined)
-    return backupOfNode({ ...flags, address: await firstReachableAddress(flags) });
+  if (data === undefined && log === undefined) {
+    const address = await nodeToBackUp(flags);
+    if (address === undefined) return backupOfDatabase(flags, notes);
+    return backupOfNode({ ...flags, address });
+  }
   if (hasAddress) throw badUsage("--address cannot be combined with --data or --log");
   return data === undefined
     ? backupOfDatabase(flags, notes)
     : backupOfDirectory(data, flags, notes);
+}
+
+/**
+ * Returns the node's address, or `undefined` to read the database that TRUBA_LOG or the
+ * configuration file names. A given address wins. So does the configured node, if it is running on
+ * that database, because it also has the documents.
+ */
+async function nodeToBackUp(flags: BackupFlags): Promise<string | undefined> {
+  if (flags.hasAddress || process.env[addressVariable]) return firstReachableAddress(flags);
+  const sources = { environment: process.env, files: systemConfigurationFiles };
+  const { values, postgres, problems } = loadConfiguration({ ...sources, flags: { ...flags } });
+  // A mistyped URL is reported. Other problems do not concern the backup of a running node.
+  if (postgres === undefined && !problems.some(({ source }) => source === environmentNameOf("log")))
+    return flags.address;
+  if (postgres === undefined || values === undefined) return undefined;
+  const clusterId = await storedClusterId(postgres, systemEnvironment().clock);
+  if (clusterId === undefined) return undefined;
+  const { listen } = values;
+  const address = addressText(isWildcard(listen) ? { ...listen, host: "127.0.0.1" } : listen);
+  const state = await stateAt({ ...flags, address }, clusterId).catch(() => "absent");
+  return state === "absent" ? undefined : address;
 }
 
 async function* backupOfDirectory(

@@ -13,18 +13,22 @@ import {
   type MembersContent,
   operationText,
 } from "./log-entry.ts";
+import { processConfiguration } from "../config/configuration.ts";
 import { cellText, jsonLine, pairsText, print } from "../output.ts";
 import { type Verification, verifyData } from "./verify.ts";
 
 interface LogOptions {
-  readonly data: string;
+  readonly data?: string;
+  readonly config?: string;
   readonly json: boolean;
 }
 
 const damagedExitCode = 1;
 
 /** Prints every segment, batch and record. Sets exit code 1 if the log is damaged. */
-export async function runLogDump({ data, json }: LogOptions): Promise<void> {
+export async function runLogDump({ json, ...flags }: LogOptions): Promise<void> {
+  const data = flags.data ?? configuredData(flags);
+  if (data === undefined) return;
   const directory = await openDataDirectory(data);
   const { identity } = directory;
   const options = {
@@ -44,10 +48,17 @@ export async function runLogDump({ data, json }: LogOptions): Promise<void> {
 }
 
 /** Checks the log, manifests and runs. Sets exit code 1 if anything is damaged. */
-export async function runLogVerify({ data, json }: LogOptions): Promise<void> {
+export async function runLogVerify({ json, ...flags }: LogOptions): Promise<void> {
+  const data = flags.data ?? configuredData(flags);
+  if (data === undefined) return;
   const verification = await verifyData(await openDataDirectory(data), process.stderr);
   if (verification.damage.length > 0) process.exitCode = damagedExitCode;
   process.stdout.write(json ? jsonLine(verification) : verificationText(verification));
+}
+
+/** The directory that `serve` would use; `undefined` after printing configuration problems. */
+function configuredData(flags: Omit<LogOptions, "json">): string | undefined {
+  return processConfiguration(flags).values?.data;
 }
 
 function isDamage(event: ScanEvent): boolean {

@@ -66,7 +66,8 @@ export async function probeOldMembers(
   );
 }
 
-async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["state"]> {
+/** Asks whether a node of the cluster runs at the address. Throws CommandFailure if in doubt. */
+export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["state"]> {
   const inDoubt = (reason: string): CommandFailure =>
     new CommandFailure(`an old member may still be running at ${flags.address}: ${reason}`);
   const { replies, isClosed } = await ask(flags).catch((error: unknown) => {
