@@ -20,6 +20,7 @@ import { limits } from "../base/limits.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
 import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";
 import type { Placement } from "../cluster/cluster-view.ts";
+import { freshSource } from "../documents/source-name.ts";
 import { type StoredPlacement, acceptPlacement } from "./placement-choice.ts";
 import {
   firstReplicationFactor,
@@ -109,7 +110,9 @@ export function readOrMakeIdentity(
     const roster = found.membership?.roster;
     const chosen = roster === undefined ? found.placement : (roster.placement ?? "full");
     const stored = { ...found, ...acceptPlacement(found, { chosen, option: options.placement }) };
-    const identity = isRestored ? { ...stored, name: options.name ?? stored.name } : stored;
+    const name = options.name ?? stored.name;
+    // The old cluster, or another restore, may have had a document author of this name.
+    const identity = isRestored ? { ...stored, name, source: freshSource(random, name) } : stored;
     checkUnchanged(identity, options);
     const option = options.replicationFactor;
     const named = roster?.factor;

@@ -293,6 +293,21 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
     await assertFilled(db, { documents: false, tasks: 4 });
   });
 
+  test("two restores into PostgreSQL share no task id and no document source", async () => {
+    const file = await filledBackup();
+    const seen: unknown[] = [];
+    for (const { schema } of [freshLog(server), freshLog(server)]) {
+      const data = place();
+      await succeeds(["restore", file, "--data", data, ...flagsOf(schema)]);
+      const flags = [...flagsOf(schema), "--name", "same", "--document-keep", "disk"];
+      await using node = await ServerProcess.start({ data, flags });
+      await using db = await connect(node.address);
+      seen.push((await db.queue("default").push(large)).task);
+      seen.push((await db.document("notes").patch(add("/b", 2))).source);
+    }
+    assert.equal(new Set(seen).size, 4, JSON.stringify(seen));
+  });
+
   test("a backup follows TRUBA_LOG to its node or database, unless an address is given", async () => {
     const [data, { schema }] = [place(), freshLog(server)];
     await succeeds(["restore", await filledBackup(), "--data", data, ...flagsOf(schema)]);

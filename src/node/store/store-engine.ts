@@ -184,6 +184,7 @@ export class StoreEngine {
       ...this.#host.build,
       memory: this.#host.memory.report,
       name: this.#opened.identity.name,
+      source: this.#opened.identity.source,
       startedMs: this.#startedMs,
       role: leads ? "leader" : "follower",
       reached: leads ? undefined : this.logs.map(reached),

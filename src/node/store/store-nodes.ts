@@ -21,6 +21,8 @@ export interface StoreNodeFacts
   extends
     Partial<Build>,
     Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory"> {
+  /** The node's name as a document author. Default: `name`. */
+  readonly source?: string | undefined;
   /** When this run of the node started, by the store's clock. */
   readonly startedMs: number;
   /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
@@ -133,7 +135,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     const { ageMs, startedMs: _, reached: __, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
-    const { name: source, address, http } = facts;
+    const { name, source = name, address, http } = facts;
     return { ...facts, ...buildOf(facts), source, address, http, isSelf, isUp, votes: false };
   }
 
