@@ -105,9 +105,11 @@ export function readBody(
     request.on("data", take);
     request.once("end", () => resolve(Buffer.concat(chunks, length)));
     request.once("error", (error) => reject(new TrubaError("ERR", errorText(error))));
-    request.once("close", () =>
-      reject(new TrubaError("ERR", "the client disconnected while sending the body")),
-    );
+    request.once("close", () => {
+      // Every request closes, and an error's stack trace is expensive.
+      if (!request.readableEnded)
+        reject(new TrubaError("ERR", "the client disconnected while sending the body"));
+    });
   });
 }
 
