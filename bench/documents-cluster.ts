@@ -26,6 +26,8 @@ import { QUIET_PERCENT, grouped, machineReport, markdownTable } from "./table.ts
 const nodeCount = 3;
 const keys = 480;
 const warmUpMs = 1_500;
+/** Four processes share the cores with their compilers, and the rate doubles in this time. */
+const firstWarmUpMs = 20_000;
 const startMaxMs = 30_000;
 const settleMaxMs = 20_000;
 const repository = fileURLToPath(new URL("..", import.meta.url));
@@ -34,7 +36,7 @@ const { values } = parseArgs({
   options: {
     writers: { type: "string", default: "1,16,64" },
     seconds: { type: "string", default: "3" },
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string", default: "5" },
     dir: { type: "string", default: tmpdir() },
     json: { type: "string" },
     source: { type: "boolean", default: false },
@@ -271,6 +273,7 @@ try {
   const trial = new Trial(nodes);
   await trial.watch();
   await trial.greet();
+  await trial.run(64, firstWarmUpMs);
   for (let round = 0; round < Number(values.rounds); round++)
     for (const writers of values.writers.split(",").map(Number)) {
       const sample = await trial.run(writers, Number(values.seconds) * 1_000);
