@@ -142,15 +142,12 @@ try {
   await cluster.remove(arena);
   const rows = [
     ["figure", "value"],
-    [
-      "data; of it on the lost node, MiB",
-      `${mebibytes(count * VALUE_BYTES)}; ${mebibytes(lostBytes)}`,
-    ],
+    ["data; of it on the lost node", `${mebibytes(count * VALUE_BYTES)}; ${mebibytes(lostBytes)}`],
     ["rebuild", `${seconds.toFixed(1)} s`],
     ["copy of the lost bytes", await medianCopySeconds(arena.directory, lostBytes)],
     ["writes during the rebuild", `${loadRate.toFixed(1)} MB/s`],
     ["CPU during the rebuild", `${busyPercent.toFixed(0)} % of one core`],
-    ["largest directory afterwards, MiB", mebibytes(diskBytes)],
+    ["largest directory afterwards", mebibytes(diskBytes)],
   ];
   console.log(markdownTable(rows));
 } finally {
