@@ -46,6 +46,8 @@ const idleCpuMaxPercent = 10;
 const idleDiskMaxBytes = 16_384;
 /** Enough to replay a log of the usual length, and to load the live data. */
 const replayMaxCpuMs = 1_500;
+/** The CPU time of one and the same start varies this much on a busy machine. */
+const startTolerance = 1.5;
 
 /**
  * A figure grows if its peak in the last third of the load exceeds that of the middle third by more
@@ -97,7 +99,7 @@ export function judgeIdling({ name, rounds, logBytes, diskBytes, cpuPercent }: I
 
 /** A restart after the load may take as long as the first start, plus the replay of a short log. */
 export function judgeRestart({ firstCpuMs, cpuMs }: Restart): Fault[] {
-  const allowed = Math.round(firstCpuMs * tolerance + replayMaxCpuMs);
+  const allowed = Math.round(firstCpuMs * startTolerance + replayMaxCpuMs);
   if (cpuMs <= allowed) return [];
   return [{ text: `the restart took ${cpuMs} ms of CPU time; ${allowed} ms allowed` }];
 }
