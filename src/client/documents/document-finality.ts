@@ -11,6 +11,8 @@ export interface TransactionName {
 }
 
 const pageCount = 1_000;
+/** The transaction is usually the last one, and each transaction read comes with its patch. */
+const firstSearchCount = 2;
 
 /** Returns the final verdict. Rejects with the signal's reason, the watch's error, or CLOSED. */
 export async function whenFinal(
@@ -49,7 +51,7 @@ async function finalVerdict(
   { source, id }: TransactionName,
   signal: AbortSignal | undefined,
 ): Promise<Verdict | undefined> {
-  for (let back = pageCount; ; back *= 4) {
+  for (let back = firstSearchCount; ; back *= 4) {
     let from: number | undefined = -back;
     let page: HistoryPage | undefined;
     while (from !== undefined) {

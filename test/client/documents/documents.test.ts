@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { HistoryPage } from "../../../src/documents/vocabulary.ts";
 import { Caller } from "../../../src/client/caller.ts";
 import { pluck, refusal, until } from "../../checks.ts";
 import { mutate } from "../../mutate.ts";
@@ -204,6 +205,26 @@ for (const way of ways) {
       const accepted = await final;
       assert.deepEqual([accepted.final, accepted.verdict], [true, { kind: "ok" }]);
       assert.equal((await doc.get()).final, 2);
+    });
+
+    test("a wait with until: final reads no more history as the document ages", async () => {
+      for (let i = 0; i < 20; i++) await doc.put(i);
+      world.documents.expect(1);
+      let readCount = 0;
+      const undo = mutate(
+        Caller.prototype,
+        "document",
+        (ask) =>
+          async function (this: Caller, ...asked) {
+            const answer = await ask.apply(this, asked);
+            if (asked[0] !== "doc.history") return answer;
+            readCount += (answer as HistoryPage).transactions.length;
+            world.documents.expect(0);
+            return answer;
+          } as typeof ask,
+      );
+      assert.equal((await doc.put("last", { until: "final" }).finally(undo)).final, true);
+      assert.equal(readCount, 2);
     });
 
     test("a wait with until: final ends when its signal aborts or the database closes", async () => {
