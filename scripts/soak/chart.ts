@@ -56,10 +56,10 @@ function sectionOf(outcome: Outcome): { parts: string[]; height: number } {
   if (outcome.faults.length > faultsMaxCount)
     faults.push(`and ${outcome.faults.length - faultsMaxCount} more`);
   const top = 28 + faults.length * lineHeight;
-  // The two figures are zero or absent in most runs.
+  // These figures are zero or absent in most runs.
   const shown = figureNames.filter(
     (name) =>
-      (name !== "history" && name !== "tables") ||
+      !["history", "tables", "transfers"].includes(name) ||
       outcome.series.some(({ samples }) => samples.some(({ values }) => values[name])),
   );
   const parts = [

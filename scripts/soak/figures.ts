@@ -28,7 +28,9 @@ const table = {
   rows: { title: "rows", unit: 64 },
   descriptors: { title: "descriptors", unit: 8 },
   timers: { title: "timers", unit: 32 },
-  lines: { title: "lines logged", unit: 4 },
+  lines: { title: "other lines logged", unit: 2 },
+  // One stall of a busy machine moves all four leaders away, and often back.
+  transfers: { title: "leadership transfers", unit: 16 },
   rounds: { title: "checkpoint rounds" },
   written: { title: "written to the log", isBytes: true },
   operations: { title: "operations completed" },

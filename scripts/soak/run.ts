@@ -1,6 +1,7 @@
 /** One run of the soak: the load, the idle phase and the restart, and the verdict on them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
 import type { Series, Values } from "./figures.ts";
 import { operationBytes } from "./loads.ts";
 import { type Subject, cpuMsOf, diskWritesOf, probe, sampleOf } from "./sampling.ts";
@@ -54,7 +55,7 @@ export async function play(
     await target.ask("load");
     await new Observation(target, outcome).run();
     outcome.restart = await target.restart();
-    outcome.faults.push(...judgeRestart(outcome.restart));
+    outcome.faults.push(...judgeRestart(outcome.restart, logStepBytesOf(plan)));
   } catch (error) {
     const texts = [String(error), ...(target?.lastWords() ?? [])];
     for (const subject of target?.subjects ?? [])
@@ -153,11 +154,13 @@ class Observation {
       const { name } = subject;
       const logged = linesOf(subject).slice(this.#linesBefore.get(subject));
       this.#outcome.logs[name] = logged.slice(-100);
+      const transfers = logged.filter((line) => line.includes("transferring leadership")).length;
       this.#record(name, {
         ...(await sampleOf(subject)),
         ...(probes && (await probe(subject))),
         ...(name === "app" && { operations }),
-        lines: logged.length,
+        lines: logged.length - transfers,
+        transfers,
       });
     }
     const tables = await this.#target.tableBytes();
@@ -177,6 +180,11 @@ class Observation {
   get #elapsedMs(): number {
     return performance.now() - this.#startMs;
   }
+}
+
+/** On PostgreSQL, each of the four partitions has a log of its own to replay. */
+function logStepBytesOf(plan: Plan): number {
+  return plan.target === "postgres" ? 4 * limits.storeCheckpointBytes : segmentBytesOf(plan);
 }
 
 function conditionsOf(plan: Plan): Conditions {

@@ -44,8 +44,9 @@ const tolerance = 1.1;
 const idleCpuMaxPercent = 10;
 /** The heartbeat in owner.json rewrites one page every five seconds. */
 const idleDiskMaxBytes = 16_384;
-/** Enough to replay a log of the usual length, and to load the live data. */
-const replayMaxCpuMs = 1_500;
+/** Enough to load the live data, and to replay a log of the usual length. */
+const loadMaxCpuMs = 1_000;
+const replayMaxCpuMsPerSegmentByte = 30 / 2 ** 20;
 /** The CPU time of one and the same start varies this much on a busy machine. */
 const startTolerance = 1.5;
 
@@ -98,7 +99,8 @@ export function judgeIdling({ name, rounds, logBytes, diskBytes, cpuPercent }: I
 }
 
 /** A restart after the load may take as long as the first start, plus the replay of a short log. */
-export function judgeRestart({ firstCpuMs, cpuMs }: Restart): Fault[] {
+export function judgeRestart({ firstCpuMs, cpuMs }: Restart, segmentBytes: number): Fault[] {
+  const replayMaxCpuMs = loadMaxCpuMs + segmentBytes * replayMaxCpuMsPerSegmentByte;
   const allowed = Math.round(firstCpuMs * startTolerance + replayMaxCpuMs);
   if (cpuMs <= allowed) return [];
   return [{ text: `the restart took ${cpuMs} ms of CPU time; ${allowed} ms allowed` }];

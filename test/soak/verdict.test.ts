@@ -66,7 +66,7 @@ describe("the soak's verdict", () => {
   });
 
   it("judges a restart by its CPU time", () => {
-    assert.deepEqual(judgeRestart({ firstCpuMs: 500, cpuMs: 900, wallMs: 60_000 }), []);
-    assert.equal(judgeRestart({ firstCpuMs: 500, cpuMs: 5_000, wallMs: 5_000 }).length, 1);
+    assert.deepEqual(judgeRestart({ firstCpuMs: 500, cpuMs: 900, wallMs: 60_000 }, 2 ** 24), []);
+    assert.equal(judgeRestart({ firstCpuMs: 500, cpuMs: 5_000, wallMs: 5_000 }, 2 ** 24).length, 1);
   });
 });
