@@ -27,6 +27,20 @@ suite("HTTP: health, status and metrics", () => {
     );
   };
 
+  test("a pinned log appears in the metrics and the status", async (context) => {
+    const { logWatch } = world().node;
+    const name = 'truba_log_pinned{group="partition 3"}';
+    assert.equal((await metrics()).has(name), false);
+    const tick = context.mock.method(logWatch, "tick", () => {});
+    logWatch.pin = { group: "partition 3", warning: "the log stays long" };
+    assert.equal((await metrics()).get(name), 1);
+    const { bytes } = await world().good(get("/v1/status"));
+    assert.match(bytes.toString(), /"logWarning":"the log stays long"/);
+    tick.mock.restore();
+    logWatch.tick();
+    assert.equal((await metrics()).has(name), false);
+  });
+
   test("metrics have numeric values that reflect the requests served", ownReplicas, async () => {
     const first = await metrics();
     for (const [name, value] of first)
