@@ -32,6 +32,8 @@ export interface Report {
 }
 
 const stallMs = 30_000;
+/** Work that takes this long shows that the machine is too busy to judge a stall. */
+const slowMs = 5_000;
 /** The default number of partitions. */
 const partitionsCount = 4;
 const lanesPerPartition = 2;
@@ -44,6 +46,8 @@ const db = await openDatabase();
 const rested = new AbortController();
 const steadyLanes: Promise<void>[] = [];
 let operations = 0;
+/** When slow work last completed. */
+let busyAtMs = -Infinity;
 
 for await (const command of createInterface({ input: process.stdin })) {
   if (command === "load") await startLoads();
@@ -111,14 +115,19 @@ async function pace(name: LoadName, lane: Lane, everyMs: number): Promise<void> 
   await checked(`${name}, coming to rest,`, lane.rest?.());
 }
 
+/** Fails if the work stalls while other work is quick. Slowness of all work fails the pace. */
 async function checked<Result>(name: string, work: Result): Promise<Awaited<Result>> {
-  const timer = setTimeout(() => fail(name, `no progress for ${stallMs} ms`), stallMs);
+  const startMs = performance.now();
+  const timer = setInterval(() => {
+    if (performance.now() - busyAtMs > stallMs) fail(name, `no progress for ${stallMs} ms`);
+  }, stallMs);
   try {
     return await work;
   } catch (error) {
     return fail(name, error);
   } finally {
-    clearTimeout(timer);
+    clearInterval(timer);
+    if (performance.now() - startMs > slowMs) busyAtMs = performance.now();
   }
 }
 

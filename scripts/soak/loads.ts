@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import type * as library from "../../src/index.ts";
 import type { LoadName } from "./scenarios.ts";
 
@@ -153,9 +154,10 @@ async function documents({ db, tag }: LoadContext): Promise<Lane> {
       assert.equal(verdict.kind, "ok");
     },
     async rest() {
-      // If this change is final, every member has all the earlier ones.
       const last = await document.patch([{ op: "remove", path: "/text" }], { until: "final" });
       assert.equal(last.verdict.kind, "ok");
+      // A final change may not have reached the other members yet.
+      while ((await document.status()).agreement !== "converged") await sleep(500);
     },
   };
 }

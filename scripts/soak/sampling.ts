@@ -1,5 +1,5 @@
 /** Reads the figures of a running process from /proc, its directory, its metrics and its probe. */
-import { readFileSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
 import type { Values } from "./figures.ts";
@@ -54,8 +54,11 @@ export async function answerOf<Answer>(
   const pattern = new RegExp(`^${word} (.*)\n`, "m");
   const answer = (): string | undefined => pattern.exec(child.stdout.slice(from))?.[1];
   ask();
-  // Signal 0 throws once the process has ended.
-  const isAnswered = (): boolean => answer() !== undefined || !process.kill(child.pid, 0);
+  const isAnswered = (): boolean => {
+    if (answer() !== undefined) return true;
+    if (!existsSync(`/proc/${child.pid}`)) throw new Error(`process ${child.pid} has ended`);
+    return false;
+  };
   await eventually(isAnswered, () => `process ${child.pid} does not answer "${word}"`, 60_000);
   return JSON.parse(answer() ?? "") as Answer;
 }
