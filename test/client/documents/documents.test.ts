@@ -221,7 +221,7 @@ for (const way of ways) {
             readCount += (answer as HistoryPage).transactions.length;
             world.documents.expect(0);
             return answer;
-          } as typeof ask,
+          },
       );
       assert.equal((await doc.put("last", { until: "final" }).finally(undo)).final, true);
       assert.equal(readCount, 2);
