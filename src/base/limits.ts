@@ -559,7 +559,7 @@ export const limits = {
   rebalanceAfterMs: 60_000,
   /** A leader whose disk sync takes longer than this transfers its leadership. */
   leaderSyncMaxMs: 500,
-  /** After sending a checkpoint, a leader keeps its log until the lag has not shrunk for this long. */
+  /** After sending a checkpoint, a leader keeps its log until the lag stops shrinking this long. */
   catchUpStallMaxMs: 30_000,
   /** Length of a Raft tick, the unit of election timeouts and heartbeat intervals. */
   raftTickMs: 50,

@@ -1,7 +1,7 @@
 /**
- * Abbreviates the heartbeats on one link. An idle partition's heartbeat equals the previous one, and
- * so does its response. Both ends remember the last such message of each partition, and a repeat
- * travels as one bit:
+ * Abbreviates the heartbeats on one link. An idle partition's heartbeat equals the previous one,
+ * and so does its response. Both ends remember the last such message of each partition, and a
+ * repeat travels as one bit:
  *
  *     section `repeats`   a bitmap; bit N % 8 of byte N / 8 stands for partition N
  *

@@ -121,6 +121,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
       await must(await emails.pop()).nack({ reason: "no such mailbox", dead: true });
     }
     assert.match(await run("The disk is full"), /emails/);
+    assert.match(await run("The log keeps growing"), /node-1/);
     assert.match(await run("Memory is full"), /memory/i);
     assert.match(await run("An upgrade is stuck"), /backed up[^]*level/);
     assert.match(await run("The last backup is old"), /intact/);

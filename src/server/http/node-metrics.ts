@@ -132,8 +132,8 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
     ),
     metric(
       "truba_log_pinned",
-      "1 for the group that keeps the log above its bound; absent while the log is being freed.",
-      () => samplesBy("group", logWatch.pin === undefined ? {} : { [logWatch.pin.group]: 1 }),
+      "1 while the log stays above its bound. The label `group` then names what keeps it there.",
+      () => (logWatch.pin === undefined ? 0 : samplesBy("group", { [logWatch.pin.group]: 1 })),
     ),
     metric(
       "truba_checkpoint_rounds_total",

@@ -30,7 +30,7 @@ suite("HTTP: health, status and metrics", () => {
   test("a pinned log appears in the metrics and the status", async (context) => {
     const { logWatch } = world().node;
     const name = 'truba_log_pinned{group="partition 3"}';
-    assert.equal((await metrics()).has(name), false);
+    assert.equal((await metrics()).get("truba_log_pinned"), 0);
     const tick = context.mock.method(logWatch, "tick", () => {});
     logWatch.pin = { group: "partition 3", warning: "the log stays long" };
     assert.equal((await metrics()).get(name), 1);
