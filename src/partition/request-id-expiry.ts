@@ -66,9 +66,15 @@ export class RequestIdExpiry implements OutcomeSink {
   #maybePropose(nowMs: number): void {
     const { clock, once, partition } = this.#parts;
     if (once.count === 0) this.#notes = [];
-    const [first] = this.#notes;
-    if (first === undefined || this.#proposing) return;
-    const leftMs = first.sinceMs + noteMaxMs + requestIdRetentionMs() - nowMs;
+    if (this.#proposing) return;
+    let [first] = this.#notes;
+    // A client's ids expire only after its last write, so its earlier notes would remove nothing.
+    while (first !== undefined && expiryMsOf(first) <= nowMs && !once.hasUpTo(first.number)) {
+      this.#notes.shift();
+      [first] = this.#notes;
+    }
+    if (first === undefined) return;
+    const leftMs = expiryMsOf(first) - nowMs;
     if (leftMs > 0 || !partition.mayPropose) {
       this.#timer ??= clock.after(Math.max(leftMs, noteMaxMs), () => {
         this.#timer = undefined;
@@ -81,6 +87,10 @@ export class RequestIdExpiry implements OutcomeSink {
     partition.open().write({ code: operationCodes.forget, encode }, undefined);
     partition.enqueue(this, 0);
   }
+}
+
+function expiryMsOf({ sinceMs }: Note): number {
+  return sinceMs + noteMaxMs + requestIdRetentionMs();
 }
 
 /**

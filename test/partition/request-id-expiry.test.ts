@@ -66,6 +66,20 @@ suite("request id expiry (P3)", () => {
     world.stop();
   });
 
+  test("a client that keeps writing causes no expiry, and one operation removes it in the end", async () => {
+    const world = await PartitionWorld.open();
+    const before = world.partition.position;
+    for (let n = 1; n <= 40; n++) {
+      await repeated(world, `~a-client-of-16-c~${n}~0`);
+      await world.clock.advanceSettled(minuteMs);
+    }
+    assert.equal(world.partition.position, before + 40);
+    await world.clock.advanceSettled(hourMs);
+    assert.equal(world.partition.stack.once.count, 0);
+    assert.equal(world.partition.position, before + 41);
+    world.stop();
+  });
+
   test("all request ids expire, even more than one operation can remove", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 2.5 * limits.dueMaxRows; i++) world.issue(set(1), `order-${i}`);
@@ -109,7 +123,7 @@ suite("request id expiry (P3)", () => {
     const forgetting = new RequestIdExpiry({
       clock,
       moment: { timestamp: 0, position: 1, number: 1, seed: 0 },
-      once: { count: 1 } as Once,
+      once: { count: 1, hasUpTo: () => true } as unknown as Once,
       partition: {
         mayPropose: true,
         open: () => writer,

@@ -141,16 +141,22 @@ export class ClientOutcomes {
     this.#write(client);
   }
 
+  /** Whether a client has no operation after `upTo`. If so, it is the first in the index. */
+  hasUpTo(upTo: number): boolean {
+    while (this.#byLast.lowest() <= upTo) {
+      const client = this.#oldest;
+      if (client.last === client.indexedLast) return true;
+      this.#byLast.delete(client.indexedLast, client.number);
+      this.#reindex(client);
+    }
+    return false;
+  }
+
   /** Drops clients with no operation after `upTo`, at most `maxRows` rows; returns how many. */
   forget(upTo: number, maxRows: number): number {
     let rows = 0;
-    while (rows < maxRows && this.#byLast.lowest() <= upTo) {
-      const client = must(this.#byNumber.get(must(this.#byLast.lowestValue())));
-      if (client.last > client.indexedLast) {
-        this.#byLast.delete(client.indexedLast, client.number);
-        this.#reindex(client);
-        continue;
-      }
+    while (rows < maxRows && this.hasUpTo(upTo)) {
+      const client = this.#oldest;
       rows += this.#drop(client, Infinity, maxRows - rows);
       if (client.head < client.counters.length) {
         // Store the floor, so that a returning client cannot repeat a dropped request.
@@ -163,6 +169,10 @@ export class ClientOutcomes {
       rows++;
     }
     return rows;
+  }
+
+  get #oldest(): Client {
+    return must(this.#byNumber.get(must(this.#byLast.lowestValue())));
   }
 
   #clientOf({ key }: RequestIdReader): Client | undefined {

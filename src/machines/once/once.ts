@@ -103,6 +103,11 @@ export class Once {
     else this.#kept.keep(this.#id, kept);
   }
 
+  /** Whether {@link forget} would remove anything. */
+  hasUpTo(upTo: number): boolean {
+    return this.#kept.hasUpTo(upTo) || this.#clients.hasUpTo(upTo);
+  }
+
   /** Removes up to `maxRows` rows of operations up to `upTo`, and returns their number. */
   forget(upTo: number, maxRows: number): number {
     const rows = this.#kept.forget(upTo, maxRows);

@@ -72,14 +72,16 @@ export class StoredOutcomes {
     this.#order.push(address);
   }
 
+  hasUpTo(upTo: number): boolean {
+    return this.#order.length > 0 && this.#number(this.#order.first) <= upTo;
+  }
+
   /** Removes up to `maxRows` responses of operations up to `upTo`, and returns their number. */
   forget(upTo: number, maxRows: number): number {
     let rows = 0;
-    for (; rows < maxRows && this.#order.length > 0; rows++) {
-      const address = this.#order.first;
-      if (this.#number(address) > upTo) break;
+    for (; rows < maxRows && this.hasUpTo(upTo); rows++) {
+      this.table.removeAt(this.#order.first);
       this.#order.shift();
-      this.table.removeAt(address);
     }
     return rows;
   }
