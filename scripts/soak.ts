@@ -5,9 +5,9 @@
  *
  *     --only cluster,spread   targets: embedded, server, cluster, spread, postgres; default all
  *     --scenarios tasks,all   see scripts/soak/scenarios.ts; default each load, two of once, all
- *     --minutes 5             the length of each run's load
+ *     --minutes 20            the length of each run's load
  *     --segment-bytes 16MiB   default: the product's. Smaller segments need a lighter load
- *     --parallel 12           the most nodes that run at once
+ *     --cores N               the cores that the runs share; default all
  *     --seed N                chooses the steady load of the scenario `once`
  *     --build DIR             another built checkout, for both servers and library
  *     --out DIR               receives TARGET.svg and TARGET.json; default test-artifacts/soak
@@ -18,9 +18,9 @@ import { noPostgres } from "../test/postgres/postgres-server.ts";
 import { soakChart } from "./soak/chart.ts";
 import { readOptions } from "./soak/options.ts";
 import { type Outcome, play, summaryOf } from "./soak/run.ts";
-import { type Plan, type Target, nodeCounts } from "./soak/targets.ts";
+import { type Plan, type Target, coresOf } from "./soak/targets.ts";
 
-const { plans, parallel, out, seed } = readOptions();
+const { plans, cores, out, seed } = readOptions();
 const outcomes: Outcome[] = [];
 const running = new Map<Promise<void>, number>();
 const targets = new Set<Target>();
@@ -40,11 +40,11 @@ const verdict =
 console.log(`${verdict}; the charts are in ${out}`);
 if (failedCount > 0) process.exitCode = 1;
 
-/** Waits until the run's nodes fit, and starts it. */
+/** Waits until the run fits. A starved load speeds up when others end, which looks like growth. */
 async function launch(plan: Plan): Promise<void> {
-  const count = nodeCounts[plan.target];
-  const busyCount = (): number => [...running.values()].reduce((sum, each) => sum + each, 0);
-  while (running.size > 0 && busyCount() + count > parallel) await Promise.race(running.keys());
+  const needed = coresOf(plan);
+  const busy = (): number => [...running.values()].reduce((sum, each) => sum + each, 0);
+  while (running.size > 0 && busy() + needed > cores) await Promise.race(running.keys());
   if (isInterrupted) return;
   // Runs start one after the other, because starting processes takes much CPU time.
   await new Promise<void>((onStarted) => {
@@ -53,7 +53,7 @@ async function launch(plan: Plan): Promise<void> {
       report(outcome);
       return onStarted();
     });
-    running.set(run, count);
+    running.set(run, needed);
   });
 }
 

@@ -6,7 +6,7 @@ import { hasLongRound, testFiles } from "./test-files.mjs";
  * @property {string} command After `node --import tsx`. `#` stands for the size, `@` for the seed.
  * @property {readonly [usual: number, full: number]} [size]
  * @property {RegExp} [progress] Selects output lines that are printed at once.
- * @property {boolean} [isAlone] It limits the pause after a fault, so nothing runs beside it.
+ * @property {boolean} [isAlone] It limits a pause or keeps a pace, so nothing runs beside it.
  * @property {boolean} [isOptional] It runs only when `--only` names it.
  */
 
@@ -20,7 +20,8 @@ export const rounds = {
   postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
   soak: {
     command: "scripts/soak.ts --scenarios once --segment-bytes 16MiB --minutes # --seed @",
-    size: [2, 10],
+    size: [3, 10],
+    isAlone: true,
   },
   mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },

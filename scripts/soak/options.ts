@@ -1,5 +1,6 @@
 /** Reads the soak's command line, which scripts/soak.ts describes, and plans its runs. */
 import { existsSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { limits } from "../../src/base/limits.ts";
@@ -10,7 +11,7 @@ const repository = join(import.meta.dirname, "..", "..");
 const mebibyte = 2 ** 20;
 
 /** Exits with code 2 if the command line is invalid. */
-export function readOptions(): { plans: Plan[]; parallel: number; out: string; seed: number } {
+export function readOptions(): { plans: Plan[]; cores: number; out: string; seed: number } {
   const values = readFlags();
   const seed = Math.floor(numberOf("seed", values.seed, { min: 0, max: 2 ** 32 }));
   const loadMs = 60_000 * numberOf("minutes", values.minutes, { min: 0.5, max: 10_000 });
@@ -26,8 +27,8 @@ export function readOptions(): { plans: Plan[]; parallel: number; out: string; s
       return { target, scenario, loadMs, segmentBytes, build };
     }),
   );
-  const parallel = numberOf("parallel", values.parallel, { min: 1, max: 200 });
-  return { plans, parallel, out: resolve(values.out), seed };
+  const cores = numberOf("cores", values.cores, { min: 0.1, max: 1_024 });
+  return { plans, cores, out: resolve(values.out), seed };
 }
 
 function readFlags() {
@@ -36,9 +37,9 @@ function readFlags() {
       options: {
         only: { type: "string", default: targetNames.join() },
         scenarios: { type: "string", default: defaultScenarioNames.join() },
-        minutes: { type: "string", default: "5" },
+        minutes: { type: "string", default: "20" },
         "segment-bytes": { type: "string" },
-        parallel: { type: "string", default: "12" },
+        cores: { type: "string", default: String(availableParallelism()) },
         seed: { type: "string", default: String(Math.floor(Date.now() / 1_000)) },
         build: { type: "string", default: repository },
         out: { type: "string", default: join(repository, "test-artifacts", "soak") },

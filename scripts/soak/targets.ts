@@ -13,7 +13,8 @@ import { type Subject, answerOf, cpuMsOf, sumOf } from "./sampling.ts";
 import type { Scenario } from "./scenarios.ts";
 import type { Restart } from "./verdict.ts";
 
-export const nodeCounts = { embedded: 1, server: 1, cluster: 3, spread: 4, postgres: 2 } as const;
+/** In this order, the runs of the long round fit two cores in two batches. */
+const nodeCounts = { embedded: 1, server: 1, spread: 4, cluster: 3, postgres: 2 } as const;
 export type TargetName = keyof typeof nodeCounts;
 export const targetNames = Object.keys(nodeCounts) as TargetName[];
 
@@ -46,6 +47,11 @@ export function bytesPerSecondOf(plan: Plan): number {
   const ofTables = plan.target === "postgres" ? 8 * limits.storeCheckpointBytes : 0;
   const minimum = 500_000;
   return Math.max(minimum, Math.max(ofLog, ofTables) / (plan.loadMs / 3_000));
+}
+
+/** The cores that a run needs, with a margin: a node takes a sixth of one for each MB/s. */
+export function coresOf(plan: Plan): number {
+  return (nodeCounts[plan.target] * bytesPerSecondOf(plan)) / 5_000_000;
 }
 
 /** `await using` kills all processes and removes their data. */

@@ -73,7 +73,7 @@ export function judgeGrowth(
     const needed = minimumRises[figure] ?? -Infinity;
     if (last - middle < needed) {
       const cause = `only ${text(last - middle)} in the last third; a verdict needs ${text(needed)}`;
-      return fault(`${cause}. On a busy machine, raise --minutes or lower --parallel`);
+      return fault(`${cause}. On a busy machine, raise --minutes or lower --cores`);
     }
     if (unit === undefined) return [];
     const isBySegment = unit === "segment" || (figure === "heap" && changesDocuments);
