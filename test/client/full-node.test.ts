@@ -139,10 +139,10 @@ suite("finished work on a full disk", () => {
     await jobs.pushMany(["a", "b"]);
     const tasks = await jobs.popMany(2);
     const warnings = t.mock.method(console, "warn", () => {});
-    server.node.setDiskSpace(none);
+    server.host.setDiskSpace(none);
     const acks = tasks.map((task, at) => task.ack(at === 0 ? {} : { result: "sent" }));
     await until(() => warnings.mock.callCount() === 1);
-    server.node.setDiskSpace(enough);
+    server.host.setDiskSpace(enough);
     await Promise.all(acks);
     await drained(world);
   });
