@@ -4,6 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { markOfToken } from "../../src/log/store-token.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { withLimits } from "../cluster/small-limits.ts";
@@ -74,9 +75,7 @@ async function play(
   await cluster.pass(cluster.swarm.safetyMs);
   cluster.heal();
   inbox.drain();
-  await until(cluster, "all nodes serve", () =>
-    cluster.machines.every(({ node }) => node?.partitions.every(({ ledTerm }) => ledTerm > 0)),
-  );
+  await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
   await checkInbox(cluster, inbox);
   let isStopped = false;
   void workload.stop().then(() => (isStopped = true));
@@ -103,6 +102,20 @@ async function checkInbox(cluster: StoreCluster, inbox: InboxWorkload): Promise<
   inbox.clean();
   await until(cluster, "no refusal of the inbox stays in the state", () => inbox.isClean);
   inbox.stop();
+}
+
+/**
+ * After a failover or restore, a node keeps the lost entries until its next response from the
+ * database. Its position may even be beyond the end of the log, so only the mark identifies it.
+ */
+function allServe({ machines, database }: StoreCluster): boolean {
+  return machines.every(({ node }) =>
+    node?.partitions.every(
+      ({ id, ledTerm, position, log }) =>
+        ledTerm > 0 &&
+        database.tables(id).entries[position]?.mark === markOfToken(log.status().token),
+    ),
+  );
 }
 
 function isConverged({ machines, database }: StoreCluster): boolean {

@@ -60,6 +60,12 @@ suite("nodes on a simulated database", () => {
     assert.ok(losses > 0);
   });
 
+  test("the final checks wait for a node that has not yet noticed a database restore", async () => {
+    const { violation, pushes } = await runStoreSeed(1_798_430_395);
+    assert.equal(violation, undefined);
+    assert.ok(pushes > 0);
+  });
+
   test("without notifications, another node sees a new entry after one poll", async () => {
     const { cluster, copy, write } = await calm();
     const { number } = copy(1);
