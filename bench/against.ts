@@ -4,15 +4,13 @@
  * ratio is below {@link LEAST}. `--cells PATTERN` runs only the cells whose names match.
  */
 
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { describeMachine, spread } from "./measure.ts";
 import { type QueueCell, queueCells } from "./queue-cells.ts";
 import { FULL, QUICK, runCells } from "./queues.ts";
 import { allCells, CELL_SECONDS, QUICK_CELL_SECONDS, runRound } from "./records.ts";
-import { Arena } from "./servers.ts";
+import { Arena, earlierBuild } from "./servers.ts";
 import {
   type Cell,
   figureOf,
@@ -91,8 +89,7 @@ export async function main(): Promise<void> {
   const rounds = values.quick ? 1 : Number(values.rounds);
   if (!Number.isInteger(rounds) || rounds < 1)
     throw new Error(`--rounds must be 1 or more, not "${values.rounds}"`);
-  const earlier = resolve(values.against ?? ".", "dist/cli/main.js");
-  if (!existsSync(earlier)) throw new Error(`${earlier} is missing: build that checkout first`);
+  const earlier = earlierBuild(values.against);
   const pattern = new RegExp(values.cells);
   const records = allCells(pattern);
   const tasks: QueueCell[] = queueCells()

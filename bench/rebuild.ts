@@ -2,7 +2,8 @@
  * Six spread nodes under a steady load lose one node, and replace its replicas without help. The
  * time is compared with that of copying the lost bytes: from a file, over TCP, to a synced file.
  *
- *     node --import tsx bench/rebuild.ts [--quick] [--gigabytes N] [--load MB_PER_SECOND] [--dir DIR]
+ *     node --import tsx bench/rebuild.ts [--quick] [--rounds N] [--gigabytes N] [--dir DIR]
+ *       [--load MB_PER_SECOND]
  *
  * The time counts from the end of `--rebuild-after`, which is shortened. Exits with code 1 if the
  * cluster is not healthy after ten minutes, or has lost a record.
@@ -16,27 +17,43 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { connect, type Truba } from "../src/index.ts";
-import { CpuWatch, describeMachine, directoryBytes, spread } from "./measure.ts";
+import { CpuWatch, describeMachine, directoryBytes } from "./measure.ts";
 import { Arena, type RunningServer } from "./servers.ts";
 import { SpreadCluster } from "./spread-cluster.ts";
-import { machineReport, markdownTable, mebibytes } from "./table.ts";
+import { machineReport, markdownTable, mebibytes, spreadText } from "./table.ts";
 
 const VALUE_BYTES = 20_000;
 const REBUILD_AFTER_S = 10;
 const REBUILD_MAX_S = 600;
-const COPY_ROUNDS = 5;
 /** The load sends its writes in this many steps a second. */
 const STEPS = 10;
 
 const { values } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
+    rounds: { type: "string" },
     gigabytes: { type: "string" },
     load: { type: "string", default: "4" },
     dir: { type: "string" },
   },
 });
 const count = (Number(values.gigabytes ?? (values.quick ? 0.05 : 2)) * 1e9) / VALUE_BYTES;
+const roundsCount = Number(values.rounds ?? (values.quick ? 1 : 5));
+if (!(roundsCount >= 1)) throw new Error(`--rounds must be 1 or more, not "${values.rounds}"`);
+
+interface Rebuild {
+  readonly lostBytes: number;
+  readonly seconds: number;
+  /** Megabytes a second. */
+  readonly loadRate: number;
+  readonly busyPercent: number;
+  /** The largest data directory afterwards. */
+  readonly diskBytes: number;
+}
+
+interface Round extends Rebuild {
+  readonly copySeconds: number;
+}
 
 /** Records that are overwritten in turn, each with the number of its last write. */
 class Load {
@@ -86,7 +103,10 @@ async function secondsUntilHealthy(cluster: SpreadCluster, lost: RunningServer):
   return seconds();
 }
 
-async function copySeconds(source: string, target: string): Promise<number> {
+async function copySecondsOf(directory: string, bytes: number): Promise<number> {
+  const [source, target] = [join(directory, "source"), join(directory, "target")];
+  const pieces = Array.from({ length: Math.ceil(bytes / VALUE_BYTES) }).fill(valueOf(0));
+  await pipeline(pieces, createWriteStream(source, { flush: true }));
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
@@ -98,24 +118,12 @@ async function copySeconds(source: string, target: string): Promise<number> {
   ]);
   const seconds = (performance.now() - startMs) / 1_000;
   server.close();
-  rmSync(target);
+  for (const file of [source, target]) rmSync(file);
   return seconds;
 }
 
-async function medianCopySeconds(directory: string, bytes: number): Promise<string> {
-  const source = join(directory, "source");
-  const pieces = Array.from({ length: Math.ceil(bytes / VALUE_BYTES) }).fill(valueOf(0));
-  await pipeline(pieces, createWriteStream(source, { flush: true }));
-  const times: number[] = [];
-  for (let round = 0; round < COPY_ROUNDS; round++)
-    times.push(await copySeconds(source, join(directory, "target")));
-  const { median, min, max } = spread(times);
-  return `${median.toFixed(1)} s [${min.toFixed(1)}-${max.toFixed(1)}]`;
-}
-
-const arena = new Arena(values.dir);
-try {
-  console.log(`${machineReport(describeMachine(arena.directory))}\n`);
+/** Fills a new cluster, kills one node, and removes the cluster after its rebuild. */
+async function rebuild(arena: Arena): Promise<Rebuild> {
   const noRecords = { seed: 0, count: 0, valueBytes: 0 };
   const flags = ["--rebuild-after", `${REBUILD_AFTER_S}s`];
   const cluster = await SpreadCluster.grow(arena, 6, noRecords, flags);
@@ -140,16 +148,36 @@ try {
   await load.verify();
   const diskBytes = Math.max(...survivors.map(({ data }) => directoryBytes(data)));
   await cluster.remove(arena);
-  const rows = [
-    ["figure", "value"],
-    ["data; of it on the lost node", `${mebibytes(count * VALUE_BYTES)}; ${mebibytes(lostBytes)}`],
-    ["rebuild", `${seconds.toFixed(1)} s`],
-    ["copy of the lost bytes", await medianCopySeconds(arena.directory, lostBytes)],
-    ["writes during the rebuild", `${loadRate.toFixed(1)} MB/s`],
-    ["CPU during the rebuild", `${busyPercent.toFixed(0)} % of one core`],
-    ["largest directory afterwards", mebibytes(diskBytes)],
-  ];
-  console.log(markdownTable(rows));
+  for (const { data } of cluster.servers) rmSync(data, { recursive: true });
+  return { lostBytes, seconds, loadRate, busyPercent, diskBytes };
+}
+
+function report(rounds: readonly Round[]): string {
+  const text = (figure: (round: Round) => number, digits = 1): string =>
+    spreadText(rounds.map(figure), digits);
+  return markdownTable([
+    [`${mebibytes(count * VALUE_BYTES)} of data`, "median [min-max]"],
+    ["on the lost node, MiB", text(({ lostBytes }) => lostBytes / 2 ** 20, 0)],
+    ["rebuild, s", text(({ seconds }) => seconds)],
+    ["copy of the lost bytes, s", text(({ copySeconds }) => copySeconds)],
+    ["rebuild ÷ copy", text(({ seconds, copySeconds }) => seconds / copySeconds)],
+    ["writes during the rebuild, MB/s", text(({ loadRate }) => loadRate)],
+    ["CPU during the rebuild, % of a core", text(({ busyPercent }) => busyPercent, 0)],
+    ["largest directory afterwards, MiB", text(({ diskBytes }) => diskBytes / 2 ** 20, 0)],
+  ]);
+}
+
+const arena = new Arena(values.dir);
+try {
+  console.log(`${machineReport(describeMachine(arena.directory))}\n`);
+  const rounds: Round[] = [];
+  while (rounds.length < roundsCount) {
+    console.error(`round ${rounds.length + 1} of ${roundsCount}`);
+    const rebuilt = await rebuild(arena);
+    const copySeconds = await copySecondsOf(arena.directory, rebuilt.lostBytes);
+    rounds.push({ ...rebuilt, copySeconds });
+  }
+  console.log(report(rounds));
 } finally {
   await arena.close();
 }

@@ -1,7 +1,7 @@
 /** The tables and verdicts of scale.ts, from its samples. */
 import { must } from "../src/base/assert.ts";
 import { spread } from "./measure.ts";
-import { grouped, markdownTable, mebibytes, QUIET_PERCENT } from "./table.ts";
+import { grouped, markdownTable, mebibytes, QUIET_PERCENT, spreadText } from "./table.ts";
 
 /** The maximum share of the data on the fullest node, by cluster size. */
 const SHARES: ReadonlyMap<number, number> = new Map([
@@ -181,9 +181,4 @@ function median<Field extends string>(
   field: Field,
 ): number {
   return spread(runs.map((run) => run[field])).median;
-}
-
-function spreadText(values: readonly number[], digits: number): string {
-  const { median: middle, min, max } = spread(values);
-  return `${middle.toFixed(digits)} [${min.toFixed(digits)}-${max.toFixed(digits)}]`;
 }

@@ -8,8 +8,7 @@
  * - `forward`: SETs at a node without the replica, compared with SETs at the leader.
  * - `earlier`: one and three nodes, compared with another checkout's build. Needs `--against`.
  */
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { partitionOfSlot, slotOfAscii } from "../src/placement/slots.ts";
@@ -30,9 +29,9 @@ import {
   type Size,
   sizesReport,
 } from "./scale-report.ts";
-import { Arena, type RunningServer, unavailable } from "./servers.ts";
+import { Arena, earlierBuild, type RunningServer, unavailable } from "./servers.ts";
 import { FACTOR, PARTITIONS, SpreadCluster } from "./spread-cluster.ts";
-import { machineReport } from "./table.ts";
+import { machineReport, markdownTable, spreadText } from "./table.ts";
 
 const PARTS = ["sizes", "forward", "earlier"];
 const VALUE_BYTES = 128;
@@ -89,8 +88,27 @@ async function measureSizes(arena: Arena, play: Play): Promise<Finding[]> {
     console.log(`${sizesReport(sizes)}\n`);
     for (const finding of judgeSizes(sizes)) findings.set(finding.name, finding);
   }
-  for (const { cluster } of grown) await cluster.remove(arena);
+  const idle = [["nodes", "CPU of an idle node, % of a core"]];
+  for (const { cluster, nodes } of grown) {
+    const percents = await cluster.resumed(() => idlePercents(cluster, play));
+    idle.push([`${nodes.length}`, spreadText(percents, 1)]);
+    await cluster.remove(arena);
+  }
+  console.log(`${markdownTable(idle)}\n`);
   return [...findings.values()];
+}
+
+/** The mean over the nodes, for each round. */
+async function idlePercents({ servers }: SpreadCluster, play: Play): Promise<number[]> {
+  await sleep(play.warmSeconds * 1_000);
+  const percents: number[] = [];
+  for (let round = 0; round < play.rounds; round++) {
+    const watch = new NodesWatch(servers);
+    await sleep(play.seconds * 1_000);
+    const { used, tookSeconds } = watch.read();
+    percents.push((100 * sum(used)) / servers.length / tookSeconds);
+  }
+  return percents;
 }
 
 async function nodeFacts(cluster: SpreadCluster): Promise<Size["nodes"]> {
@@ -296,9 +314,7 @@ const parts = values.only?.split(",") ?? PARTS.filter((part) => part !== "earlie
 const unknown = parts.find((part) => !PARTS.includes(part));
 if (unknown !== undefined)
   throw new Error(`--only has "${unknown}"; known are ${PARTS.join(", ")}`);
-const earlier = resolve(against ?? ".", "dist/cli/main.js");
-if (parts.includes("earlier") && (against === undefined || !existsSync(earlier)))
-  throw new Error(`--against is "${against ?? ""}"; it must name a checkout that has been built`);
+const builds = parts.includes("earlier") ? { earlier: earlierBuild(against) } : {};
 const missing = unavailable("truba");
 if (missing !== undefined) throw new Error(missing);
 const play: Play = {
@@ -311,7 +327,7 @@ const play: Play = {
   records: { seed: 25, count: quick ? 6_000 : 120_000, valueBytes: VALUE_BYTES },
 };
 
-const arena = new Arena(values.dir, { earlier });
+const arena = new Arena(values.dir, builds);
 try {
   console.log(`${machineReport(describeMachine(arena.directory))}\n`);
   const findings = [

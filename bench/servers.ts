@@ -8,7 +8,7 @@ import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -29,6 +29,13 @@ export const STORES = ["bare", "redis", "truba"] as const;
 export const BROKERS = ["truba", "bullmq", "rabbitmq", "beanstalkd"] as const;
 /** `earlier` is another build of Truba that this one is compared with; see against.ts. */
 export type BrokerName = (typeof BROKERS)[number] | "earlier";
+
+/** The server of the checkout that `--against` names. Throws unless that has been built. */
+export function earlierBuild(checkout: string | undefined): string {
+  const main = resolvePath(checkout ?? ".", "dist/cli/main.js");
+  if (checkout !== undefined && existsSync(main)) return main;
+  throw new Error(`--against is "${checkout ?? ""}"; it must name a checkout that has been built`);
+}
 export type ServerName = (typeof STORES)[number] | BrokerName | "etcd";
 /** Sessions need at least one configured kind. */
 const CONFIGURATION = "sessions:\n  bench:\n    number: 1\n";

@@ -240,3 +240,9 @@ function latencyText(figure: Figure<Sample> | undefined): string {
 export function ratioText(ratio: Ratio | undefined): string {
   return ratio === undefined ? "-" : `${ratio.noisy ? "~" : ""}${ratio.value.toFixed(2)}`;
 }
+
+/** The median, and the range in brackets. */
+export function spreadText(values: readonly number[], digits: number): string {
+  const { median, min, max } = spread(values);
+  return `${median.toFixed(digits)} [${min.toFixed(digits)}-${max.toFixed(digits)}]`;
+}

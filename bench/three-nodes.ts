@@ -3,9 +3,10 @@
  * server with two followers. Clients ask the leader, one request at a time each.
  *
  *     node --import tsx bench/three-nodes.ts [--quick] [--rounds N] [--seconds N] [--dir DIR]
- *       [--servers truba,etcd,redis,bare] [--truba="--partitions 1"]…
+ *       [--servers truba,etcd,redis,bare] [--truba="--partitions 1"]… [--against CHECKOUT]
  *
  * Each `--truba` adds a cluster whose nodes get these flags, so settings are compared in one run.
+ * `--against` adds a cluster of another build.
  */
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
@@ -13,7 +14,7 @@ import { tableText } from "../src/cli/output.ts";
 import { describeMachine, spread } from "./measure.ts";
 import { measureStore, type Run, type StoreLoad, warmUp } from "./replicated-load.ts";
 import { startBare, startEtcd, startRedis, startTruba, type Store } from "./replicated-stores.ts";
-import { Arena, chooseServers } from "./servers.ts";
+import { Arena, chooseServers, earlierBuild } from "./servers.ts";
 
 interface Cell extends StoreLoad {
   /** The least ratio of Truba to each other store. */
@@ -79,6 +80,7 @@ const { values } = parseArgs({
     seconds: { type: "string" },
     dir: { type: "string" },
     servers: { type: "string" },
+    against: { type: "string" },
     truba: { type: "string", multiple: true, default: [] },
   },
 });
@@ -86,7 +88,8 @@ const rounds = Number(values.rounds ?? (values.quick ? 3 : 7));
 const seconds = Number(values.seconds ?? (values.quick ? 1.5 : 4));
 if (!(rounds >= 1 && seconds > 0)) throw new Error("--rounds and --seconds must be above 0");
 
-const arena = new Arena(values.dir);
+const builds = values.against === undefined ? undefined : { earlier: earlierBuild(values.against) };
+const arena = new Arena(values.dir, builds);
 try {
   console.log(JSON.stringify(describeMachine(arena.directory)));
   const starts = { truba: startTruba, etcd: startEtcd, redis: startRedis, bare: startBare };
@@ -95,6 +98,7 @@ try {
     stores.push([name, await starts[name](arena, [])]);
   for (const flags of values.truba)
     stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
+  if (builds) stores.push(["earlier", await startTruba(arena, [], "earlier")]);
   for (const [, store] of stores) await warmUp(store, 10);
   for (const cell of cells) {
     const turns = stores.filter(([name]) => cell.verb === "set" || !readLocally.has(name));
