@@ -130,7 +130,7 @@ class Observation {
     const before = usage();
     await sleep(idleMs);
     const after = usage();
-    await this.#sample({ probes: true });
+    await this.#sample({ probes: false });
     for (const [at, { name }] of nodes.entries()) {
       const [first, last] = this.#seriesOf(name).samples.slice(-2);
       const rise = (figure: "rounds" | "written"): number =>
@@ -146,6 +146,8 @@ class Observation {
       this.#outcome.idling.push(idling);
       this.#outcome.faults.push(...judgeIdling(idling));
     }
+    // A probe collects garbage. That pause can cause an election, which writes to the log.
+    await this.#sample({ probes: true });
   }
 
   async #sample({ probes }: { probes: boolean }): Promise<void> {
