@@ -160,8 +160,10 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   }
 
   #restoreAfter(delayMs: number): void {
-    const restore = this.database.dump();
     const { ends } = this.database;
+    // There is nothing to dump until the first node has created the logs.
+    if (ends.length === 0) return;
+    const restore = this.database.dump();
     this.#dumps.add(ends);
     this.time.after(delayMs, () => {
       this.#dumps.delete(ends);
