@@ -205,7 +205,7 @@ export class LeaderDuties {
     const successor = candidates.find((member) => member !== undefined && isFit(member));
     if (successor === undefined) return false;
     this.#transferAtMs.set(partition, this.#awakeMs);
-    this.#environment.logger.info({ partition, to: successor.name }, "transferring leadership");
+    this.#environment.logger.debug({ partition, to: successor.name }, "transferring leadership");
     group.transferLeadership(must(successor.replicas[partition]));
     return true;
   }

@@ -55,7 +55,7 @@ export interface Target {
   readonly address: Address;
 }
 
-export type Purpose = "link" | "checkpoint" | "forward" | "backup";
+export type Purpose = "link" | "checkpoint" | "forward" | "backup" | "ask";
 
 interface Peer {
   readonly link: Link;
@@ -159,7 +159,10 @@ export class Peers {
     } catch (error) {
       const why = errorText(error);
       if (why !== attempts.lastLogged && this.#isOpen)
-        logger.warn({ address: addressText(target.address), why }, "cannot reach a peer");
+        logger.warn(
+          { address: addressText(target.address), why },
+          `cannot reach ${this.#nameOf(target.node)}`,
+        );
       attempts.lastLogged = why;
       if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
     }
@@ -195,6 +198,11 @@ export class Peers {
     else if (purpose === "backup") this.#events.backup(link);
   }
 
+  #nameOf(node: number): string {
+    if (node === 0) return "a node of --join";
+    return memberOf(this.#events.welcome().roster, node)?.name ?? "a node that is not a member";
+  }
+
   #install(node: number, peer: Peer): void {
     const { link } = peer;
     const known = this.#peers.get(node);
@@ -220,7 +228,7 @@ export class Peers {
         if (this.#peers.get(node) !== peer) return;
         this.#peers.delete(node);
         if (!this.#isOpen) return;
-        this.#environment.logger.info({ node, why }, "peer disconnected");
+        this.#environment.logger.info({ why }, `lost the link to ${this.#nameOf(node)}`);
         this.#events.down(node, byPeer);
       },
     });
