@@ -1,7 +1,10 @@
 /** The command line's RESP connection to a running node. Replies arrive in request order. */
+import { setMaxListeners } from "node:events";
 import { must } from "../base/assert.ts";
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network/network.ts";
+import { staggeredAnswers } from "../base/network/staggered-answers.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
 import { addressText } from "../client/addresses.ts";
 import { RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
@@ -42,8 +45,9 @@ export class RespSocket {
     network: Network,
     address: Address,
     receiver: ReplyReceiver,
+    signal?: AbortSignal,
   ): Promise<RespSocket> {
-    return new RespSocket(await network.connect(address), receiver);
+    return new RespSocket(await network.connect(address, signal), receiver);
   }
 
   /** Sends encoded requests. The connection takes ownership of the bytes. */
@@ -99,14 +103,21 @@ export function connectionTargetOf(flags: NodeFlags): {
 const probeMaxMs = 2_000;
 
 /**
- * Returns the first address at which a node responds. The last address is not probed, so that the
- * command reports a failure as it does for a single address.
+ * Returns the first address at which a node responds. If none does, returns the last one, so that
+ * the command reports a failure as it does for a single address.
  */
 export async function firstReachableAddress(flags: NodeFlags): Promise<string> {
   const addresses = addressesOf(flags.address).map(addressText);
-  for (const address of addresses.slice(0, -1)) {
-    const replies = await askNode({ ...flags, address }, [["PING"]], probeMaxMs).catch(() => []);
-    if (replies.length > 0) return address;
+  if (addresses.length === 1) return must(addresses[0]);
+  const found = new AbortController();
+  setMaxListeners(addresses.length, found.signal);
+  const ping = (address: string) =>
+    askNode({ ...flags, address }, [["PING"]], probeMaxMs, found.signal).catch(() => []);
+  const clock = new SystemClock({ keepsAlive: true });
+  for await (const [address, replies] of staggeredAnswers(clock, addresses, ping)) {
+    if (replies.length === 0) continue;
+    found.abort();
+    return address;
   }
   return must(addresses.at(-1));
 }
@@ -124,25 +135,31 @@ export async function askNode(
   flags: NodeFlags,
   asked: readonly (readonly string[])[],
   answerMaxMs = usualAnswerMaxMs,
+  signal?: AbortSignal,
 ): Promise<readonly RespReply[]> {
   const { network, address, login } = connectionTargetOf(flags);
   const commands = [...login, ...asked];
   const replies: RespReply[] = [];
   let connection: RespSocket | undefined;
+  const connecting = new AbortController();
   const failure = await new Promise<unknown>((end) => {
+    signal?.addEventListener("abort", () => end(signal.reason));
     setTimeout(end, answerMaxMs, `no reply within ${answerMaxMs / 1_000} s`).unref();
-    RespSocket.connect(network, address, {
+    const receiver: ReplyReceiver = {
       reply: (value) => void replies.push(value),
       arrived: () => {
         if (replies.length >= commands.length) end(undefined);
       },
       closed: end,
-    }).then((made) => {
+    };
+    RespSocket.connect(network, address, receiver, connecting.signal).then((made) => {
       connection = made;
       made.send(Buffer.concat(commands.map((command) => encodeRequest(command))));
     }, end);
   });
-  connection?.close();
+  // An attempt to reach a machine that is off would keep the process alive for minutes.
+  if (connection === undefined) connecting.abort();
+  else connection.close();
   if (failure === undefined) return replies;
   throw new CommandFailure(connectionErrorText(`${addressText(address)}: ${errorText(failure)}`));
 }

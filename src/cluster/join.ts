@@ -9,6 +9,7 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import { type Build, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network/network.ts";
+import { staggeredAnswers } from "../base/network/staggered-answers.ts";
 import { addressText } from "../client/addresses.ts";
 import { Bootstrap } from "./bootstrap.ts";
 import type { ClusterMembership, ClusterOptions } from "./cluster-parts.ts";
@@ -18,6 +19,8 @@ import { stayingMemberNamed, stayingMembers } from "./roster.ts";
 
 /** The pause between two rounds of asking other nodes. */
 export const askPauseMs = 250;
+/** How long a restarting member waits for an address that does not answer. */
+const memberCheckMaxMs = 1_000;
 /** Refusal codes that are worth retrying. */
 const transientCodes: ReadonlySet<string> = new Set(["BUSY", "MAXCONNECTIONS"]);
 
@@ -50,13 +53,16 @@ export async function findCluster(
   }
   const bootstrap = new Bootstrap(environment, options);
   const logged = new Set<string>();
+  const askAt = async (address: Address) => {
+    const { answersToFounder } = bootstrap;
+    return { answersToFounder, answer: await ask(environment, options, address, {}) };
+  };
   await bootstrap.listen();
   try {
     for (;;) {
       const refusals: PeerRefusal[] = [];
-      for (const address of otherAddresses(options)) {
-        const { answersToFounder } = bootstrap;
-        const answer = await ask(environment, options, address, {});
+      const answers = staggeredAnswers(environment.clock, otherAddresses(options), askAt);
+      for await (const [address, { answer, answersToFounder }] of answers) {
         if (!(answer instanceof Error)) {
           // While this request was in flight, this node told the founder that it is empty. The
           // founder may create a new cluster because of that, so the welcome may be stale. Ask
@@ -89,26 +95,43 @@ export async function checkCluster(
   own: OwnIdentity,
 ): Promise<void> {
   const members = own.membership?.roster.members.filter(({ node }) => node !== own.nodeId) ?? [];
-  const given = otherAddresses(options);
-  let refusal: TrubaError | undefined;
-  for (const [at, address] of [...given, ...members.map((each) => each.address)].entries()) {
-    if (at >= given.length && refusal === undefined) return;
-    const member = members.find((each) => addressText(each.address) === addressText(address));
-    const answer = await ask(environment, options, address, {
-      cluster: own.clusterId,
-      from: own.nodeId,
-      callee: member && calleeText(own.clusterName, member),
+  const memberAt = (address: Address) =>
+    members.find((each) => addressText(each.address) === addressText(address));
+  const askAt = (address: Address): Promise<Welcome | Error> => {
+    const member = memberAt(address);
+    const callee = member && calleeText(own.clusterName, member);
+    return ask(environment, options, address, { cluster: own.clusterId, from: own.nodeId, callee });
+  };
+  const { clock, logger } = environment;
+  const refusals: TrubaError[] = [];
+  const isAccepted = async (addresses: readonly Address[], asking: typeof askAt) => {
+    for await (const [address, answer] of staggeredAnswers(clock, addresses, asking)) {
+      if (!(answer instanceof Error)) return true;
+      const why = `${addressText(address)}: ${errorText(answer)}`;
+      logger.warn({ why }, "--join: could not contact a node; continuing");
+      if (!isPermanent(answer)) continue;
+      if (isFatal(answer, own.clusterId)) throw refusedAt(address, answer);
+      // If a member's address now serves another cluster, that machine is misconfigured, not this
+      // one. It must not prevent this node from starting.
+      if (memberAt(address) === undefined || answer.code !== "CLUSTER")
+        refusals.push(refusedAt(address, answer));
+    }
+    return false;
+  };
+  // The node does not listen yet, and a majority may need its vote. A short wait is safe, because
+  // every link to a member repeats these checks. A node without peers has only this one.
+  const askBriefly = (address: Address): Promise<Welcome | Error> =>
+    new Promise((resolve) => {
+      const giveUp = (): void => resolve(new Error(`no answer within ${memberCheckMaxMs} ms`));
+      const timer = clock.after(memberCheckMaxMs, giveUp);
+      void askAt(address)
+        .then(resolve)
+        .finally(() => timer.cancel());
     });
-    if (!(answer instanceof Error)) return;
-    const why = `${addressText(address)}: ${errorText(answer)}`;
-    environment.logger.warn({ why }, "--join: could not contact a node; continuing");
-    if (!isPermanent(answer)) continue;
-    if (isFatal(answer, own.clusterId)) throw refusedAt(address, answer);
-    // If a member's address now serves another cluster, that machine is misconfigured, not this
-    // one. It must not prevent this node from starting.
-    if (member === undefined || answer.code !== "CLUSTER") refusal ??= refusedAt(address, answer);
-  }
-  if (refusal !== undefined) throw refusal;
+  if (await isAccepted(otherAddresses(options), members.length > 0 ? askBriefly : askAt)) return;
+  const [refusal] = refusals;
+  const known = members.map(({ address }) => address);
+  if (refusal !== undefined && !(await isAccepted(known, askAt))) throw refusal;
 }
 
 /**

@@ -17,6 +17,7 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import type { Listener } from "../base/network/network.ts";
+import { staggeredAnswers } from "../base/network/staggered-answers.ts";
 import { delay } from "../base/time/clock.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
@@ -59,30 +60,30 @@ export async function meetRestoredMembers(
     waitingText,
     answer: ({ purpose }) => (purpose === "restored" ? reply : waitingText),
   });
+  const others = own.roster.members.filter((member) => member !== self);
+  const askAt = ({ address }: Member) =>
+    ask(environment, options, address, { purpose: "restored" });
   const logged = new Set<string>();
   let notice: Pick<Listener, "close"> | undefined;
   try {
     notice = await options.showWaiting?.();
     for (;;) {
-      const members: Member[] = [];
-      for (const member of own.roster.members) {
-        if (member === self) {
-          members.push(self);
-          continue;
-        }
-        const answer = await ask(environment, options, member.address, { purpose: "restored" });
+      const waiting = new Map([[self, self]]);
+      for await (const [member, answer] of staggeredAnswers(environment.clock, others, askAt)) {
         if (!(answer instanceof Error)) return admitted(own, member, answer);
         // Version 0.5.0 does not know this purpose, and answers as it would to a foreign node.
         if (isPermanent(answer))
           throw answer.code === "CLUSTER" ? outsider(member) : refusedAt(member.address, answer);
         const met = waitingMember(own, member, answer);
-        if (typeof met !== "string") members.push(met);
+        if (typeof met !== "string") waiting.set(member, met);
         else {
           const why = `${member.name} at ${addressText(member.address)}: ${met}`;
           if (!logged.has(why)) environment.logger.warn({ why }, "--members: waiting for a member");
           logged.add(why);
         }
       }
+      // The cluster id depends on the members' order, which must not be that of their answers.
+      const members = own.roster.members.flatMap((member) => waiting.get(member) ?? []);
       if (members.length === own.roster.members.length) return formed(own, members);
       await delay(environment.clock, askPauseMs);
     }
