@@ -1,6 +1,6 @@
 /**
  * Scans the record keys slowly, with each call at any node, so that replicas move and restart
- * between the calls. A complete scan has returned every key that lasts.
+ * between the calls. A complete scan has returned every key that lasts, exactly once.
  */
 import { TrubaError } from "../../src/base/errors.ts";
 import { RecordScan } from "../../src/node/record-scan.ts";
@@ -25,7 +25,10 @@ export class Scanner extends Probe {
       const page = await connection.run("a scan", () => scan.query(false));
       connection.close();
       if (page instanceof TrubaError) continue;
-      for (const key of page.keys) missing.delete(key);
+      for (const key of page.keys) {
+        if (this.#keys.includes(key) && !missing.delete(key))
+          throw new Violation(-1, `Placement: a scan has repeated ${key}`);
+      }
       cursor = page.cursor;
       if (cursor === 0) break;
     }

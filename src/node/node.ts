@@ -34,6 +34,7 @@ import type {
   ExportedCheckpoint,
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
+import { clusterKeyOrder } from "../state/key-order.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
@@ -139,6 +140,7 @@ export class Node {
       logs: this.#logs,
       wal,
       disk,
+      keyOrder: clusterKeyOrder(this.identity.clusterId),
       hasEnded: () => this.#ended,
       hasSetKinds: (partition) => must(this.routes[partition]).hasBegun,
       logClock,

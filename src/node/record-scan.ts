@@ -2,13 +2,15 @@
  * Scans record keys, one partition after another. A cursor is a safe integer:
  *
  *     10 bits  the partition
- *     11 bits  the low bits of the scanned state's seed
+ *     11 bits  the low bits of the seed of the keys' order (state/key-order.ts)
  *     32 bits  the hash to continue from (state/row-index.ts)
  *
- * As long as the same replica responds, a record that exists throughout the scan is returned
- * exactly once, despite other changes. Each state orders its keys by its own seed, which also
- * changes on restart. A scan that encounters a different seed therefore restarts that partition:
- * keys may repeat, but none is missed. A cursor fails to detect one in 2,048 replica changes.
+ * All replicas of a cluster have one order, also after a restart. So whichever of them respond, a
+ * record that exists throughout the scan is returned exactly once, despite other changes.
+ *
+ * The order differs in a restored cluster, at a replica of version 0.5.0, and at one that was
+ * flooded with colliding keys. A scan that meets another order restarts that partition, unless the
+ * 11 bits are equal by chance. Version 0.5.0 reads the same cursors, so their layout is fixed.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -72,16 +74,16 @@ export class RecordScan {
   }
 
   /** Moves the cursor, and reports whether another page is needed. */
-  #accept({ keys, next, seed }: KeysPage): boolean {
+  #accept({ keys, next, seed, order = seed }: KeysPage): boolean {
     const start = this.#partition * cursorsPerPartition;
-    const startOfState = start + (seed % seeds) * hashes;
+    const startOfOrder = start + (order % seeds) * hashes;
     const from = this.cursor % hashes;
-    if (from !== 0 && this.cursor !== startOfState + from) {
+    if (from !== 0 && this.cursor !== startOfOrder + from) {
       this.cursor = start;
       return true;
     }
     for (const key of keys) this.keys.push(key);
-    if (next !== 0) this.cursor = startOfState + next;
+    if (next !== 0) this.cursor = startOfOrder + next;
     else this.cursor = this.#partition + 1 < this.#routes.length ? start + cursorsPerPartition : 0;
     return next === 0 && this.cursor !== 0 && this.keys.length < this.#count;
   }

@@ -19,6 +19,7 @@ import type { LogClock } from "../partition/log-clock.ts";
 import { type PartitionParts, Partition } from "../partition/partition.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
+import type { KeyOrder } from "../state/key-order.ts";
 import type { Wal } from "../wal/wal.ts";
 import { type DiskReplicas, isDamage, stageNewReplica, stageMark } from "./disk-replicas.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
@@ -53,6 +54,8 @@ interface ReplicasParts {
   readonly disk: DiskReplicas;
   readonly shared: SharedParts;
   readonly logClock: LogClock;
+  /** The order of the records in all replicas of the cluster. */
+  readonly keyOrder: KeyOrder;
   readonly hasEnded: () => boolean;
   /**
    * Whether this run of the node has set its session kinds in the partition, locally or via a host.
@@ -270,7 +273,9 @@ export class Replicas {
   }
 
   #make(id: number, before?: Partition): Partition {
-    return new Partition(this.#partsOf(id), before);
+    const partition = new Partition(this.#partsOf(id), before);
+    if (!partition.isAbsent) partition.stack.records.reorder(this.#parts.keyOrder);
+    return partition;
   }
 
   #partsOf(id: number): PartitionParts {

@@ -17,13 +17,15 @@ import { assert, must } from "../base/assert.ts";
 const slotsMinBits = 4;
 /** A full part of this size (log2) is split, which bounds the rows that one insertion moves. */
 const partDefaultBits = 12;
-/**
- * The largest part size (log2), reached if the directory is at its limit or many hashes collide.
- */
+/** The largest part size (log2), reached only if the directory is at its limit. */
 const slotsMaxBits = 16;
 const directoryMaxBits = 16;
 /** Two minimum-size parts are joined if together they hold at most this many rows. */
 const joinedMaxCount = 5;
+/** More rows than this do not have the same 32-bit hash by chance. */
+const equalHashesMaxCount = 16;
+/** Nor does a full part that cannot be split hold this many times its share of the rows. */
+const skewMaxFactor = 4;
 
 class Part {
   /** The length in bits of the prefix that all hashes in this part share. */
@@ -44,14 +46,17 @@ class Part {
     return (hash << this.depth) >>> (32 - this.bits);
   }
 
-  place(hash: number, address: number): void {
+  /** Returns how many other rows have the same hash. */
+  place(hash: number, address: number): number {
     const { slots } = this;
     const mask = (slots.length >>> 1) - 1;
     let at = this.home(hash);
-    while (slots[at * 2 + 1] !== 0) at = (at + 1) & mask;
+    let equal = 0;
+    for (; slots[at * 2 + 1] !== 0; at = (at + 1) & mask) if (slots[at * 2] === hash) equal++;
     slots[at * 2] = hash;
     slots[at * 2 + 1] = address;
     this.count++;
+    return equal;
   }
 
   /** Calls `visit` for every row, in no particular order. */
@@ -63,6 +68,11 @@ class Part {
 }
 
 export class RowIndex {
+  /**
+   * Set once the hashes collide far more than chance allows. Until then, a lookup probes one part
+   * of ordinary size and finds few equal hashes. The owner should change its hash function.
+   */
+  isFlooded = false;
   /**
    * The directory, indexed by a hash's first `#depth` bits. A part with a shorter prefix occupies
    * several adjacent entries.
@@ -118,13 +128,12 @@ export class RowIndex {
 
   insert(hash: number, address: number): void {
     let part = this.#parts[this.#indexOf(hash)] as Part;
-    if ((part.count + 1) * 10 > (part.slots.length >>> 1) * 7) {
-      if (part.bits < this.#partBits || part.depth === directoryMaxBits)
-        this.#resize(part, part.bits + 1);
-      else this.#split(part, hash);
+    // A split may leave all rows in one half, for example if they arrive in the order of a scan.
+    while (this.#isFull(part)) {
+      this.#grow(part, hash);
       part = this.#parts[this.#indexOf(hash)] as Part;
     }
-    part.place(hash, address);
+    if (part.place(hash, address) >= equalHashesMaxCount) this.isFlooded = true;
     this.#count++;
   }
 
@@ -184,6 +193,20 @@ export class RowIndex {
   #indexOf(hash: number): number {
     // Shift in two steps, because a shift by 32 has no effect.
     return (hash >>> 1) >>> (31 - this.#depth);
+  }
+
+  #isFull({ count, bits, depth }: Part): boolean {
+    const usableBits = depth < directoryMaxBits ? Math.min(bits, this.#partBits) : bits;
+    return (count + 1) * 10 > 7 << usableBits;
+  }
+
+  #grow(part: Part, hash: number): void {
+    if (part.bits < this.#partBits) this.#resize(part, part.bits + 1);
+    else if (part.depth < directoryMaxBits) this.#split(part, hash);
+    else {
+      if (part.count * 2 ** part.depth > skewMaxFactor * this.#count) this.isFlooded = true;
+      this.#resize(part, part.bits + 1);
+    }
   }
 
   #resize(part: Part, bits: number): void {

@@ -69,9 +69,9 @@ export function keyHashWords(seed: number): Uint32Array {
 }
 
 /**
- * Hashes a key for a table's index (simple tabulation hashing, Zobrist). The seed differs in each
- * process, so a client cannot choose colliding keys. Hashes that only mix the seed in, such as
- * MurmurHash, have known keys that collide under every seed.
+ * Hashes a key for a table's index (simple tabulation hashing, Zobrist). Colliding keys cannot be
+ * chosen without the seed (key-order.ts). Hashes that only mix the seed in, such as MurmurHash,
+ * have known keys that collide under every seed.
  */
 export function keyHash(
   source: Uint8Array,

@@ -7,7 +7,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
-import { keyHashWords } from "./row.ts";
+import { type KeyOrder, keyOrder } from "./key-order.ts";
 import { type RowSink, runRowHeaderBytes } from "./run-format.ts";
 import { Slab } from "./slab.ts";
 import { Table } from "./table.ts";
@@ -15,12 +15,12 @@ import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
 
 export class State {
-  /** Determines the order in which a scan visits rows. */
+  /** Distinguishes this state from others, and determines its tables' private order. */
   readonly seed: number;
   readonly slab: Slab;
   readonly undo = new UndoList();
   readonly #sum = new DigestSum();
-  readonly #hashWords: Uint32Array;
+  readonly #order: KeyOrder;
   readonly #tables = new Map<number, Table>();
   #frozen = false;
 
@@ -29,7 +29,7 @@ export class State {
    */
   constructor(seed: number, slab = new Slab()) {
     this.seed = seed;
-    this.#hashWords = keyHashWords(seed);
+    this.#order = keyOrder(seed);
     this.slab = slab;
   }
 
@@ -41,7 +41,7 @@ export class State {
     const table = new Table({
       id,
       slab: this.slab,
-      hashWords: this.#hashWords,
+      order: this.#order,
       undo: this.undo,
       sum: this.#sum,
     });
@@ -115,8 +115,11 @@ export class State {
   async touchAll(clock: Clock): Promise<void> {
     const slice = new TimeSlice(clock);
     for (const table of this.#tables.values()) {
+      let { order } = table;
       let hash = 0;
       do {
+        // In a new order, rows that were not yet marked may precede the cursor.
+        if (order !== table.order) [order, hash] = [table.order, 0];
         hash = table.touch(hash, 1_024);
         if (slice.isOver()) await slice.yieldToEventLoop();
       } while (hash !== 0);

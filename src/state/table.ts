@@ -9,6 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { ChangedRows } from "./changed-rows.ts";
 import type { DigestSum } from "./digest-sum.ts";
+import type { KeyOrder } from "./key-order.ts";
 import { RowIndex } from "./row-index.ts";
 import {
   allocateRow,
@@ -38,10 +39,11 @@ export class Table {
   onChange: ChangeHook | undefined;
   /** Receives a moved row's new address. If unset, rows never move and addresses stay valid. */
   onMove: ((address: number) => void) | undefined;
-  readonly #hashWords: Uint32Array;
+  readonly #privateOrder: KeyOrder;
+  #order: KeyOrder;
   readonly #undo: UndoList;
   readonly #sum: DigestSum;
-  readonly #index = new RowIndex();
+  #index = new RowIndex();
   #live = 0;
   readonly #changed = new ChangedRows();
   /** The rows of the checkpoint in progress. If one is replaced, freeing it is deferred. */
@@ -51,13 +53,14 @@ export class Table {
   constructor(options: {
     id: number;
     slab: Slab;
-    hashWords: Uint32Array;
+    order: KeyOrder;
     undo: UndoList;
     sum: DigestSum;
   }) {
     this.id = options.id;
     this.slab = options.slab;
-    this.#hashWords = options.hashWords;
+    this.#privateOrder = options.order;
+    this.#order = options.order;
     this.#undo = options.undo;
     this.#sum = options.sum;
   }
@@ -76,6 +79,23 @@ export class Table {
     return this.#index.memoryBytes;
   }
 
+  /** The order of a {@link scan}. Any insertion may change it, which invalidates the cursors. */
+  get order(): KeyOrder {
+    return this.#order;
+  }
+
+  /** Rebuilds the whole index in another order. */
+  reorder(order: KeyOrder): void {
+    const index = new RowIndex();
+    this.#index.each((address) => {
+      const buffer = this.slab.buffer(address);
+      const hash = keyHash(buffer, this.keyStart(address), this.keyBytes(address), order.words);
+      index.insert(hash, address);
+    });
+    this.#index = index;
+    this.#order = order;
+  }
+
   /** Returns the address of the row with this key, or 0. */
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
     return this.rowAt(this.slotOf(source, keyStart, keyBytes));
@@ -88,7 +108,7 @@ export class Table {
   slotOf(source: Uint8Array, keyStart: number, keyBytes: number): number {
     const { slab } = this;
     const index = this.#index;
-    const hash = keyHash(source, keyStart, keyBytes, this.#hashWords);
+    const hash = keyHash(source, keyStart, keyBytes, this.#order.words);
     for (let slot = index.find(hash); slot >= 0; slot = index.next(hash, slot)) {
       const address = index.addressAt(slot);
       const buffer = slab.buffer(address);
@@ -217,7 +237,7 @@ export class Table {
       hashRow(this.slab, after, this.id);
       this.slab.words(after)[(this.slab.offset(after) >> 2) + 1] = -1;
       if (slot >= 0) this.#index.replaceAt(slot, after);
-      else this.#index.insert(-1 - slot, after);
+      else this.#insert(-1 - slot, after);
     }
     this.#tally(before, -1);
     this.#tally(after, 1);
@@ -320,13 +340,20 @@ export class Table {
     }
   }
 
+  #insert(hash: number, address: number): void {
+    this.#index.insert(hash, address);
+    // Keys that collide in a shared order would slow down all replicas, also after a restart.
+    if (this.#index.isFlooded && this.#order !== this.#privateOrder)
+      this.reorder(this.#privateOrder);
+  }
+
   #replace(address: number, slot: number): void {
     const buffer = this.slab.buffer(address);
     const offset = this.slab.offset(address);
     const before = slot < 0 ? 0 : this.#index.addressAt(slot);
     let place: number;
     if (before === 0) {
-      this.#index.insert(-1 - slot, address);
+      this.#insert(-1 - slot, address);
       buffer[offset + 12] = (buffer[offset + 12] as number) | rowFresh;
       place = this.#changed.add(address);
     } else {

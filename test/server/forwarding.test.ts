@@ -244,7 +244,7 @@ suite("a partition without a reachable replica", () => {
 });
 
 suite("failover to another host", () => {
-  test("after a host failover, SCAN over RESP and HTTP restarts the partition and misses no key", async () => {
+  test("after a host failover, SCAN over RESP and HTTP continues and returns each key once", async () => {
     await using world = await gatewayOfThree();
     const client = await world.connect(world.gateway);
     const all = await fill(client, 400);
@@ -263,8 +263,7 @@ suite("failover to another host", () => {
       const seen = [...first.keys];
       for (let page = first; page.cursor !== 0; seen.push(...page.keys))
         page = await next(page.cursor);
-      assert.deepEqual([...new Set(seen)].sort(), all);
-      assert.equal(seen.length, all.length + first.keys.length, "only the first page repeats");
+      assert.deepEqual(seen.sort(), all);
     }
   });
 

@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { DigestSum } from "../../src/state/digest-sum.ts";
 import { FrozenRows } from "../../src/state/frozen-rows.ts";
-import { keyHashWords, rowHash } from "../../src/state/row.ts";
+import { type KeyOrder, keyOrder } from "../../src/state/key-order.ts";
+import { rowHash } from "../../src/state/row.ts";
 import { orderHash } from "../../src/state/run-format.ts";
 import { Table } from "../../src/state/table.ts";
 import { UndoList } from "../../src/state/undo-list.ts";
@@ -63,8 +64,8 @@ export class TableWorld {
 
   constructor(world: World, id: number) {
     this.#world = world;
-    const { slab, undo, sum, hashWords } = world;
-    this.table = new Table({ id, slab, hashWords, undo, sum });
+    const { slab, undo, sum, order } = world;
+    this.table = new Table({ id, slab, order, undo, sum });
     this.table.onChange = (before, after) => this.#onChange(before, after);
   }
 
@@ -262,7 +263,7 @@ export function assertSame(found: Bodies, expected: Bodies, what: string): void 
 
 /** Two tables that share a slab, an undo list and a digest, as in a partition. */
 export class World {
-  readonly hashWords: Uint32Array;
+  readonly order: KeyOrder;
   readonly slab = new CheckedSlab();
   readonly undo = new UndoList();
   readonly sum = new DigestSum();
@@ -271,7 +272,7 @@ export class World {
   #frozen = false;
 
   constructor(seed: number) {
-    this.hashWords = keyHashWords(seed);
+    this.order = keyOrder(seed);
     this.tables = [new TableWorld(this, 1), new TableWorld(this, 200)];
   }
 

@@ -11,6 +11,7 @@
  * a `due` operation at that time.
  */
 import { slotOf } from "../../placement/slots.ts";
+import type { KeyOrder } from "../../state/key-order.ts";
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { Table } from "../../state/table.ts";
@@ -171,6 +172,15 @@ export class RecordMachine implements TimedMachine {
     } as const;
     const expiresAtMs = this.expiresAt(address);
     return expiresAtMs === 0 ? seen : { ...seen, expiresAtMs };
+  }
+
+  /** The order of a {@link scan}. It does not affect the replicated state. */
+  get order(): KeyOrder {
+    return this.#table.order;
+  }
+
+  reorder(order: KeyOrder): void {
+    this.#table.reorder(order);
   }
 
   /** Visits unexpired records, starting at a cursor. See `Table.scan`. */

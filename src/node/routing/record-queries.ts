@@ -27,8 +27,10 @@ export interface KeysPage {
   readonly keys: readonly string[];
   /** The hash to continue from, or 0 at the end. */
   readonly next: number;
-  /** The seed of the replica's state. A hash is meaningless in a state with a different seed. */
+  /** Differs between replicas, and changes when one is reloaded or changes its order. */
   readonly seed: number;
+  /** The seed of the order that `next` refers to. Version 0.5.0 omits it, and orders by `seed`. */
+  readonly order?: number;
 }
 
 export const recordQueries = {
@@ -49,19 +51,20 @@ export const recordQueries = {
     });
   },
 
-  "records.count": ({ stack, state }: Partition, _input: object) => ({
-    count: stack.records.count,
-    seed: state.seed,
+  "records.count": (partition: Partition, _input: object) => ({
+    count: partition.stack.records.count,
+    seed: seedOf(partition),
   }),
 
-  "records.keys"({ stack: { records }, state }: Partition, wanted: KeysWanted): KeysPage {
+  "records.keys"(partition: Partition, wanted: KeysWanted): KeysPage {
+    const { records } = partition.stack;
     const keys: string[] = [];
     const next = records.scan(wanted.from, wanted.count, (address) => {
       const key = records.key(address);
       if (wanted.slot === undefined || slotOf(key) === wanted.slot)
         keys.push(key.toString("latin1"));
     });
-    return { keys, next, seed: state.seed };
+    return { keys, next, seed: seedOf(partition), order: records.order.seed };
   },
 
   /** The memory of a record's row; 0 if there is no such record. */
@@ -74,3 +77,7 @@ export const recordQueries = {
     return (bytes + 7) & ~7;
   },
 };
+
+function seedOf({ state, stack }: Partition): number {
+  return (state.seed + stack.records.order.seed) >>> 0;
+}

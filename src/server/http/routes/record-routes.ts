@@ -163,9 +163,7 @@ const listed = object({
   keys: z.array(recordKeyText).meta({ description: "in no particular order" }),
 });
 
-/**
- * As in SCAN, a record that exists throughout is listed exactly once, unless the replica changes.
- */
+/** As in SCAN, a record that exists throughout is listed exactly once. */
 function listRoute(node: Node): Route {
   return {
     method: "GET",
