@@ -32,6 +32,10 @@ export class WallClockDuties implements OutcomeSink {
   readonly #alarm: LogAlarm;
   /** The number of proposed operations that have no outcome yet. */
   #proposed = 0;
+  /** Set from a failure until the next tick, since an immediate retry would fail as well. */
+  #isPaused = false;
+  /** Whether a failure has been logged since the last success. */
+  #hasWarned = false;
 
   constructor(parts: WallParts) {
     const { clock, logClock, partition } = parts;
@@ -47,7 +51,7 @@ export class WallClockDuties implements OutcomeSink {
 
   /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
   propose(): void {
-    if (this.#proposed > 0) return;
+    if (this.#proposed > 0 || this.#isPaused) return;
     const nextAtMs = this.#nextAtMs;
     const wallMs = nextAtMs === Infinity ? 0 : this.#wall.now();
     this.#alarm.set(nextAtMs > wallMs ? nextAtMs : Infinity);
@@ -59,6 +63,8 @@ export class WallClockDuties implements OutcomeSink {
 
   /** Called every second, because timers do not notice when the wall clock is set. */
   tick(): void {
+    if (this.#isPaused) this.#parts.partition.wake();
+    this.#isPaused = false;
     const nextAtMs = this.#nextAtMs;
     if (nextAtMs !== Infinity && nextAtMs <= this.#wall.now()) this.#parts.partition.wake();
   }
@@ -70,11 +76,19 @@ export class WallClockDuties implements OutcomeSink {
   /** A failed operation leaves its schedule due, so it is proposed again. */
   settle(_tag: number, outcome: Outcome): void {
     this.#proposed--;
-    if (outcome.kind === "error")
-      this.#parts.logger.warn(
-        { code: outcome.code },
-        `postponed a due schedule or task: ${outcome.text}`,
-      );
+    if (outcome.kind !== "error") {
+      this.#hasWarned = false;
+      return;
+    }
+    this.#isPaused = true;
+    const { code, text } = outcome;
+    // The node logs a lost majority or database once, for all partitions.
+    const warns = !this.#hasWarned && code !== "NOQUORUM" && code !== "UNKNOWNOUTCOME";
+    this.#hasWarned ||= warns;
+    this.#parts.logger[warns ? "warn" : "debug"](
+      { code },
+      `postponed a due schedule or task: ${text}`,
+    );
   }
 
   /** Firing a schedule adds data, so it is postponed while the node rejects writes. */
