@@ -2,14 +2,12 @@
 import { sizeText } from "../src/base/size.ts";
 import type { FoundQueues, NodeStatus } from "../src/protocol/node-status.ts";
 import { href, scheduleHref } from "./address.ts";
-import { capitalized, countText, counted, spanText } from "./text.ts";
+import { capitalized, counted, spanText } from "./text.ts";
 
 /** Due work that has waited this long has no worker, or too few. */
 const overdueMinMs = 30_000;
 const memoryWarningPercent = 80;
 const diskFreeMinShare = 0.1;
-/** A busy follower is always a few entries behind. */
-const lagMaxEntries = 1_000;
 
 export interface Finding {
   /** `bad`: work has failed or is being rejected. `mild`: work is late, or soon may be. */
@@ -108,7 +106,11 @@ export function clusterFindings(status: NodeStatus): Finding[] {
     status.warning,
     status.logWarning,
     ...(status.placement?.warnings ?? []),
+    ...nodes.map(({ problem }) => problem),
   ]);
+  // A member's problem begins with its name, which must keep its spelling.
+  const sentenceOf = (text: string): string =>
+    nodes.some(({ problem }) => problem === text) ? `The node ${text}` : capitalized(text);
   const needed = database ? "PostgreSQL" : "a majority of the nodes";
   const isDiskLow = disk !== undefined && disk.freeBytes < diskFreeMinShare * disk.totalBytes;
   return [
@@ -122,11 +124,9 @@ export function clusterFindings(status: NodeStatus): Finding[] {
       ? bad(to, "Memory is full: new data is rejected until you delete some or raise --max-memory")
       : memory.percent >= memoryWarningPercent &&
         mild(to, `The memory of ${node} is ${memory.percent} % full`),
-    ...nodes.map(({ name, up, lag }): Maybe => {
-      if (!up) return bad(to, `The node ${name} is down`);
-      return lag > lagMaxEntries && mild(to, `The node ${name} lags by ${countText(lag)} entries`);
-    }),
-    ...[...warnings].map((text) => text !== undefined && bad(to, capitalized(text))),
+    ...nodes.map(({ name, health }) => health === "down" && bad(to, `The node ${name} is down`)),
+    ...[...warnings].map((text) => text !== undefined && bad(to, sentenceOf(text))),
+    ...(status.waits ?? []).map((text) => mild(to, capitalized(text))),
     ...(database?.inboxWarnings ?? []).map((text) => mild(to, `PostgreSQL: ${text}`)),
     status.incomplete === true &&
       mild(to, "A partition is not responding, so counts are incomplete"),

@@ -30,7 +30,7 @@ const table = {
   timers: { title: "timers", unit: 32 },
   lines: { title: "other lines logged", unit: 2 },
   // One stall of a busy machine moves all four leaders away, and often back.
-  transfers: { title: "leadership transfers", unit: 16 },
+  transfers: { title: "changes of leader", unit: 16 },
   rounds: { title: "checkpoint rounds" },
   written: { title: "written to the log", isBytes: true },
   operations: { title: "operations completed" },

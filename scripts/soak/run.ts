@@ -156,7 +156,7 @@ class Observation {
       const { name } = subject;
       const logged = linesOf(subject).slice(this.#linesBefore.get(subject));
       this.#outcome.logs[name] = logged.slice(-100);
-      const transfers = logged.filter((line) => line.includes("transferring leadership")).length;
+      const transfers = logged.filter((line) => line.includes("was elected leader")).length;
       this.#record(name, {
         ...(await sampleOf(subject)),
         ...(probes && (await probe(subject))),

@@ -19,11 +19,17 @@ import type { LogRetention } from "./log-retention.ts";
 const pieceBytes = 1_048_576;
 /** A failure is reported after this delay, or Raft would retry in a tight loop. */
 const failureReportDelayMs = 500;
+const failureSeriesGapMs = 60_000;
 
 interface Section {
   readonly kind: number;
   readonly partition: number;
   readonly body: Buffer;
+}
+
+interface Recipient {
+  readonly name: string;
+  readonly dial: () => Promise<Link>;
 }
 
 export class Checkpoints {
@@ -36,6 +42,8 @@ export class Checkpoints {
   readonly #sending = new Map<string, number>();
   readonly #receiving = new Set<number>();
   readonly #links = new Set<Link>();
+  /** When each kind of failure last happened, on the monotonic clock. */
+  readonly #failedAtMs = new Map<string, number>();
 
   constructor(environment: Environment, node: ClusterNode, retention: LogRetention) {
     this.#environment = environment;
@@ -51,8 +59,8 @@ export class Checkpoints {
   /**
    * Sends the checkpoint that `message` announces and reports the result to Raft. Never rejects.
    */
-  async send(partition: number, message: Message, dial: () => Promise<Link>): Promise<void> {
-    const { clock, logger } = this.#environment;
+  async send(partition: number, message: Message, { name, dial }: Recipient): Promise<void> {
+    const { clock } = this.#environment;
     const key = keyOf(partition, message.to);
     if (this.#sending.has(key)) return;
     this.#sending.set(key, 0);
@@ -63,7 +71,7 @@ export class Checkpoints {
         this.#withLink(link, (next) => this.#write(link, next, partition, message)),
       );
     } catch (error) {
-      logger.info({ partition, why: errorText(error) }, "failed to send checkpoint");
+      this.#logFailure(`failed to send a checkpoint to ${name}; retrying`, error, partition);
       hasArrived = false;
       await delay(clock, failureReportDelayMs);
     }
@@ -76,12 +84,21 @@ export class Checkpoints {
     try {
       await this.#withLink(link, (next) => this.#read(link, next));
     } catch (error) {
-      this.#environment.logger.warn({ why: errorText(error) }, "failed to receive checkpoint");
+      this.#logFailure("failed to receive a checkpoint", error);
     }
   }
 
   stop(): void {
     for (const link of this.#links) link.close("this node is stopping");
+  }
+
+  /** Raft retries without end, so only the first failure of a series is a warning. */
+  #logFailure(text: string, error: unknown, partition?: number): void {
+    const { clock, logger } = this.#environment;
+    const nowMs = clock.monotonicMs();
+    const isRepeat = nowMs - (this.#failedAtMs.get(text) ?? -Infinity) < failureSeriesGapMs;
+    this.#failedAtMs.set(text, nowMs);
+    logger[isRepeat ? "debug" : "warn"]({ partition, why: errorText(error) }, text);
   }
 
   async #withLink(
@@ -151,7 +168,7 @@ export class Checkpoints {
       }
       if (await node.installCheckpoint(partition, await receiver.finish(), message)) {
         this.installed++;
-        this.#environment.logger.info({ partition }, "installed checkpoint from the leader");
+        this.#environment.logger.debug({ partition }, "installed checkpoint from the leader");
       }
       link.send(sectionKinds.taken);
     } finally {

@@ -2,6 +2,7 @@
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import type { InboxSummary } from "../log/inbox.ts";
+import type { MemberHealth, ReplicaProblem } from "../protocol/cluster-status.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
 
 /** `full`: every member holds every partition. `spread`: only a partition's voters hold it. */
@@ -51,7 +52,10 @@ export interface ReplicaPlace {
   readonly name: string;
   /** A leader also votes. */
   readonly role: "leader" | "voter" | "learner";
+  /** Whether this node can reach it. */
   readonly isUp: boolean;
+  /** Absent if the replica is healthy; see health.ts. */
+  readonly problem?: ReplicaProblem | undefined;
   /** `arriving`: not caught up yet. `draining`: to be deleted once it is not needed. */
   readonly move: "arriving" | "draining" | undefined;
   /** While the replica is arriving: how much of the partition it has, in whole percent. */
@@ -68,7 +72,7 @@ export interface PartitionPlace {
   readonly term: number;
   /** The number of replicas that the partition will have once all moves are done. */
   readonly wanted: number;
-  /** The leader first, if one is reachable; then voters, then learners. */
+  /** The leader first, if there is one; then voters, then learners. */
   readonly replicas: readonly ReplicaPlace[];
   /** From the local replica, or else the leader's last status; `undefined` without either. */
   readonly totals: PartitionTotals | undefined;
@@ -109,7 +113,28 @@ export interface Removal {
   readonly force: boolean;
 }
 
+export interface MemberProblem {
+  readonly kind: Exclude<MemberHealth, "healthy">;
+  /** Continues a sentence that begins with the member's name. */
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** What the members have reported about themselves and each other. */
+export interface ClusterHealth {
+  /** The member's most important problem, if it has any. */
+  problemOf(node: number): MemberProblem | undefined;
+  /** Whether both members are running, but have no link to each other. */
+  isCut(one: number, other: number): boolean;
+  /** What elections, moves and balancing wait for, each with its remedy. */
+  waits(): string[];
+  /** What keeps the removal of a leaving member from making progress, if anything does. */
+  removalObstacle(node: number): string | undefined;
+}
+
 export interface ClusterView {
+  /** Absent on PostgreSQL, where nodes do not replicate to each other. */
+  readonly health?: ClusterHealth;
   /** Absent on Truba's own log. */
   readonly database?: DatabaseState;
   /** The feature level that the cluster has agreed on. Partitions may not have applied it yet. */

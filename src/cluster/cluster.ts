@@ -18,11 +18,14 @@ import type { NodeWatch } from "../partition/failure-detector.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
+import { AddressChecks } from "./address-checks.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
 import { dialTargets } from "./dial-targets.ts";
 import { Directory } from "./directory.ts";
+import { EventLog } from "./event-log.ts";
 import { sectionKinds } from "./frames.ts";
+import { Health } from "./health.ts";
 import { isFatal, isWildcard, refusedAt } from "./join.ts";
 import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
@@ -55,6 +58,7 @@ const confirmMaxMs = 2_000;
 export class Cluster implements PeerSender, NodeWatch {
   readonly view: RosterView;
   readonly directory: Directory;
+  readonly health: Health;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
   readonly retention: LogRetention;
@@ -72,6 +76,8 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly #changes: MemberChanges;
   readonly #reporter: StatusReporter;
   readonly #surveyor: Surveyor;
+  readonly #addresses: AddressChecks;
+  readonly #events: EventLog;
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
   #isProposing = false;
@@ -97,7 +103,11 @@ export class Cluster implements PeerSender, NodeWatch {
     this.deadAfterTicks = Math.ceil(deadAfterMs / 1_000);
     this.retention = new LogRetention({ node, local });
     this.checkpoints = new Checkpoints(environment, node, this.retention);
-    const known = { node, local, statuses, directory };
+    this.#addresses = new AddressChecks(async (other) =>
+      (await this.dial(other, "ask")).close("checked"),
+    );
+    this.health = new Health({ node, local, statuses, directory, addresses: this.#addresses });
+    const known = { node, local, statuses, directory, health: this.health };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
     const changes = new MemberChanges({ ...known, duties: this.#duties });
@@ -118,7 +128,14 @@ export class Cluster implements PeerSender, NodeWatch {
       backup: (link) => node.backups.serve(link),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
-    this.view = new RosterView({ ...known, reports, changes, peers: this.#peers });
+    this.view = new RosterView({
+      ...known,
+      reports,
+      changes,
+      peers: this.#peers,
+      surveyor: this.#surveyor,
+    });
+    this.#events = new EventLog(environment.logger, { ...known, reports });
     const reported = { ...known, reports, view: this.view, own: this.own };
     this.#reporter = new StatusReporter(environment.clock, {
       ...reported,
@@ -201,7 +218,12 @@ export class Cluster implements PeerSender, NodeWatch {
   async dial(node: number | undefined, purpose: Purpose): Promise<Link> {
     const member = memberOf(this.#local.roster, node ?? 0);
     if (member === undefined) throw new Error("the node is not in the roster");
-    return (await this.#peers.dial(this.view.factsOf(member), purpose)).link;
+    try {
+      return (await this.#peers.dial(this.view.factsOf(member), purpose)).link;
+    } catch (error) {
+      this.#addresses.repeat(member.node);
+      throw error;
+    }
   }
 
   // PeerSender
@@ -210,7 +232,10 @@ export class Cluster implements PeerSender, NodeWatch {
     for (const message of messages) {
       const member = this.#local.holderOf(partition, message.to);
       if (message.type === messageTypes.snapshot)
-        void this.checkpoints.send(partition, message, () => this.dial(member?.node, "checkpoint"));
+        void this.checkpoints.send(partition, message, {
+          name: member?.name ?? "a former member",
+          dial: () => this.dial(member?.node, "checkpoint"),
+        });
       else if (member !== undefined) this.#peers.linkTo(member.node)?.enqueue(partition, message);
     }
   }
@@ -258,6 +283,8 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#local.follow();
     this.own.advance(tickEveryMs);
     if (this.own.isRemoved) return;
+    this.health.advance(tickEveryMs);
+    this.#events.advance(tickEveryMs);
     this.#disconnectOutdated();
     this.#peers.dialMissing(dialTargets(this.#local, this.#statuses.current, this.#join));
     this.#proposeRoster();
@@ -332,6 +359,7 @@ export class Cluster implements PeerSender, NodeWatch {
   #peerDown(node: number, byPeer: boolean): void {
     const { roster, facts } = this.#local;
     this.#statuses.down(node);
+    this.health.invalidate();
     this.#reporter.down(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
       const group = this.#local.group(partition);
@@ -373,6 +401,7 @@ export class Cluster implements PeerSender, NodeWatch {
   #noteStatus(from: number, status: Status): void {
     const { roster } = this.#local;
     this.#statuses.note(from, status, this.view.applied);
+    this.health.invalidate();
     this.#boundClock();
     if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
     const link = this.#peers.linkTo(from);

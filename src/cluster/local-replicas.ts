@@ -226,11 +226,6 @@ export class LocalReplicas {
     this.#hasWarned = false;
     if (before === undefined) this.#parts.joined();
     this.#parts.expects(roster.expected);
-    const members = roster.members.map(({ name }) => name);
-    if (!roster.members.every(({ node }) => before && memberOf(before.roster, node)))
-      this.#logger.info({ members }, "added member");
-    if (before?.roster.removed?.length !== roster.removed?.length)
-      this.#logger.info({ members }, "removed member");
     return true;
   }
 

@@ -17,8 +17,8 @@ export const helloStart = "PEER 1 ";
 
 export interface PeerHello {
   /**
-   * `ask` requests only the welcome, before a join. So does `restored`, at the first start of a
-   * restored member (restore-meeting.ts). With any other purpose, frames follow.
+   * `ask` requests only the welcome, before a join or to check an address. So does `restored`, at
+   * the first start of a restored member (restore-meeting.ts). Otherwise frames follow.
    */
   readonly purpose: string;
   readonly version: string;
@@ -99,6 +99,27 @@ export interface Status extends Claim {
    * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
    */
   readonly lag?: number;
+  /**
+   * The sender's report, then those of its peers that lack a link to a running node. Versions
+   * before 0.6.0 neither send nor read it.
+   */
+  readonly health?: readonly HealthReport[];
+}
+
+/** What one node observes. It does not change while the cluster is healthy, even under load. */
+export interface HealthReport {
+  readonly node: number;
+  readonly isDiskFull: boolean;
+  readonly isDiskStalled: boolean;
+  readonly isMemoryFull: boolean;
+  /** The members to which it has no link. */
+  readonly unlinked: readonly number[];
+  /** The members to which it has a link, but cannot open a connection. */
+  readonly undialable: readonly { readonly node: number; readonly why: string }[];
+  /** The partitions that it leads. */
+  readonly leads: readonly number[];
+  /** The followers that are behind in those partitions; see follower-lag.ts. */
+  readonly behind: readonly { readonly node: number; readonly partitions: readonly number[] }[];
 }
 
 /** The codes of a `NO` reply. */
@@ -152,6 +173,16 @@ export const readWelcome = readerOf<Welcome>({
   roster,
 });
 const readFields = readerOf<object>({});
+const healthReport: HealthReport = {
+  node: 0,
+  isDiskFull: false,
+  isDiskStalled: false,
+  isMemoryFull: false,
+  unlinked: [0],
+  undialable: [{ node: 0, why: "" }],
+  leads: [0],
+  behind: [{ node: 0, partitions: [0] }],
+};
 const firstStatus: Status = {
   facts,
   lost: [{ partition: 0, replica: 0 }],
@@ -171,10 +202,11 @@ export function readStatus(text: string | Buffer, previous?: Status): Status {
   const status = { ...previous, ...readFields(text) };
   if (!isLike(status, firstStatus))
     throw new TrubaError("DATADAMAGED", "a peer's message has a missing or malformed field");
-  const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0 } = status;
+  const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0, health = [] } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
-  if (hasVoters && hasReplicas && isLike(linked, [{ node: 0, address: noAddress }])) return status;
+  const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
+  if (hasVoters && hasReplicas && hasLinks && isLike(health, [healthReport])) return status;
   throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
 }
 

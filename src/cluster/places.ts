@@ -3,6 +3,7 @@ import { must } from "../base/assert.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { PartitionPlace, ReplicaPlace } from "./cluster-view.ts";
 import type { Directory } from "./directory.ts";
+import type { Health } from "./health.ts";
 import type { OwnReports } from "./own-reports.ts";
 import { bytesOf, totalsOf } from "./partition-totals.ts";
 import { targetReplicaCount } from "./roster.ts";
@@ -15,6 +16,7 @@ export interface PlaceParts {
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
+  readonly health: Health;
 }
 
 const roleRanks = { leader: 0, voter: 1, learner: 2 } as const;
@@ -35,11 +37,11 @@ export function placeOf(parts: PlaceParts, partition: number): PartitionPlace {
 
 /** The leader first, then voters, then learners. */
 export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[] {
-  const { local, statuses, directory, reports } = parts;
+  const { local, statuses, directory, reports, health } = parts;
   const { forwards } = directory;
   const localPartition = must(parts.node.partitions[partition]);
   const ownBytes = localPartition.isAbsent ? 0 : bytesOf(localPartition);
-  const leader = directory.leaderOf(partition);
+  const leader = health.leaderOf(partition);
   const voters = directory.votersOf(partition);
   const learners = forwards ? reports.best(partition)?.lead?.learners : undefined;
   const places = local.holdersOf(partition).map(({ node, name, replicas }): ReplicaPlace => {
@@ -56,6 +58,7 @@ export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[]
       name,
       role,
       isUp: directory.isReachable(node),
+      problem: health.problemOf(node, partition),
       move: isGoing ? "draining" : isArriving ? "arriving" : undefined,
       percent: isArriving ? percent : undefined,
       position: isSelf ? localPartition.position : (statuses.last(node)?.applied[partition] ?? 0),

@@ -23,6 +23,8 @@ export interface NodeHealth {
   readonly spareBytes: number;
   /** Whether the node rejects new data. */
   readonly isFull: boolean;
+  /** Whether the node runs, but its disk or its address keeps it from receiving a replica. */
+  readonly isImpaired?: boolean | undefined;
 }
 
 /** A partition's state, as last reported by its leader. */
@@ -32,6 +34,8 @@ export interface PartitionHealth {
   readonly voters: readonly ReplicaId[];
   /** Learners that could be promoted. */
   readonly caughtUp: readonly ReplicaId[];
+  /** Replicas that do not replicate; see health.ts. */
+  readonly unhealthy?: readonly ReplicaId[];
   readonly bytes: number;
   /** Whether the draining replica has permanently lost its vote and has stopped serving. */
   readonly isDrained: boolean;
@@ -41,7 +45,7 @@ export interface Survey {
   /** By node id, for every member. */
   readonly nodes: ReadonlyMap<number, NodeHealth>;
   readonly partitions: readonly PartitionHealth[];
-  /** Whether all members have been up for `rebalance-after`. */
+  /** Whether all members have been up for `rebalance-after`, except dead ones without replicas. */
   readonly isStable: boolean;
 }
 
@@ -60,6 +64,7 @@ interface Holding {
   readonly replica: ReplicaId;
   readonly votes: boolean;
   readonly isCaughtUp: boolean;
+  readonly isHealthy: boolean;
 }
 
 /** A partition's working state during planning. */
@@ -117,12 +122,13 @@ class Plan {
     this.#before = roster;
     this.#nextReplica = roster.nextReplica;
     this.#hosts = roster.members.map((member) => {
-      const { state, spareBytes, isFull } = must(nodes.get(member.node));
+      const { state, spareBytes, isFull, isImpaired } = must(nodes.get(member.node));
       return {
         member,
         state,
         spareBytes,
         isFull,
+        isImpaired,
         replicas: [...member.replicas],
         isLeaving: isLeaving(roster, member.node),
         count: 0,
@@ -175,7 +181,7 @@ class Plan {
   balance(led: readonly Group[]): void {
     const share = this.#share;
     const fullest = Math.max(...this.#hosts.map(({ count }) => count));
-    for (const target of this.#hosts.toSorted((a, b) => a.count - b.count)) {
+    for (const target of this.#hosts.filter(isRunning).toSorted((a, b) => a.count - b.count)) {
       if (target.isReceiving || target.count + 2 > fullest) continue;
       if (target.count >= share && this.#hosts.some(({ isReceiving }) => isReceiving)) return;
       const move = this.#bestMove(led, target);
@@ -226,7 +232,14 @@ class Plan {
       const replica = host.replicas[partition] ?? 0;
       if (replica === 0) continue;
       const votes = voters.includes(replica);
-      const held = { host, replica, votes, isCaughtUp: votes || caughtUp.includes(replica) };
+      const isHealthy = health.unhealthy?.includes(replica) !== true;
+      const held = {
+        host,
+        replica,
+        votes,
+        isHealthy,
+        isCaughtUp: votes || caughtUp.includes(replica),
+      };
       if (replica === draining) group.draining = held;
       else if (!host.isLeaving) {
         group.kept.push(held);
@@ -257,6 +270,8 @@ class Plan {
       const isFree = group.kept.length === this.wanted && isIdle(group);
       for (const source of group.kept) {
         if (source.host.count < target.count + 2) continue;
+        // Leave the healthy replicas in place while the partition depends on them.
+        if (group.kept.some((held) => held !== source && held.votes && !held.isHealthy)) continue;
         const isFollower = source.replica !== group.leader;
         const rank = 4 * source.host.count + 2 * Number(isFree) + Number(isFollower);
         if (rank > (best?.rank ?? 0)) best = { group, source, rank, isFree };
@@ -280,7 +295,7 @@ class Plan {
     host.replicas[group.partition] = replica;
     host.count++;
     host.isReceiving = true;
-    group.kept.push({ host, replica, votes: false, isCaughtUp: false });
+    group.kept.push({ host, replica, votes: false, isCaughtUp: false, isHealthy: false });
     group.isChanged = true;
   }
 }
@@ -297,14 +312,22 @@ function isRunning(host: Host): boolean {
 }
 
 /** A target needs the capacity for the replica, or one failure would overload the next node. */
+export function hasCapacity(
+  { isFull, isImpaired, spareBytes }: NodeHealth,
+  bytes: number,
+): boolean {
+  return !isFull && isImpaired !== true && spareBytes >= bytes;
+}
+
 function canTake(host: Host, { partition, bytes }: Group): boolean {
-  return host.replicas[partition] === 0 && !host.isFull && host.spareBytes >= bytes;
+  return host.replicas[partition] === 0 && hasCapacity(host, bytes);
 }
 
 /** Whether this is a learner that cannot catch up. It has no vote, so it is replaced quickly. */
 function isStuck({ host, votes, isCaughtUp }: Holding): boolean {
   if (votes) return false;
-  return host.state === "dead" || host.state === "lost" || (host.isFull && !isCaughtUp);
+  if (host.state === "dead" || host.state === "lost") return true;
+  return (host.isFull || host.isImpaired === true) && !isCaughtUp;
 }
 
 function isUsable(held: Holding): boolean {
@@ -326,6 +349,7 @@ function leastUseful({ kept }: Group): Holding {
       Number(isStuck(b)) - Number(isStuck(a)) ||
       absenceRanks[b.host.state] - absenceRanks[a.host.state] ||
       Number(a.isCaughtUp) - Number(b.isCaughtUp) ||
+      Number(a.isHealthy) - Number(b.isHealthy) ||
       b.host.count - a.host.count ||
       Number(a.votes) - Number(b.votes),
   );

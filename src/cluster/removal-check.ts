@@ -7,6 +7,7 @@ import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeText } from "../base/size.ts";
 import type { KnownNode, PartitionPlace, Removal } from "./cluster-view.ts";
+import { problemsText } from "./partition-state.ts";
 import {
   type Roster,
   isLeaving,
@@ -60,6 +61,24 @@ export function checkRemoval(
     throw new TrubaError("BADCHANGE", text);
   }
   return member.node;
+}
+
+/**
+ * Refuses to remove a healthy voter while a partition's majority depends on it, because another
+ * replica runs but does not replicate. The other checks cover members that are down. Throws
+ * TrubaError BADCHANGE.
+ */
+export function checkHealthyRest(places: readonly PartitionPlace[], node: number): void {
+  for (const { partition, replicas } of places) {
+    const voters = replicas.filter(({ role }) => role !== "learner");
+    const own = voters.find((replica) => replica.node === node);
+    if (own === undefined || own.problem !== undefined) continue;
+    const rest = replicas.filter((replica) => replica !== own);
+    if (rest.every(({ problem = "down" }) => problem === "down")) continue;
+    if (2 * rest.filter(({ problem }) => problem === undefined).length > voters.length) continue;
+    const text = `without ${own.name}, partition ${partition} has no healthy majority${problemsText(rest)}; first resolve the warnings of "truba status", or use --force`;
+    throw new TrubaError("BADCHANGE", text);
+  }
 }
 
 /**

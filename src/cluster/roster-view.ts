@@ -4,6 +4,7 @@ import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { buildOf, firstLevel } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import type {
+  ClusterHealth,
   ClusterView,
   KnownNode,
   PartitionPlace,
@@ -15,8 +16,8 @@ import type {
 import { sectionKinds } from "./frames.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { Peers } from "./peers.ts";
-import { type PlaceParts, placeOf, replicasOf } from "./places.ts";
-import { checkMovable, checkRemoval } from "./removal-check.ts";
+import { placeOf, replicasOf } from "./places.ts";
+import { checkHealthyRest, checkMovable, checkRemoval } from "./removal-check.ts";
 import { countReplicas } from "./replica-count.ts";
 import {
   type NodeFacts,
@@ -29,19 +30,28 @@ import {
 } from "./roster.ts";
 import { lagOf } from "./statuses.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
+import { type WaitParts, Waits } from "./waits.ts";
 
-interface ViewParts extends PlaceParts {
+interface ViewParts extends WaitParts {
   readonly peers: Peers;
   readonly changes: MemberChanges;
 }
 
 export class RosterView implements ClusterView {
+  readonly health: ClusterHealth;
   readonly #parts: ViewParts;
   /** Caches {@link replicas} until the next tick, for a cluster that has been spread. */
   #replicas: number | undefined;
 
   constructor(parts: ViewParts) {
     this.#parts = parts;
+    const waits = new Waits(parts);
+    this.health = {
+      problemOf: (node) => parts.health.memberProblem(node),
+      isCut: (one, other) => parts.health.isCut(one, other),
+      waits: () => waits.waits(),
+      removalObstacle: (node) => waits.removalObstacle(node),
+    };
   }
 
   get level(): number {
@@ -102,10 +112,10 @@ export class RosterView implements ClusterView {
   }
 
   nodes(): KnownNode[] {
-    const { node: own, local, statuses, directory, changes } = this.#parts;
+    const { node: own, local, statuses, directory, changes, health } = this.#parts;
     const { roster, facts } = local;
     const { forwards } = directory;
-    const leaders = own.groups.map((_, partition) => directory.leaderOf(partition));
+    const leaders = own.groups.map((_, partition) => health.leaderOf(partition));
     const voters = own.groups.map((_, partition) => directory.votersOf(partition));
     const isVoter = (replica: number, at: number): boolean => must(voters[at]).includes(replica);
     const isListed = memberOf(roster, facts.node) !== undefined || isRemoved(roster, facts.node);
@@ -130,7 +140,7 @@ export class RosterView implements ClusterView {
         memory: statuses.last(node)?.memory,
         isSelf,
         isUp,
-        role: isUp && leaders.includes(node) ? "leader" : "follower",
+        role: leaders.includes(node) ? "leader" : "follower",
         votes: forwards ? replicas.some(isVoter) : replicas.every(isVoter),
         term: isSelf ? this.term : (statuses.last(node)?.term ?? 0),
         lag: isSelf ? this.lag : statuses.lag(node, newest),
@@ -201,13 +211,17 @@ export class RosterView implements ClusterView {
   }
 
   async removeMember(removal: Removal): Promise<number> {
-    const { local, statuses, directory, reports } = this.#parts;
+    const { local, statuses, directory, reports, health } = this.#parts;
     const check = (): number => {
       const node = checkRemoval(local.roster, this.nodes(), removal);
-      if (!directory.forwards || isLeaving(local.roster, node)) return node;
+      if (isLeaving(local.roster, node)) return node;
+      const places = this.places();
+      if (!removal.force) checkHealthyRest(places, node);
+      if (!directory.forwards) return node;
       const spareBytes = new Map(statuses.current.map((it) => [it.facts.node, it.spareBytes ?? 0]));
       spareBytes.set(local.facts.node, reports.spareBytes);
-      checkMovable(local.roster, { places: this.places(), spareBytes }, { ...removal, node });
+      for (const id of spareBytes.keys()) if (!health.canReceive(id)) spareBytes.delete(id);
+      checkMovable(local.roster, { places, spareBytes }, { ...removal, node });
       return node;
     };
     let node = 0;

@@ -170,6 +170,11 @@ export function stayingMemberNamed(roster: Roster, name: string): Member | undef
   return stayingMembers(roster).find((member) => member.name === name);
 }
 
+/** A member's name in messages, distinct from that of a wiped node that has replaced it. */
+export function labelOf(roster: Roster, { node, name }: Pick<NodeFacts, "node" | "name">): string {
+  return (stayingMemberNamed(roster, name)?.node ?? node) === node ? name : `the former ${name}`;
+}
+
 /**
  * Explains why a new node cannot use its name, if it cannot. A node with both the name and the
  * address of a member is taken to be that machine with a wiped disk, and replaces the member.

@@ -3,6 +3,7 @@ import type { Clock } from "../base/time/clock.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";
+import type { Health } from "./health.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
 import type { Status } from "./messages.ts";
@@ -25,6 +26,7 @@ interface ReporterParts {
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
+  readonly health: Health;
   readonly view: RosterView;
   readonly own: OwnMembership;
   readonly duties: LeaderDuties;
@@ -113,11 +115,17 @@ export class StatusReporter {
     this.#sent.set(link, fields);
   }
 
-  /** The part of the status that routing, replica moves and membership changes wait for. */
+  /** The part of the status that routing, moves, membership changes and rollouts wait for. */
   get #progress(): string {
-    const { local, own, directory, reports } = this.#parts;
+    const { local, own, directory, reports, health } = this.#parts;
     const replicas = directory.forwards ? reports.all().map(stageOf) : [];
-    return JSON.stringify([local.roster.version, this.#voters, own.isDrained, replicas]);
+    return JSON.stringify([
+      local.roster.version,
+      this.#voters,
+      own.isDrained,
+      replicas,
+      health.outgoing,
+    ]);
   }
 
   get #voters(): NonNullable<Status["voters"]> {
@@ -141,6 +149,7 @@ export class StatusReporter {
       voters: this.#voters,
       linked: statuses.current.map(({ facts }) => ({ node: facts.node, address: facts.address })),
       drained: own.isDrained,
+      health: this.#parts.health.outgoing,
       ...(directory.forwards && {
         replicas: reports.all().map(packReport),
         spareBytes: reports.spareBytes,

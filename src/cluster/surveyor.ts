@@ -5,11 +5,12 @@
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
+import type { Health } from "./health.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { OwnReports } from "./own-reports.ts";
 import type { NodeHealth, PartitionHealth, Survey } from "./planner.ts";
 import { caughtUpOf } from "./replica-report.ts";
-import { stayingMembers } from "./roster.ts";
+import { type Member, stayingMembers } from "./roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 
@@ -19,6 +20,7 @@ interface SurveyorParts {
   readonly statuses: Statuses;
   readonly directory: Directory;
   readonly reports: OwnReports;
+  readonly health: Health;
   readonly changes: MemberChanges;
 }
 
@@ -29,8 +31,8 @@ export class Surveyor {
   readonly #silentMs = new Map<number, number>();
   /** Nodes whose replicas are being rebuilt. They stay lost after the spare gets its first one. */
   readonly #lost = new Set<number>();
-  /** How long the current members have all been up. */
-  #stableMs = 0;
+  /** For each node, how long it has been up. */
+  readonly #upMs = new Map<number, number>();
 
   constructor(options: ClusterOptions, parts: SurveyorParts) {
     this.#options = options;
@@ -41,10 +43,11 @@ export class Surveyor {
   advanceTime(passedMs: number): void {
     const { local, statuses, directory } = this.#parts;
     const { deadAfterMs, rebuildAfterMs = limits.rebuildAfterMs } = this.#options;
-    this.#stableMs += passedMs;
     for (const { node } of local.roster.members) {
       const isUp = directory.isReachable(node);
-      if (!isUp || !this.#silentMs.has(node)) this.#stableMs = 0;
+      const upMs = this.#upMs.get(node);
+      if (isUp) this.#upMs.set(node, upMs === undefined ? 0 : upMs + passedMs);
+      else this.#upMs.delete(node);
       // A peer's link counts too, so that one broken connection does not trigger a rebuild.
       const isHeard =
         isUp || statuses.current.some(({ linked }) => linked?.some((peer) => peer.node === node));
@@ -60,12 +63,15 @@ export class Surveyor {
     const { local, partitions } = this.#parts;
     const { rebalanceAfterMs = limits.rebalanceAfterMs } = this.#options;
     const nodes = new Map(local.roster.members.map(({ node }) => [node, this.#nodeHealth(node)]));
-    const isKnown = local.roster.members.every(({ node }) => this.#silentMs.has(node));
-    const areUp = [...nodes.values()].every(({ state }) => state === "up");
+    const isStable = ({ node, replicas }: Member): boolean => {
+      const state = this.#stateOf(node);
+      if (state === "up") return (this.#upMs.get(node) ?? -1) >= rebalanceAfterMs;
+      return state !== "silent" && replicas.every((id) => id === 0);
+    };
     return {
       nodes,
       partitions: Array.from({ length: partitions }, (_, at) => this.#partitionHealth(at)),
-      isStable: isKnown && areUp && this.#stableMs >= rebalanceAfterMs,
+      isStable: local.roster.members.every(isStable),
     };
   }
 
@@ -84,14 +90,16 @@ export class Surveyor {
   }
 
   #nodeHealth(node: number): NodeHealth {
-    const { local, statuses, reports } = this.#parts;
+    const { local, statuses, reports, health } = this.#parts;
     const spareBytes =
       node === local.facts.node ? reports.spareBytes : statuses.last(node)?.spareBytes;
-    return { state: this.#stateOf(node), spareBytes: spareBytes ?? -1, isFull: spareBytes === 0 };
+    const state = this.#stateOf(node);
+    const isImpaired = state === "up" && !health.canReceive(node);
+    return { state, spareBytes: spareBytes ?? -1, isFull: spareBytes === 0, isImpaired };
   }
 
   #partitionHealth(partition: number): PartitionHealth {
-    const { local, statuses, directory, reports } = this.#parts;
+    const { local, statuses, directory, reports, health } = this.#parts;
     const node = directory.leaderOf(partition) ?? 0;
     const report =
       node === local.facts.node ? reports.of(partition) : statuses.report(node, partition);
@@ -99,6 +107,10 @@ export class Surveyor {
       leader: report?.lead === undefined ? 0 : local.replicaOf(node, partition),
       voters: directory.votersOf(partition),
       caughtUp: caughtUpOf(report?.lead),
+      unhealthy: local
+        .holdersOf(partition)
+        .filter((holder) => health.problemOf(holder.node, partition) !== undefined)
+        .map(({ replicas }) => replicas[partition] ?? 0),
       bytes: report?.bytes ?? 0,
       isDrained: this.#isDrained(partition),
     };

@@ -98,7 +98,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
     // Without a checkpoint or a rename, the document uses the node's recovered source name.
     if (document.store.head === undefined && !renamed.has(document.name)) document.source = source;
   }
-  parts.logger.info({ documents: parts.registry.size, records: count }, "opened documents");
+  parts.logger.debug({ documents: parts.registry.size, records: count }, "opened documents");
   return { source, ceiling, known };
 }
 

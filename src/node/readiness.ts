@@ -1,6 +1,7 @@
 /** Readiness and health checks. They use only local state and need no majority. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
+import { isLeading, problemsText, voterCounts } from "../cluster/partition-state.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import type { Node } from "./node.ts";
@@ -31,17 +32,26 @@ export function readinessError(node: Node): TrubaError | undefined {
 
 /**
  * A stricter check, for a rolling restart that is about to stop the next node. It passes if the
- * node is ready and every partition has a leader and all of its voters running.
+ * node is ready and every partition has a leader and all of its voters healthy.
  */
 export function healthError(node: Node): TrubaError | undefined {
   const error = readinessError(node);
   if (error !== undefined || node.store !== undefined) return error;
-  for (const { partition, wanted, replicas } of node.cluster.places()) {
+  const { cluster } = node;
+  for (const place of cluster.places()) {
+    const { partition, replicas } = place;
+    const { healthy, due } = voterCounts(place, cluster);
+    if (!replicas.some(isLeading)) return degraded(`partition ${partition} has no leader`);
+    if (healthy < due)
+      return degraded(
+        `partition ${partition} has ${healthy} of ${due} voters healthy${problemsText(replicas)}`,
+      );
+    // Two followers need no link until the leader stops, but then they cannot elect another.
     const voters = replicas.filter(({ role }) => role !== "learner");
-    const running = voters.filter(({ isUp }) => isUp).length;
-    const due = Math.max(voters.length, Math.min(node.cluster.replicationFactor, wanted - 1) | 1);
-    if (voters[0]?.role !== "leader") return degraded(`partition ${partition} has no leader`);
-    if (running < due) return degraded(`partition ${partition} has ${running} of ${due} voters up`);
+    for (const one of voters) {
+      const other = voters.find((each) => cluster.health?.isCut(one.node, each.node));
+      if (other !== undefined) return degraded(`${one.name} has no link to ${other.name}`);
+    }
   }
   return undefined;
 }

@@ -20,7 +20,9 @@ export async function finishUpgrade(node: Node, without: readonly string[] = [])
 export function upgradeNotice({ cluster, build }: Node): string | undefined {
   if (cluster.level >= build.maxLevel) return undefined;
   const outdated = cluster.nodes().filter(({ maxLevel }) => maxLevel < build.maxLevel);
-  const names = outdated.map(({ name }) => name).join(", ");
+  const names = outdated
+    .map(({ name, isUp }) => (isUp ? name : `${name} (down; start it, or skip it)`))
+    .join(", ");
   const first = outdated.length === 0 ? "" : `upgrade ${names}, then `;
   const finish = build.version === "" ? "call db.finishUpgrade()" : 'run "truba upgrade finish"';
   return `the upgrade to feature level ${build.maxLevel} is not finished: ${first}${finish}`;

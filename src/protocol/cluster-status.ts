@@ -1,6 +1,22 @@
 /** The status of a cluster's partitions and replicas. Reporting it does not require a quorum. */
 import type { RunState } from "./workflow-verbs.ts";
 
+/** Why a replica does not replicate. `disconnected`: it has no link to its leader. */
+export const replicaProblems = [
+  "down",
+  "disk-full",
+  "disk-stalled",
+  "disconnected",
+  "behind",
+] as const;
+
+export type ReplicaProblem = (typeof replicaProblems)[number];
+
+/** `undialable`: the member's advertised address accepts no connections. */
+export const memberHealths = ["healthy", ...replicaProblems, "undialable", "memory-full"] as const;
+
+export type MemberHealth = (typeof memberHealths)[number];
+
 export interface ReplicaStatus {
   /** The name of the member that holds the replica. */
   readonly name: string;
@@ -9,6 +25,8 @@ export interface ReplicaStatus {
   readonly role: "leader" | "voter" | "learner";
   /** Whether the responding node is in contact with that member. */
   readonly up: boolean;
+  /** Absent if the replica is healthy. */
+  readonly problem?: ReplicaProblem | undefined;
   /** Set while the replica is being built, or being removed. */
   readonly move?: "arriving" | "draining" | undefined;
   /** The percentage of the partition that an arriving replica has received. */
@@ -19,6 +37,7 @@ export interface ReplicaStatus {
 export const partitionStates = [
   "healthy",
   "under-replicated",
+  "stalled",
   "leaderless",
   "unreachable",
 ] as const;

@@ -1,4 +1,5 @@
 /** A node's responses about its cluster. They are served from memory and need no quorum. */
+import type { MemberHealth } from "./cluster-status.ts";
 
 /** A node as clients see it. */
 export interface ListedNode {
@@ -27,6 +28,10 @@ export interface ClusterMemberStatus extends ListedNode {
   readonly id?: number;
   /** Set while the member is being removed: the step that its removal waits for. */
   readonly removal?: string;
+  /** Since 0.6.0. The same at every node, unlike `up`, which is the responding node's link. */
+  readonly health?: MemberHealth;
+  /** Set if the member is running but not healthy: the cause and the remedy. */
+  readonly problem?: string | undefined;
 }
 
 /** The response to HEARTBEAT. */

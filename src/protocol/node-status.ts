@@ -1,5 +1,10 @@
 /** The responses of `/v1/status`, `/v1/activity` and `/v1/queue-search`. */
-import type { KindStatus, PlacementStatus, WorkflowStatus } from "./cluster-status.ts";
+import type {
+  KindStatus,
+  MemberHealth,
+  PlacementStatus,
+  WorkflowStatus,
+} from "./cluster-status.ts";
 import type { QueueStats, SessionState, TaskState } from "./requests.ts";
 
 export interface MemberStatus {
@@ -20,6 +25,10 @@ export interface MemberStatus {
   readonly maxLevel: number;
   /** Set while the member is being removed: the step that the removal is waiting for. */
   readonly removal?: string;
+  /** The same at every node, unlike `up`, which is the responding node's link. */
+  readonly health: MemberHealth;
+  /** Set if the member is running but not healthy: the cause and the remedy. */
+  readonly problem?: string | undefined;
 }
 
 /** A replica on the responding node. */
@@ -76,6 +85,8 @@ export interface NodeStatus {
   readonly replicationFactor: number;
   readonly clusterId?: string | undefined;
   readonly nodes: readonly MemberStatus[];
+  /** What elections, moves and balancing wait for. Absent if nothing waits. */
+  readonly waits?: readonly string[] | undefined;
   readonly placement?: PlacementStatus | undefined;
   readonly database?: DatabaseState | undefined;
   readonly connections: { readonly client: number; readonly http: number };

@@ -23,6 +23,8 @@ export interface ClusterStatus {
   readonly placement: PlacementStatus | undefined;
   /** Advice on increasing the cluster's data capacity. */
   readonly advice: string | undefined;
+  /** What elections, moves and balancing wait for. Absent if nothing waits. */
+  readonly waits: readonly string[] | undefined;
   /** Whether a partition is missing from the fields below. */
   readonly incomplete: boolean;
   readonly totals: PartitionTotals;
@@ -46,9 +48,11 @@ export async function clusterStatus(
   const places = node.cluster.places();
   const { totals, incomplete } = clusterTotals(places);
   const failing = firstSchedules(details.flatMap((part) => part.failing.first));
+  const waits = node.cluster.health?.waits() ?? [];
   const status = {
     placement: mayLackReplicas(node) ? placementStatus(node.cluster, places) : undefined,
     advice: placementAdvice(node.cluster, places.length),
+    waits: waits.length === 0 ? undefined : waits,
     incomplete: incomplete || details.length < places.length,
     totals,
     kinds: summedKinds(details.flatMap(({ kinds }) => kinds)),

@@ -1,12 +1,13 @@
 /** Builds the heartbeat response from the node's in-memory view; it needs no majority. */
 import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
+import { voterCounts } from "../cluster/partition-state.ts";
 import { listedNode } from "../node/key-place.ts";
 import { readinessError } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
-import { isStaying } from "./members.ts";
-import { partitionWarnings, votersUp } from "./placement-status.ts";
+import { healthOf, isStaying } from "./members.ts";
+import { partitionWarnings } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning, votersWarning } from "./voter-warnings.ts";
 
@@ -14,11 +15,16 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
   const { replicationFactor } = node.cluster;
   const members = node.cluster.nodes();
   const up = members.filter(({ isUp }) => isUp);
+  // A member that only other nodes can reach is still running.
+  const running = members.map((member) => ({
+    ...member,
+    isUp: healthOf(node.cluster, member) !== "down",
+  }));
   const warning =
     databaseWarning(node.cluster) ??
     node.memory.warning ??
-    sizeWarning(up.length, replicationFactor) ??
-    replicasWarning(node.cluster, members);
+    sizeWarning(running.filter(({ isUp }) => isUp).length, replicationFactor) ??
+    replicasWarning(node.cluster, running);
   return {
     cluster: node.identity.clusterName,
     nodes: up.filter(isStaying).map((known) => listedNode(known, own)),
@@ -38,7 +44,7 @@ function replicasWarning(cluster: ClusterView, members: readonly KnownNode[]): s
   if (placement === "full" || members.length <= (factor | 1)) return votersWarning(members, factor);
   // Do not warn clients about an election, or while at least `factor` voters are up.
   const places = members.every(({ isUp }) => isUp) ? [] : cluster.places();
-  const weak = places.filter((place) => votersUp(place) < factor);
+  const weak = places.filter((place) => voterCounts(place, cluster).healthy < factor);
   const stayingCount = members.filter(isStaying).length;
   return partitionWarnings(cluster, weak)[0] ?? factorWarning(factor, stayingCount, placement);
 }

@@ -1,6 +1,8 @@
 /** Lists and removes cluster members for the RESP and HTTP interfaces. */
-import type { KnownNode, Removal } from "../cluster/cluster-view.ts";
+import { present } from "../base/present.ts";
+import type { ClusterView, KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
+import type { MemberHealth } from "../protocol/cluster-status.ts";
 import type { MemberStatus } from "../protocol/node-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning } from "./voter-warnings.ts";
@@ -16,10 +18,27 @@ export function membersOf(
   own = advertised,
 ): readonly MemberStatus[] {
   return node.cluster.nodes().map((known) => {
-    const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel, removal } = known;
+    const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel } = known;
     const status = { self, up, votes, term, lag, version, maxLevel, id: known.node };
-    return Object.assign(listedNode(known, own), status, removal === undefined ? {} : { removal });
+    const health = healthOf(node.cluster, known);
+    const found = health === "down" ? undefined : node.cluster.health?.problemOf(known.node);
+    const problem = found && `${known.name} ${found.text}; ${found.remedy}`;
+    const removal = removalText(node.cluster, known);
+    return Object.assign(listedNode(known, own), status, present({ removal, problem }), { health });
   });
+}
+
+export function healthOf({ health }: ClusterView, { node, isUp }: KnownNode): MemberHealth {
+  if (health === undefined) return isUp ? "healthy" : "down";
+  return health.problemOf(node)?.kind ?? "healthy";
+}
+
+/** For a leaving member: what blocks its removal, or else the current step. */
+export function removalText(
+  { health }: ClusterView,
+  { node, removal }: KnownNode,
+): string | undefined {
+  return removal && (health?.removalObstacle(node) ?? removal);
 }
 
 /** Calls `ClusterView.removeMember` and logs it. An unknown name is NOMEMBER (HTTP 404). */
@@ -28,7 +47,7 @@ export async function beginRemoval(
   removal: Removal,
 ): Promise<number> {
   const id = await node.cluster.removeMember(removal);
-  logger.info({ member: removal.name, id }, "started removing member");
+  logger.info({}, `accepted a request to remove ${removal.name}`);
   return id;
 }
 

@@ -1,12 +1,11 @@
-/** Computes partition health, each member's share and placement advice from in-memory state. */
+/** Computes partition warnings, each member's share and placement advice from in-memory state. */
 import { limits } from "../base/limits.ts";
 import type { ClusterView, PartitionPlace, ReplicaPlace } from "../cluster/cluster-view.ts";
-import type { PartitionState, PlacementStatus, ReplicaStatus } from "../protocol/cluster-status.ts";
+import { partitionsText } from "../cluster/list-text.ts";
+import { isLeading, problemsText, stateOf } from "../cluster/partition-state.ts";
+import type { PlacementStatus, ReplicaStatus } from "../protocol/cluster-status.ts";
 
 type Cluster = Pick<ClusterView, "placement" | "replicationFactor" | "nodes" | "database">;
-
-/** The maximum number of partitions or members listed in one warning. */
-const namedMaxCount = 8;
 
 export function placementStatus(
   cluster: Cluster,
@@ -27,39 +26,20 @@ export function placementStatus(
   return { mode: cluster.placement, nodes, partitions, warnings };
 }
 
-export function stateOf(place: PartitionPlace, cluster: Cluster): PartitionState {
-  const { replicas, wanted } = place;
-  // On PostgreSQL the replicas are caches, and the database has a warning of its own.
-  if (cluster.database !== undefined) return "healthy";
-  if (!replicas.some(({ isUp, move }) => isUp && move !== "arriving")) return "unreachable";
-  if (!replicas.some(isLeading)) return "leaderless";
-  const votersDue = Math.min(cluster.replicationFactor | 1, (wanted - 1) | 1);
-  return votersUp(place) < votersDue ? "under-replicated" : "healthy";
-}
-
-export function isUnavailable(state: PartitionState): boolean {
-  return state === "leaderless" || state === "unreachable";
-}
-
-export function votersUp({ replicas }: PartitionPlace): number {
-  return replicas.filter(({ isUp, role }) => isUp && role !== "learner").length;
-}
-
 /** One warning for each unhealthy state that occurs, worst first. */
 export function partitionWarnings(cluster: Cluster, places: readonly PartitionPlace[]): string[] {
   const texts = [
     ["unreachable", "no reachable replica", "requests for that data fail"],
     ["leaderless", "no leader", "writes to that data fail"],
+    ["stalled", "no healthy majority", "writes to that data may fail"],
     ["under-replicated", "too few replicas", "do not stop another node"],
   ] as const;
   return texts.flatMap(([state, lack, consequence]) => {
     const found = places.filter((place) => stateOf(place, cluster) === state);
     if (found.length === 0) return [];
-    const numbers = listText(found.map(({ partition }) => String(partition)));
-    const subject = found.length === 1 ? `partition ${numbers} has` : `partitions ${numbers} have`;
-    const down = found.flatMap(({ replicas }) => replicas).filter(({ isUp }) => !isUp);
-    const names = listText([...new Set(down.map(({ name }) => name))].toSorted());
-    return [`${subject} ${lack}${names === "" ? "" : ` (down: ${names})`}; ${consequence}`];
+    const subject = partitionsText(found.map(({ partition }) => partition));
+    const problems = problemsText(found.flatMap(({ replicas }) => replicas));
+    return [`${subject} ${found.length === 1 ? "has" : "have"} ${lack}${problems}; ${consequence}`];
   });
 }
 
@@ -82,15 +62,14 @@ export function placementAdvice(cluster: Cluster, partitionsCount: number): stri
   return `${subject} too few for ${nodesCount} nodes; to use all of them, restore a backup with "truba restore --partitions ${advised}"`;
 }
 
-function isLeading({ role, isUp }: ReplicaPlace): boolean {
-  return isUp && role === "leader";
-}
-
-function replicaStatus({ name, node, role, isUp, move, percent }: ReplicaPlace): ReplicaStatus {
-  return { name, id: node, role, up: isUp, move, percent };
-}
-
-function listText(words: readonly string[]): string {
-  const restCount = words.length - namedMaxCount;
-  return words.slice(0, namedMaxCount).join(", ") + (restCount > 0 ? ` and ${restCount} more` : "");
+function replicaStatus({
+  name,
+  node,
+  role,
+  isUp,
+  problem,
+  move,
+  percent,
+}: ReplicaPlace): ReplicaStatus {
+  return { name, id: node, role, up: isUp, problem, move, percent };
 }

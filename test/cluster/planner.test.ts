@@ -17,7 +17,10 @@ import { byRound } from "../round.ts";
 
 interface Options extends Partial<Roster> {
   readonly isCalm?: boolean;
-  /** One word for each node: `up`, `silent`, `dead`, `lost`, `leaving`, `small` or `full`. */
+  /**
+   * One word for each node: `up`, `silent`, `dead`, `lost`, `leaving`, `small`, `full`
+   * or `impaired`.
+   */
   readonly nodes?: string;
 }
 
@@ -42,6 +45,7 @@ function planOf(layout: string, { isCalm = false, nodes = "", ...changes }: Opti
     state: (["silent", "dead", "lost"] as const).find((it) => it === traitOf(node)) ?? "up",
     spareBytes: traitOf(node) === "small" ? 99 : 100,
     isFull: traitOf(node) === "full",
+    isImpaired: traitOf(node) === "impaired",
   });
   const roster: Roster = {
     version: 1,
@@ -61,6 +65,7 @@ function planOf(layout: string, { isCalm = false, nodes = "", ...changes }: Opti
       leader: ids(word, "L")[0] ?? 0,
       voters: ids(word, "Lvd"),
       caughtUp: ids(word, "c"),
+      unhealthy: ids(word, "Lvd").filter((node) => traitOf(node) === "impaired"),
       bytes: 100,
       isDrained: word.includes("x"),
     })),
@@ -109,6 +114,20 @@ suite("cluster: the planner's next moves", () => {
       "Lvv.",
       "ooo.",
       { nodes: "up up dead" },
+    ],
+    ["an impaired node receives no replica", "Lv..", "oo.+", { nodes: "up up impaired" }],
+    [
+      "a replica arriving at an impaired node is placed elsewhere",
+      "Lva.",
+      "oo-+",
+      { nodes: "up up impaired" },
+    ],
+    ["a surplus is taken from the unhealthy voters", "Lvvv", "oo-o", { nodes: "up up impaired" }],
+    [
+      "balancing moves a partition's unhealthy voter, not a healthy one",
+      "Lvv. Lvv.",
+      "oo-+ ooo.",
+      { ...calm, nodes: "up up impaired" },
     ],
     ["a lost voter is replaced", "Lvv.", "oo-+", { nodes: "up up lost" }],
     ["a lost voter stays if no node can replace it", "Lvv", "ooo", { nodes: "up up lost" }],

@@ -233,7 +233,7 @@ suite("cluster: spread placement", () => {
     dead.end("powerLoss");
     await world.pass(6_000);
     assert.deepEqual([world.counts, why(b)], [[3, 3, 3], "ready"]);
-    assert.match(must(healthError(must(b.node))).message, /has 2 of 3 voters up/);
+    assert.match(must(healthError(must(b.node))).message, /has 2 of 3 voters healthy/);
     await world.settle(4);
     await world.write(b, "second");
     assert.equal(storedOn(dead).length, 3);

@@ -22,7 +22,7 @@ function clusterOf(nodesCount: number, replicationFactor = 3, placement: Placeme
 
 /**
  * Each word is a member name with optional marks: `*` leader, `?` learner, `+` arriving, `-`
- * draining, `!` down.
+ * draining, `!` down, `#` disk full.
  */
 function placeOf(words: string, partition = 0, wanted = 3): PartitionPlace {
   const replicas = words.split(" ").map((word): ReplicaPlace => {
@@ -32,6 +32,7 @@ function placeOf(words: string, partition = 0, wanted = 3): PartitionPlace {
       name: word.charAt(0),
       role: has("*") ? "leader" : has("?") || has("+") ? "learner" : "voter",
       isUp: !has("!"),
+      problem: has("!") ? "down" : has("#") ? "disk-full" : undefined,
       move: has("+") ? "arriving" : has("-") ? "draining" : undefined,
       percent: has("+") ? 40 : undefined,
       position: 1,
@@ -51,6 +52,8 @@ suite("the state of a partition", () => {
     ["a* b c!", 2, 3, "under-replicated"],
     ["a* b c-! d+", 3, 3, "under-replicated"],
     ["a* b c d e!", 5, 5, "under-replicated"],
+    ["a* b c#", 3, 3, "under-replicated"],
+    ["a* b! c#", 3, 3, "stalled"],
     ["a b! c!", 3, 3, "leaderless"],
     ["a*! b c", 3, 3, "leaderless"],
     ["a! b! c!", 3, 3, "unreachable"],
@@ -93,9 +96,9 @@ suite("placement status", () => {
   });
 
   test("placement status shortens its lists when many partitions are affected", () => {
-    const many = Array.from({ length: 100 }, (_, at) => placeOf("a* b c-! d+", at));
+    const many = Array.from({ length: 100 }, (_, at) => placeOf("a* b c-! d+", 2 * at));
     const large = placementStatus(clusterOf(4), many);
-    assert.match(large.warnings.join(), /^partitions 0, 1, 2, 3, 4, 5, 6, 7 and 92 more have/);
+    assert.match(large.warnings.join(), /^partitions 0, 2, 4, 6, 8, 10, 12, 14 and 92 more have/);
     assert.deepEqual(movePairs(large).slice(10), [["Moving", "90 more partitions"]]);
   });
 });

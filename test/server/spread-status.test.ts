@@ -105,7 +105,7 @@ suite("a node without any replica", () => {
     await world.pass(200);
     const { incomplete, placement } = await world.status("b");
     assert.equal(incomplete, true);
-    const warning = /^partitions 0, 1, 2, 3 have no reachable replica \(down: a\)/;
+    const warning = /^partitions 0-3 have no reachable replica \(down: a\)/;
     assert.match(placement?.warnings.join() ?? "", warning);
     assert.match(heartbeatOf(world.context("b")).warning ?? "", warning);
     assert.match(await world.text("b", "INFO"), /truba_totals_incomplete:1/);

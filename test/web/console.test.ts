@@ -53,7 +53,7 @@ suite("the console's list of findings", () => {
     node: "n1",
     condition: "serving",
     ready: true,
-    nodes: [{ name: "n1", up: true, lag: 3 }],
+    nodes: [{ name: "n1", health: "healthy", lag: 5_000 }],
     memoryLimit: { percent: 79, full: false },
     disk: { freeBytes: 2 ** 30, totalBytes: 2 ** 32 },
     kinds: [{ kind: "cart", dead: 0, due: 4, overdueMs: 900 }],
@@ -108,13 +108,15 @@ suite("the console's list of findings", () => {
     const changes = {
       memoryLimit: { percent: 80, full: false },
       disk: { freeBytes: 2 ** 28, totalBytes: 2 ** 32 },
-      nodes: [{ name: "n2", up: true, lag: 5_000 }],
+      nodes: [{ name: "n2", health: "behind", problem: "n2 is behind in partition 1" }],
+      waits: ["balancing needs n2"],
       upgrade: "run truba upgrade",
     };
     assert.deepEqual(found(changes), [
+      "bad #/cluster The node n2 is behind in partition 1",
       "mild #/cluster The disk of n1 has only 256 MiB free",
       "mild #/cluster The memory of n1 is 80 % full",
-      "mild #/cluster The node n2 lags by 5,000 entries",
+      "mild #/cluster Balancing needs n2",
       "mild #/cluster Upgrade: run truba upgrade",
     ]);
     const full = found({ condition: "diskfull", memoryLimit: { percent: 5, full: true } });

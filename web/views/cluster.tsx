@@ -19,6 +19,7 @@ const backupKeptMs = 60_000;
 const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
   healthy: "good",
   "under-replicated": "mild",
+  stalled: "bad",
   leaderless: "bad",
   unreachable: "bad",
 };
@@ -26,7 +27,7 @@ const stateTones: Readonly<Record<PlacedPartition["state"], Tone>> = {
 export function Cluster() {
   const status = useStatus();
   const { nodes, advice, database } = status;
-  const upCount = nodes.filter(({ up }) => up).length;
+  const upCount = nodes.filter(({ health }) => health !== "down").length;
   return (
     <>
       <Title actions={<Backup cluster={status.cluster} />}>Cluster</Title>
@@ -56,7 +57,8 @@ const memberColumns: readonly Column<MemberStatus>[] = [
   },
   {
     title: "State",
-    cell: ({ up }) => <Badge tone={up ? "good" : "bad"}>{up ? "up" : "down"}</Badge>,
+    cell: ({ health }) =>
+      health === "healthy" ? <Badge tone="good">up</Badge> : <Badge tone="bad">{health}</Badge>,
   },
   { title: "Version", class: "short", cell: ({ version }) => version || "embedded" },
   { title: "Highest level", class: "minor", cell: ({ maxLevel }) => maxLevel },
@@ -102,7 +104,8 @@ function PartitionMap({
       ];
     }),
   );
-  const isDown = (id: number): boolean => members.find((member) => member.id === id)?.up === false;
+  const isDown = (id: number): boolean =>
+    members.find((member) => member.id === id)?.health === "down";
   const columns: Column<PlacedPartition>[] = [
     { title: "Partition", class: "index", cell: ({ partition }) => partition },
     ...nodes.map(({ name, id }) => ({
@@ -111,7 +114,10 @@ function PartitionMap({
       cell: ({ replicas }: PlacedPartition) => {
         const replica = replicas.find((each) => each.id === id);
         if (replica === undefined) return null;
-        const word = replica.up ? (replica.move ?? replica.role) : "down";
+        const { problem, move, role } = replica;
+        const isExpected = problem === "behind" && move === "arriving";
+        if (problem !== undefined && !isExpected) return <span class="down">{problem}</span>;
+        const word = move ?? role;
         return <span class={word}>{word}</span>;
       },
     })),

@@ -2,6 +2,7 @@
 import { itemsIn } from "../../client/resp/resp-responses.ts";
 import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
+import { isDown } from "../../server/voter-warnings.ts";
 import { failureOf } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
@@ -25,7 +26,7 @@ function membersText(members: readonly ClusterMemberStatus[]): string {
       member.name,
       String(member.id ?? "-"),
       member.address || "-",
-      member.up ? member.role : "-",
+      isDown(member) ? "-" : member.role,
       member.votes ? "yes" : "no",
       member.up ? String(member.lag) : "-",
       member.version || "-",
@@ -34,7 +35,7 @@ function membersText(members: readonly ClusterMemberStatus[]): string {
   );
 }
 
-function stateText({ up, removal }: ClusterMemberStatus): string {
-  if (removal === undefined) return up ? "up" : "down";
-  return `${up ? "" : "down, "}leaving: ${removal}`;
+function stateText({ up, health = up ? "healthy" : "down", removal }: ClusterMemberStatus): string {
+  if (removal === undefined) return health === "healthy" ? "up" : health;
+  return `${health === "healthy" ? "" : `${health}, `}leaving: ${removal}`;
 }

@@ -8,7 +8,7 @@ import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { backlogLines } from "../../server/backlog-lines.ts";
 import type { ClusterStatus } from "../../server/cluster-status.ts";
-import { downVotersWarning } from "../../server/voter-warnings.ts";
+import { downVotersWarning, isDown } from "../../server/voter-warnings.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine, numberColumns, pairsText, tableText } from "../output.ts";
 import { accessErrorHint } from "../connection-options.ts";
@@ -25,7 +25,7 @@ interface NodeReport {
   readonly nodes: readonly ClusterMemberStatus[];
   /** The partitions that have a replica on this node. */
   readonly partitions: readonly PartitionStatus[];
-  /** Present only if the cluster has ever used spread placement, or if there is advice. */
+  /** Present only if the cluster has ever used spread placement, or has advice or waits. */
   readonly cluster: ClusterStatus | undefined;
 }
 
@@ -71,7 +71,8 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     heartbeat: recordOf(heartbeat),
     nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as ClusterMemberStatus[]) : [],
     partitions: partitionsOf(digests),
-    cluster: (cluster?.placement ?? cluster?.advice) === undefined ? undefined : cluster,
+    cluster:
+      (cluster?.placement ?? cluster?.advice ?? cluster?.waits) === undefined ? undefined : cluster,
   };
   if (status.info["truba_version"] === undefined)
     throw new CommandFailure(`the server at ${given} is not a Truba node`);
@@ -172,17 +173,19 @@ function statusText(report: NodeReport): string {
 }
 
 function noticePairs({ info, heartbeat, nodes, cluster }: NodeReport): [string, string][] {
-  const { placement, advice } = cluster ?? {};
+  const { placement, advice, waits = [] } = cluster ?? {};
   const { warning = placement ? undefined : downVotersWarning(nodes) } = heartbeat;
   const ofInbox = numbered(info, "truba_inbox_warning");
   const warnings = new Set([
     warning,
     info["truba_log_warning"],
     ...(placement?.warnings ?? []),
+    ...nodes.map(({ problem }) => problem),
     ...ofInbox,
   ]);
   const pairs: [string, string][] = [];
   for (const text of warnings) if (typeof text === "string") pairs.push(["Warning", text]);
+  for (const text of waits) pairs.push(["Waiting", text]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", `${info["truba_upgrade"]}`]);
   if (advice !== undefined) pairs.push(["Advice", advice]);
   for (const { name, removal } of nodes)
@@ -274,17 +277,23 @@ function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementS
       "version",
       ...(placement ? shareColumns : []),
     ],
-    nodes.map(({ id, name, address, up, role, votes, term, lag, version = "", removal }) => [
-      name,
-      address || "-",
-      `${up ? role : "down"}${removal === undefined ? "" : ", leaving"}`,
-      votes ? "yes" : "no",
-      String(term),
-      String(lag),
-      version || "-",
-      ...(placement ? shareCells(placement, id) : []),
+    nodes.map((member) => [
+      member.name,
+      member.address || "-",
+      memberRoleText(member),
+      member.votes ? "yes" : "no",
+      String(member.term),
+      String(member.lag),
+      member.version || "-",
+      ...(placement ? shareCells(placement, member.id) : []),
     ]),
   );
+}
+
+function memberRoleText(member: ClusterMemberStatus): string {
+  const { role, health = "healthy", removal } = member;
+  const words = isDown(member) ? ["down"] : health === "healthy" ? [role] : [role, health];
+  return [...words, ...(removal === undefined ? [] : ["leaving"])].join(", ");
 }
 
 function conditionText(condition: string, isReady: boolean): string {

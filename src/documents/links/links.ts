@@ -203,7 +203,10 @@ export class Links implements LinkHost<TrubaLink> {
     this.heardOf([hello.source]);
     if (!before.includes(hello.source)) this.#directChanged(link);
     peer?.greeted();
-    this.logger.info({ peer: link.link.remote, source: hello.source }, "document link established");
+    this.logger.debug(
+      { peer: link.link.remote, source: hello.source },
+      "document link established",
+    );
     return undefined;
   }
 
@@ -241,7 +244,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.#up = this.#up.filter((each) => each !== link);
     if (wasUp) {
       const { source } = link;
-      this.logger.info(
+      this.logger.debug(
         { peer: link.link.remote, source, trouble: ending.trouble },
         "document link lost",
       );

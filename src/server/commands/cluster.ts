@@ -13,7 +13,7 @@ import { appliedEntries } from "../cluster-status.ts";
 import type { PlainCommand } from "../command.ts";
 import { readinessError } from "../../node/readiness.ts";
 import { isStaying } from "../members.ts";
-import { isUnavailable, stateOf } from "../placement-status.ts";
+import { hasNoLeader, stateOf } from "../../cluster/partition-state.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -94,7 +94,7 @@ function info(_call: Call, { context, local }: RespClient, reply: RespWriter): v
 function failedSlotsCount({ node: { cluster } }: ServerContext): number {
   const places = cluster.placement === "spread" ? cluster.places() : [];
   return places
-    .filter((place) => isUnavailable(stateOf(place, cluster)))
+    .filter((place) => hasNoLeader(stateOf(place, cluster)))
     .map(({ partition }) => slotRange(partition, places.length))
     .reduce((sum, { first, last }) => sum + last - first + 1, 0);
 }

@@ -1,6 +1,6 @@
 /** OpenAPI schemas for the responses in protocol/heartbeat.ts and protocol/cluster-status.ts. */
 import * as z from "zod";
-import { partitionStates } from "../../protocol/cluster-status.ts";
+import { memberHealths, partitionStates, replicaProblems } from "../../protocol/cluster-status.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
 
 const listedNode = {
@@ -69,6 +69,10 @@ export const membersSchema = z
       maxLevel: count({ description: "the highest feature level that it supports", example: 3 }),
       id: memberId,
       removal: removalStep,
+      health: z.enum(memberHealths).meta({ description: "healthy, or its most important problem" }),
+      problem: text({
+        description: "cause and remedy, if it is running but not healthy",
+      }).optional(),
     }),
   )
   .meta({ description: "all members in join order, dead and leaving ones included" });
@@ -78,6 +82,10 @@ const replicaSchema = object({
   id: memberId,
   role: z.enum(["leader", "voter", "learner"]).meta({ description: "a leader also votes" }),
   up: flag("whether the replica's node is reachable"),
+  problem: z
+    .enum(replicaProblems)
+    .meta({ description: "absent if the replica is healthy" })
+    .optional(),
   move: z
     .enum(["arriving", "draining"])
     .meta({ description: "set while the replica is being built or removed" })

@@ -13,7 +13,7 @@ import { connectionMetrics } from "../database-state.ts";
 import { inboxMetrics } from "../inbox-status.ts";
 import { readinessError } from "../../node/readiness.ts";
 import { kindStatuses } from "../kind-status.ts";
-import { isStaying } from "../members.ts";
+import { healthOf, isStaying } from "../members.ts";
 import { failingSchedulesCount } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
@@ -274,6 +274,11 @@ function clusterMetrics(node: Node): readonly Metric[] {
       () => node.cluster.replicationFactor,
     ),
     each("up", "1 if the member is reachable from this node.", ({ isUp }) => isUp),
+    each(
+      "healthy",
+      "1 if the member runs, keeps up, and has no problem with its disk, memory or links.",
+      (member) => healthOf(node.cluster, member) === "healthy",
+    ),
     each("leads", "1 if the member leads a partition.", ({ role }) => role === "leader"),
     each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
     each("leaving", "1 while a member of this name is being removed.", (it) => it.isLeaving),

@@ -38,6 +38,10 @@ export const statusSchema = object({
   ready: flag("whether /health/ready succeeds"),
   warning: text({ description: "the most urgent warning about the cluster" }).optional(),
   advice: text({ description: "advice on increasing the cluster's data capacity" }).optional(),
+  waits: z
+    .array(text({ description: "a cause and its remedy" }))
+    .meta({ description: "what elections, moves and balancing wait for; absent if nothing waits" })
+    .optional(),
   level: numberOf("the cluster's feature level"),
   upgrade: text({ description: "the next step of an unfinished upgrade" }).optional(),
   token: object({
@@ -206,7 +210,11 @@ export async function statusOf(
     version,
     condition: node.condition,
     ready: ready === true,
-    warning: warning ?? (placement ? placement.warnings[0] : downVotersWarning(nodes)),
+    warning:
+      warning ??
+      (placement ? placement.warnings[0] : downVotersWarning(nodes)) ??
+      nodes.find(({ problem }) => problem !== undefined)?.problem,
+    waits: status.waits,
     advice,
     level: node.cluster.level,
     upgrade: upgradeNotice(node),

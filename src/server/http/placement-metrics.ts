@@ -1,6 +1,6 @@
 /** Metrics of this node's share of the partitions, of their health, and of forwarding. */
 import type { Node } from "../../node/node.ts";
-import { isUnavailable, stateOf } from "../placement-status.ts";
+import { hasNoLeader, stateOf } from "../../cluster/partition-state.ts";
 import { type Metric, metric } from "./metrics-registry.ts";
 
 export function placementMetrics(node: Node): readonly Metric[] {
@@ -25,13 +25,13 @@ export function placementMetrics(node: Node): readonly Metric[] {
     metric("truba_partition_moving", "1 while this replica is being built or removed.", moves),
     metric(
       "truba_partitions_under_replicated",
-      "Partitions in the cluster that have a leader but too few running voters.",
+      "Partitions in the cluster that have a leader but too few healthy voters.",
       () => states().filter((state) => state === "under-replicated").length,
     ),
     metric(
       "truba_partitions_unavailable",
-      "Partitions in the cluster that have no leader reachable from this node.",
-      () => states().filter(isUnavailable).length,
+      "Partitions in the cluster that have no leader, or no healthy majority.",
+      () => states().filter((state) => hasNoLeader(state) || state === "stalled").length,
     ),
     metric(
       "truba_forwarded_writes_total",

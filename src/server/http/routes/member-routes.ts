@@ -4,7 +4,7 @@ import { delay } from "../../../base/time/clock.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
-import { beginRemoval, membersOf } from "../../members.ts";
+import { beginRemoval, membersOf, removalText } from "../../members.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { memberId, membersSchema, removalStep } from "../cluster-schemas.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
@@ -108,5 +108,9 @@ async function awaitedProgress(context: ServerContext, { parameters, query, sign
 /** `removal` is also absent until this node learns that the member is leaving. */
 function progressOf({ node }: ServerContext, id: number) {
   const member = node.cluster.nodes().find((known) => known.node === id);
-  return { id, complete: member === undefined, removal: member?.removal };
+  return {
+    id,
+    complete: member === undefined,
+    removal: member && removalText(node.cluster, member),
+  };
 }

@@ -42,7 +42,9 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
         "In a spread cluster, the node is ready while any partition is available. During a rolling restart, check with strict=true before stopping the next node.",
       // Probes may add parameters of their own.
       query: z.looseObject({
-        strict: flag("also requires a leader, and all voters up, in every partition").optional(),
+        strict: flag(
+          "also requires a leader, and all voters healthy, in every partition",
+        ).optional(),
       }),
       answers: { 200: { description: "the node is ready", json: good("ready") } },
       problemStatus: 503,

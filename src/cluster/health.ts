@@ -1,0 +1,207 @@
+/**
+ * The one definition of health, for status, readiness, removals and the planner. A replica is
+ * healthy if its node is running, can write, has a link to the leader, and is not behind.
+ *
+ * Every node sends its own {@link HealthReport}, and passes on those of two peers that have no link
+ * to each other. So all nodes judge the same reports. No safety rule depends on them.
+ */
+import { addressText } from "../client/addresses.ts";
+import type { ReplicaProblem } from "../protocol/cluster-status.ts";
+import type { MemberProblem } from "./cluster-view.ts";
+import { namesText, partitionsText } from "./list-text.ts";
+import type { HealthReport, Status } from "./messages.ts";
+import { OwnHealth, type OwnHealthParts } from "./own-health.ts";
+import { type Member, memberOf } from "./roster.ts";
+import type { Statuses } from "./statuses.ts";
+
+interface HealthParts extends OwnHealthParts {
+  readonly statuses: Statuses;
+}
+
+export class Health {
+  readonly #parts: HealthParts;
+  readonly #own: OwnHealth;
+  /** By partition: the nodes that its last leader found behind. Kept through an election. */
+  readonly #behind = new Map<number, Set<number>>();
+  #cached: ReadonlyMap<number, HealthReport> | undefined;
+
+  constructor(parts: HealthParts) {
+    this.#parts = parts;
+    this.#own = new OwnHealth(parts);
+  }
+
+  /** See `Status.health`. */
+  get outgoing(): HealthReport[] {
+    const { local, directory } = this.#parts;
+    const direct = [...this.#reports.values()].filter(({ node }) => directory.isReachable(node));
+    return direct.filter(
+      ({ node, unlinked }) =>
+        node === local.facts.node || unlinked.some((other) => this.isCut(node, other)),
+    );
+  }
+
+  /** Called on every tick. */
+  advance(passedMs: number): void {
+    this.#own.advance(passedMs, (node, partition) => this.#isBehind(node, partition));
+    this.invalidate();
+    const reports = [...this.#reports.values()];
+    for (const { leads } of reports) for (const partition of leads) this.#behind.delete(partition);
+    for (const { node, partitions } of reports.flatMap(({ behind }) => behind))
+      for (const partition of partitions)
+        this.#behind.set(partition, (this.#behind.get(partition) ?? new Set<number>()).add(node));
+  }
+
+  /** Called when a status has arrived, or a link has ended. */
+  invalidate(): void {
+    this.#cached = undefined;
+  }
+
+  /** Whether both nodes are running, but have no link to each other. */
+  isCut(one: number, other: number): boolean {
+    const reports = this.#reports;
+    return (
+      reports.get(one)?.unlinked.includes(other) === true &&
+      reports.get(other)?.unlinked.includes(one) === true
+    );
+  }
+
+  /** Like `Directory.leaderOf`, but also finds a leader that only other nodes can reach. */
+  leaderOf(partition: number): number | undefined {
+    const { local, directory } = this.#parts;
+    const leadsElsewhere = ({ node }: Member): boolean =>
+      !directory.isReachable(node) && this.#reports.get(node)?.leads.includes(partition) === true;
+    return directory.leaderOf(partition) ?? local.holdersOf(partition).find(leadsElsewhere)?.node;
+  }
+
+  /** Why the member's replica is not healthy, if it is not. */
+  problemOf(node: number, partition: number): ReplicaProblem | undefined {
+    // A standalone node does not tick, and reports its disk through its condition.
+    if (this.#parts.local.isAlone) return undefined;
+    const report = this.#reports.get(node);
+    if (report === undefined) return "down";
+    if (report.isDiskFull) return "disk-full";
+    if (report.isDiskStalled) return "disk-stalled";
+    if (report.unlinked.length > 0 && this.isCut(node, this.leaderOf(partition) ?? 0))
+      return "disconnected";
+    return this.#isBehind(node, partition) ? "behind" : undefined;
+  }
+
+  /** Whether the member's disk and address allow it to receive a checkpoint. */
+  canReceive(node: number): boolean {
+    const report = this.#reports.get(node);
+    return (
+      report?.isDiskFull === false && !report.isDiskStalled && this.#failedDials(node).length === 0
+    );
+  }
+
+  /** See `ClusterHealth.problemOf`. Causes come before their effects. */
+  memberProblem(node: number): MemberProblem | undefined {
+    const { local } = this.#parts;
+    const member = memberOf(local.roster, node);
+    if (member === undefined || local.isAlone) return undefined;
+    const report = this.#reports.get(node);
+    if (report === undefined) return down;
+    if (report.isDiskFull) return diskFull;
+    if (report.isDiskStalled) return diskStalled;
+    const problem =
+      this.#linkProblem(member) ?? this.#addressProblem(member) ?? this.#lagProblem(member);
+    return problem ?? (report.isMemoryFull ? memoryFull : undefined);
+  }
+
+  #linkProblem({ node }: Member): MemberProblem | undefined {
+    const others = this.#parts.local.roster.members.filter((other) => this.isCut(node, other.node));
+    if (others.length === 0) return undefined;
+    const text = `has no link to ${namesText(others)}`;
+    return { kind: "disconnected", text, remedy: "check the network between them" };
+  }
+
+  #addressProblem({ node, address }: Member): MemberProblem | undefined {
+    const failed = this.#failedDials(node);
+    if (failed[0] === undefined) return undefined;
+    const text = `cannot be dialed at ${addressText(address)} from ${namesText(failed)} (${failed[0].why})`;
+    return { kind: "undialable", text, remedy: "check its --advertise and the firewall" };
+  }
+
+  #lagProblem({ node, replicas }: Member): MemberProblem | undefined {
+    const { directory } = this.#parts;
+    // In a spread cluster a learner is part of a move, which shows its own progress.
+    const counts = (partition: number): boolean =>
+      !directory.forwards || directory.votersOf(partition).includes(replicas[partition] ?? 0);
+    const partitions = [...this.#behind.keys()].filter(
+      (at) => this.#isBehind(node, at) && counts(at),
+    );
+    if (partitions.length === 0) return undefined;
+    const text = `is behind in ${partitionsText(partitions.toSorted((a, b) => a - b))}`;
+    return {
+      kind: "behind",
+      text,
+      remedy: "if its lag does not shrink, check its disk and network",
+    };
+  }
+
+  #isBehind(node: number, partition: number): boolean {
+    return this.#behind.get(partition)?.has(node) === true;
+  }
+
+  /** The members that cannot dial the node, in join order. */
+  #failedDials(node: number): { name: string; why: string }[] {
+    return this.#parts.local.roster.members.flatMap(({ node: dialer, name }) => {
+      const failure = this.#reports.get(dialer)?.undialable.find((each) => each.node === node);
+      return failure === undefined ? [] : [{ name, why: failure.why }];
+    });
+  }
+
+  /** The reports of all running nodes, this node's first. */
+  get #reports(): ReadonlyMap<number, HealthReport> {
+    if (this.#cached !== undefined) return this.#cached;
+    const { local, statuses } = this.#parts;
+    const reports = new Map([[local.facts.node, this.#own.report]]);
+    for (const status of statuses.current) {
+      const [own = impliedReport(status, local.roster.members), ...passedOn] = status.health ?? [];
+      reports.set(status.facts.node, own);
+      for (const report of passedOn)
+        if (!reports.has(report.node)) reports.set(report.node, report);
+    }
+    return (this.#cached = reports);
+  }
+}
+
+const down: MemberProblem = {
+  kind: "down",
+  text: "is down",
+  remedy: "start it, or remove it if it is lost",
+};
+const diskFull: MemberProblem = {
+  kind: "disk-full",
+  text: "has a full disk",
+  remedy: "free space on it, or enlarge the volume",
+};
+const diskStalled: MemberProblem = {
+  kind: "disk-stalled",
+  text: "has a disk that does not finish its writes",
+  remedy: "check the device",
+};
+const memoryFull: MemberProblem = {
+  kind: "memory-full",
+  text: "is at its memory limit",
+  remedy: "delete data, or raise its --max-memory",
+};
+
+/** What the status of a version before 0.6.0 reveals. Its full disk shows only as lag. */
+function impliedReport(
+  { facts, linked, memory, voters = [] }: Status,
+  members: readonly Member[],
+): HealthReport {
+  const isUnlinked = (node: number): boolean =>
+    node !== facts.node && linked?.some((peer) => peer.node === node) === false;
+  return {
+    node: facts.node,
+    isDiskFull: false,
+    isDiskStalled: false,
+    isMemoryFull: memory?.isFull === true,
+    unlinked: members.map(({ node }) => node).filter(isUnlinked),
+    undialable: [],
+    leads: [...voters.keys()].filter((partition) => voters[partition] !== null),
+    behind: [],
+  };
+}
