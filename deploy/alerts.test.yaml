@@ -314,3 +314,83 @@ tests:
             exp_annotations:
               summary: The move of partition 3 does not end
               runbook: docs/operations/runbook.md#a-move-is-stuck
+  - interval: 1m
+    input_series:
+      - series: truba_member_healthy{job="truba",instance="a",member="b"}
+        values: 1x9 0x20
+      - series: truba_member_up{job="truba",instance="a",member="b"}
+        values: 1x30
+    alert_rule_test:
+      - { alertname: TrubaMemberUnhealthy, eval_time: 14m }
+      - alertname: TrubaMemberUnhealthy
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, member: b, severity: warning }
+            exp_annotations:
+              summary: The member b runs, but is not healthy
+              runbook: docs/operations/runbook.md#a-member-is-not-healthy
+  - interval: 1m
+    input_series:
+      - series: truba_schedules_failing{job="truba",instance="a"}
+        values: 0x9 1x20
+    alert_rule_test:
+      - { alertname: TrubaScheduleFailing, eval_time: 14m }
+      - alertname: TrubaScheduleFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: A schedule of truba cannot fire
+              runbook: docs/operations/runbook.md#a-schedule-cannot-fire
+  - interval: 1m
+    input_series:
+      - series: truba_document_divergences_total{job="truba",instance="a"}
+        values: 0x9 1x20
+    alert_rule_test:
+      - { alertname: TrubaDocumentDiverged, eval_time: 9m }
+      - alertname: TrubaDocumentDiverged
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: critical }
+            exp_annotations:
+              summary: A document differs between the nodes of truba
+              runbook: docs/operations/runbook.md#a-document-has-diverged
+  - interval: 1m
+    input_series:
+      - series: truba_database_losses_total{job="truba",instance="a"}
+        values: 0x9 1x20
+    alert_rule_test:
+      - { alertname: TrubaDatabaseLostWrites, eval_time: 9m }
+      - alertname: TrubaDatabaseLostWrites
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: critical }
+            exp_annotations:
+              summary: The database of truba has lost acknowledged writes
+              runbook: docs/operations/runbook.md#postgresql-has-lost-writes
+  - interval: 1m
+    input_series:
+      - series: truba_database_inbox_refused{job="truba",instance="a"}
+        values: 0x9 1x20
+    alert_rule_test:
+      - { alertname: TrubaInboxRefused, eval_time: 14m }
+      - alertname: TrubaInboxRefused
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: Committed pushes to truba are being refused
+              runbook: docs/operations/runbook.md#committed-pushes-do-not-arrive
+  - interval: 1m
+    input_series:
+      - series: truba_database_inbox_oldest_seconds{job="truba",instance="a"}
+        values: 1x9 90x20
+    alert_rule_test:
+      - { alertname: TrubaInboxLate, eval_time: 14m }
+      - alertname: TrubaInboxLate
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: Committed pushes to truba wait for more than a minute
+              runbook: docs/operations/runbook.md#committed-pushes-do-not-arrive

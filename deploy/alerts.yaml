@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: A node does not hear the member {{ $labels.member }}
           runbook: docs/operations/runbook.md#a-node-is-down
+      - alert: TrubaMemberUnhealthy
+        expr: max by (job, member) (truba_member_healthy and truba_member_up == 1) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The member {{ $labels.member }} runs, but is not healthy
+          runbook: docs/operations/runbook.md#a-member-is-not-healthy
       - alert: TrubaNoNodeReady
         expr: max by (job) (truba_ready or 0 * up{job=~"truba.*"}) == 0
         for: 1m
@@ -166,3 +173,37 @@ groups:
         annotations:
           summary: Workflow {{ $labels.workflow }} has due runs that no worker takes
           runbook: docs/operations/runbook.md#runs-do-not-finish
+      - alert: TrubaScheduleFailing
+        expr: max by (job) (truba_schedules_failing) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A schedule of {{ $labels.job }} cannot fire
+          runbook: docs/operations/runbook.md#a-schedule-cannot-fire
+      # This counter and the next may rise before the first scrape, which increase() would miss.
+      - alert: TrubaDocumentDiverged
+        expr: max by (job) (truba_document_divergences_total) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A document differs between the nodes of {{ $labels.job }}
+          runbook: docs/operations/runbook.md#a-document-has-diverged
+      - alert: TrubaDatabaseLostWrites
+        expr: max by (job) (truba_database_losses_total) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The database of {{ $labels.job }} has lost acknowledged writes
+          runbook: docs/operations/runbook.md#postgresql-has-lost-writes
+      - alert: TrubaInboxRefused
+        expr: max by (job) (truba_database_inbox_refused) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Committed pushes to {{ $labels.job }} are being refused
+          runbook: docs/operations/runbook.md#committed-pushes-do-not-arrive
+      - alert: TrubaInboxLate
+        expr: max by (job) (truba_database_inbox_oldest_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Committed pushes to {{ $labels.job }} wait for more than a minute
+          runbook: docs/operations/runbook.md#committed-pushes-do-not-arrive

@@ -70,6 +70,7 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     for (const title of ["A partition is under-replicated", "A partition is unavailable"])
       assert.match(await run(title), /Placement +spread/);
     assert.match(await run("A move is stuck"), /Placement +spread[^]* up$/m);
+    assert.match(await run("A member is not healthy"), / up$[^]*Placement +spread/m);
     await run("A disk is lost");
     await assertOrderKept(node);
 
