@@ -13,6 +13,8 @@ export type RowSlot = number | "all" | "none";
 
 export interface TableSlots {
   readonly table: Table;
+  /** Whether all partitions have the same rows, so a recovery can copy them to a lost one. */
+  readonly holdsSettings?: boolean;
   readonly slotOf: (address: number) => RowSlot;
 }
 
@@ -21,6 +23,10 @@ export type SlotByNumber = (number: number) => RowSlot;
 
 export function inAllPartitions(table: Table): TableSlots {
   return { table, slotOf: () => "all" };
+}
+
+export function sharedSettings(table: Table): TableSlots {
+  return { ...inAllPartitions(table), holdsSettings: true };
 }
 
 /** For a table whose keys begin with the f64 number of a queue, task or session. */

@@ -76,7 +76,7 @@ export class OfflinePartition {
     this.#digest.noted = { number: 0, digest: 0 };
   }
 
-  /** Copies some rows of a detached partition, and continues from its position and counters. */
+  /** Copies some rows of another partition, and continues from its position and counters. */
   async inherit(parent: OfflinePartition, tables: readonly TableRows[]): Promise<void> {
     for (const { table, addresses } of tables) {
       for (const address of addresses) {

@@ -6,7 +6,7 @@ import { suite, test } from "node:test";
 import { connect, open } from "../../src/index.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { ends } from "./fixtures/command-end.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { notBuilt, run } from "./fixtures/program.ts";
 import { assertAll, restoreOnto, setAll } from "./fixtures/restored-cluster.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
@@ -49,5 +49,15 @@ suite("a spread cluster", { skip: notBuilt }, () => {
       await using db = await open(place(folder));
       await assertAll(db, "new");
     }
+
+    const alone = ["recover", "--data", place("b"), "--to", place("part"), "--accept-data-loss"];
+    const refusal = (await run(alone)).stderr;
+    const [, lost = ""] = /add --empty-partitions (\S+)/.exec(refusal) ?? [];
+    await ends([...alone, "--empty-partitions", "all"], 2, /it must be partition numbers/);
+    const loss = /is lost, and starts empty: slots \d+-\d+, which were on \w[^]*Recovered into/;
+    await ends([...alone, "--empty-partitions", lost], 0, loss);
+    await using db = await open(place("part"));
+    await assert.rejects(assertAll(db, "new"), { code: "ERR_ASSERTION" });
+    await setAll(db, "again");
   });
 });

@@ -60,6 +60,10 @@ export function addBackupCommands(program: Command): void {
     .requiredOption("--to <DIR>", "empty data directory for a node of the new cluster")
     .option("--with <FILE...>", "backups or data directories of other surviving nodes")
     .option(
+      "--empty-partitions <LIST>",
+      "give up these partitions, which no survivor has, and start them empty: 2,5",
+    )
+    .option(
       "--accept-data-loss",
       "write the new data directory instead of only showing the plan",
       false,

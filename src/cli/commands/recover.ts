@@ -3,6 +3,7 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { TrubaError } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
+import { shown } from "../../base/shown-value.ts";
 import type { StoppedDirectory } from "../../node/backup/folder-backup.ts";
 import { type Recovery, newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
 import type { NewMembers } from "../../node/backup/restored-members.ts";
@@ -21,6 +22,7 @@ interface RecoverFlags extends ConnectionFlags, ShapeFlags {
   readonly data: string;
   readonly to: string;
   readonly with?: readonly string[];
+  readonly emptyPartitions?: string;
   readonly acceptDataLoss: boolean;
 }
 
@@ -28,6 +30,7 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
   const { path } = findDataDirectory(flags.data);
   const to = pathArgument("--to", flags.to);
   const shape = shapeOf(flags);
+  const emptyPartitions = partitionList(flags.emptyPartitions);
   const environment = systemEnvironment();
   const text = await withProgress("Recover", async (onProgress) => {
     const others = (flags.with ?? []).map((given) => pathArgument("--with", given));
@@ -43,7 +46,7 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
     const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
     if (flags.acceptDataLoss) (await RestoreTarget.take(environment, to)).begin();
     const directory = flags.acceptDataLoss ? to : undefined;
-    const options = { ...shape, folder, folders, backups, directory, onProgress };
+    const options = { ...shape, folder, folders, backups, emptyPartitions, directory, onProgress };
     const recovery = await recoverCluster(environment, options);
     for (const warning of [...recovery.warnings, ...members.flatMap(warningsOf)])
       process.stderr.write(`truba: warning: ${cellText(warning)}\n`);
@@ -52,6 +55,14 @@ export async function runRecover(flags: RecoverFlags): Promise<void> {
   });
   // A pending connection to an unreachable machine must not keep the process alive.
   process.stdout.write(text, () => process.exit());
+}
+
+function partitionList(given: string | undefined): number[] {
+  if (given === undefined) return [];
+  if (/^\d{1,9}(, ?\d{1,9})*$/.test(given)) return given.split(",").map(Number);
+  throw badUsage(
+    `--empty-partitions is ${shown(given)}; it must be partition numbers, such as 2 or 2,5`,
+  );
 }
 
 /** Locks the data directory until the process exits, so that no node can start on it. */
@@ -106,7 +117,21 @@ function planText(recovery: Recovery, members: readonly OldMember[]): string {
   const merged = mergedDocuments === 0 ? "" : `, ${mergedDocuments} merged from several survivors`;
   const names = members.map(({ name, address }) => cellText(`${name} (${address})`));
   const asked = names.length === 0 ? "" : `No old member is ready: ${names.join(", ")}\n`;
-  return `${table}${counted(documents, "document")}${merged}\n${asked}`;
+  return `${table}${counted(documents, "document")}${merged}\n${asked}${lossText(recovery)}`;
+}
+
+function lossText({ lost }: Recovery): string {
+  if (lost.length === 0) return "";
+  const lines = lost.map(({ partition, slots, holders }) => {
+    const held = holders.length === 0 ? "" : `, which were on ${cellText(holders.join(", "))}`;
+    return `Partition ${partition} is lost, and starts empty: slots ${slots.first}-${slots.last}${held}.`;
+  });
+  return `
+${lines.join("\n")}
+All records, queues, tasks, schedules, sessions, workflow runs and request ids of these slots are lost.
+No survivor knows their names or their number. CLUSTER KEYSLOT NAME gives the slot of a key or queue.
+Create the lost queues and schedules again. Documents, workflow definitions and session kinds are kept.
+`;
 }
 
 function dryRunText(to: string): string {

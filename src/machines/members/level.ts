@@ -11,7 +11,7 @@ import type { Table } from "../../state/table.ts";
 import type { Machine } from "../machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, done } from "../outcome.ts";
-import { type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { type TableSlots, sharedSettings } from "../row-slots.ts";
 
 const tableId = 31;
 const key = Buffer.of(0);
@@ -42,7 +42,7 @@ export class LevelMachine implements Machine {
   }
 
   rowSlots(): TableSlots[] {
-    return [inAllPartitions(this.#table)];
+    return [sharedSettings(this.#table)];
   }
 
   /** Throws TrubaError DATAVERSION if the checkpoint has an unsupported level. */

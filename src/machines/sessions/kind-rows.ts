@@ -25,7 +25,7 @@ import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
-import { type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { type TableSlots, sharedSettings } from "../row-slots.ts";
 import type { KindSettings } from "./kinds.ts";
 import { numberTaken, tooManyKinds } from "./session-errors.ts";
 
@@ -102,7 +102,7 @@ export class KindRows {
   }
 
   slots(): TableSlots {
-    return inAllPartitions(this.#table);
+    return sharedSettings(this.#table);
   }
 
   /** Returns the kind with this number, which must exist. */

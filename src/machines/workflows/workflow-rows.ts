@@ -11,7 +11,7 @@ import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { Outcome } from "../outcome.ts";
-import { type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { type TableSlots, sharedSettings } from "../row-slots.ts";
 import { kindOfClient } from "../sessions/kinds.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 
@@ -29,7 +29,7 @@ export class WorkflowRows {
   }
 
   slots(): TableSlots {
-    return inAllPartitions(this.#table);
+    return sharedSettings(this.#table);
   }
 
   /** The kind numbers of all workflows. */

@@ -9,11 +9,13 @@ import { TrubaError } from "../../base/errors.ts";
 import type { Roster } from "../../cluster/roster.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
+import { type SlotRange, slotRange } from "../../placement/slots.ts";
 import { decodeManifest } from "../../state/manifest.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
+import { emptyPartitions } from "./empty-partitions.ts";
 import { type StoppedDirectory, settingsOf } from "./folder-backup.ts";
 import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts";
 import { checkCounts } from "./split.ts";
@@ -33,6 +35,8 @@ export interface RecoverOptions extends Pick<
   readonly folders?: readonly StoppedDirectory[] | undefined;
   /** Paths of backups of other survivors. */
   readonly backups?: readonly string[] | undefined;
+  /** The partitions that start empty. It must list exactly those without an intact replica. */
+  readonly emptyPartitions?: readonly number[] | undefined;
   /** The new data directory, which must be empty and locked. If absent, nothing is written. */
   readonly directory?: string | undefined;
 }
@@ -48,8 +52,17 @@ export interface RecoveredPartition {
   readonly timeMs: number;
 }
 
+export interface LostPartition {
+  readonly partition: number;
+  readonly slots: SlotRange;
+  /** The names of the members that had a replica, as far as the survivors know. */
+  readonly holders: readonly string[];
+}
+
 export interface Recovery {
   readonly partitions: readonly RecoveredPartition[];
+  /** The partitions that start empty. */
+  readonly lost: readonly LostPartition[];
   readonly documents: number;
   /** The number of documents that were merged from several replicas. */
   readonly mergedDocuments: number;
@@ -63,8 +76,8 @@ export interface Recovery {
  * The caller must ensure that the old cluster has stopped serving. Before anything is written,
  * throws TrubaError:
  * - BADCONFIG if a survivor belongs to another cluster;
- * - BADVALUE if `partitions` is invalid;
- * - DATADAMAGED if a backup is damaged or a partition has no intact replica;
+ * - BADVALUE if `partitions` or `emptyPartitions` is invalid;
+ * - DATADAMAGED if a backup is damaged, or a partition has no intact replica and may not be empty;
  * - DATAVERSION.
  *
  * After that, it rejects with the same errors as `restoreBackup`.
@@ -98,8 +111,21 @@ export async function recoverCluster(
     for (const each of [...folders.toReversed(), folder])
       survivors.unshift(await survivingFolder(environment, each));
     const warnings = survivors.flatMap((survivor) => survivor.warnings);
-    const roster = newestIdentity([folder, ...folders]).membership?.roster;
-    const best = bestReplicas(survivors, { count, roster, warnings });
+    const newest = newestIdentity([folder, ...folders]);
+    const roster = newest.membership?.roster;
+    const ids = Array.from({ length: count }, (_, id) => id);
+    const replicas = ids.map((id) => bestReplica(survivors, id, warnings));
+    const best = replicas.filter((replica) => replica !== undefined);
+    const lostIds = ids.filter((id) => replicas[id] === undefined);
+    const accepted = options.emptyPartitions ?? [];
+    mustBeLost(accepted, replicas);
+    if (best.length === 0 || lostIds.some((id) => !accepted.includes(id)))
+      throw lossError(survivors, { lostIds, accepted, roster, count });
+    const lost = lostIds.map((id) => ({
+      partition: id,
+      slots: slotRange(id, count),
+      holders: holdersOf(roster, id),
+    }));
     const partitions = best.map(({ found }) => found);
     const { documents, mergedDocuments } = await mergedDocumentsOf(environment, {
       survivors,
@@ -107,20 +133,23 @@ export async function recoverCluster(
     });
     let restored: Restored | undefined;
     if (directory !== undefined) {
-      const parts = [...best.map(({ part }) => part), ...documents];
+      const empty = lost.length > 0 ? await replacements(environment, best, lostIds) : undefined;
+      const parts = [...ids.map((id) => must(replicas[id]?.part ?? empty?.get(id))), ...documents];
       const header = {
         // Partition 0 holds the roster, so its source has the latest replication factor.
-        ...must(best[0]).survivor.cluster,
+        ...(replicas[0]?.survivor.cluster ?? settingsOf(newest)),
         level: Math.max(...best.map(({ survivor }) => survivor.cluster.level)),
         createdAtMs: environment.clock.wallMs(),
         estimatedBytes: parts.flatMap(({ files }) => files).reduce((sum, f) => sum + f.bytes, 0),
       };
       const chunks = encodeBackup(header, toAsyncIterable(parts));
       // Logs that end in the same entry are identical (thesis §3.5), on any survivor.
-      const contentId = partitions.map(({ term, position }) => `${term}:${position}`).join();
+      const contentId = replicas
+        .map((each) => (each ? `${each.found.term}:${each.found.position}` : "empty"))
+        .join();
       restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
     }
-    const recovery = { partitions, documents: documents.length, mergedDocuments, warnings };
+    const recovery = { partitions, lost, documents: documents.length, mergedDocuments, warnings };
     return options.members && restored ? { ...recovery, share: restored } : recovery;
   } finally {
     for (const survivor of survivors) await survivor.close();
@@ -140,29 +169,72 @@ interface Candidate {
   readonly survivor: Survivor;
   readonly part: PartitionPart;
   readonly found: RecoveredPartition;
+  /** The number of its last operation. */
+  readonly number: number;
 }
 
-/**
- * Picks a replica per partition. Throws TrubaError DATADAMAGED, listing partitions that have none.
- */
-function bestReplicas(
+/** Throws TrubaError BADVALUE, so that a mistyped number cannot discard data. */
+function mustBeLost(ids: readonly number[], replicas: readonly (Candidate | undefined)[]): void {
+  for (const id of ids) {
+    const source = replicas[id]?.found.source;
+    if (id < replicas.length && source === undefined) continue;
+    const reason =
+      source === undefined
+        ? `the last partition is ${replicas.length - 1}`
+        : `${source} has an intact replica of it`;
+    throw new TrubaError(
+      "BADVALUE",
+      `--empty-partitions lists ${id}, but ${reason}; list only the lost partitions`,
+    );
+  }
+}
+
+interface Loss {
+  readonly lostIds: readonly number[];
+  /** The partitions that may start empty. */
+  readonly accepted: readonly number[];
+  readonly roster: Roster | undefined;
+  readonly count: number;
+}
+
+function lossError(
   survivors: readonly Survivor[],
-  { count, roster, warnings }: { count: number; roster: Roster | undefined; warnings: string[] },
-): Candidate[] {
-  const ids = Array.from({ length: count }, (_, id) => id);
-  const best = ids.map((id) => bestReplica(survivors, id, warnings));
-  const [first, ...others] = ids.filter((id) => best[id] === undefined);
-  if (first === undefined) return best.map((candidate) => must(candidate));
+  { lostIds, accepted, roster, count }: Loss,
+): TrubaError {
+  const first = lostIds.find((id) => !accepted.includes(id)) ?? must(lostIds[0]);
+  const others = lostIds.filter((id) => id !== first);
   const reasons = survivors
     .map(({ partitions }) => partitions[first])
     .filter((part) => typeof part === "string");
-  const holders = (roster?.members ?? []).filter(({ replicas }) => replicas[first] !== 0);
   if (roster?.placement !== undefined)
-    reasons.push(`its replicas were on ${holders.map(({ name }) => name).join(", ")}`);
+    reasons.push(`its replicas were on ${holdersOf(roster, first).join(", ")}`);
   if (others.length > 0)
     reasons.push(`other partitions without an intact replica: ${others.join(", ")}`);
-  const text = `partition ${first} has no intact replica: ${reasons.join("; ")}; use --with to add another data directory or a backup of this cluster, even an old one`;
-  throw new TrubaError("DATADAMAGED", text);
+  const lastResort =
+    lostIds.length < count
+      ? `If there is none, add --empty-partitions ${lostIds.join()} to give up that data and save the rest`
+      : "A recovery needs at least one intact partition";
+  const text = `partition ${first} has no intact replica: ${reasons.join("; ")}; use --with to add another data directory or a backup of this cluster, even an old one. ${lastResort}`;
+  return new TrubaError("DATADAMAGED", text);
+}
+
+function holdersOf(roster: Roster | undefined, partition: number): string[] {
+  const holders = (roster?.members ?? []).filter(({ replicas }) => replicas[partition] !== 0);
+  return holders.map(({ name }) => name);
+}
+
+function replacements(
+  environment: Environment,
+  best: readonly Candidate[],
+  ids: readonly number[],
+): Promise<Map<number, PartitionPart>> {
+  // A replica that was catching up may lack the latest settings.
+  const { found, part } = must(best.toSorted((a, b) => b.found.timeMs - a.found.timeMs)[0]);
+  // The lost numbers are unknown. If an earlier restore took them beyond those of the clock, it did
+  // so for the surviving partitions too.
+  const number = Math.max(...best.map((replica) => replica.number));
+  const model = { id: found.partition, part };
+  return emptyPartitions(environment, { ids, partitions: best.length + ids.length, model, number });
 }
 
 /**
@@ -185,8 +257,13 @@ function bestReplica(
       continue;
     }
     const { state } = decodeManifest(part.manifest, source, partition);
-    const { term, position, timestamp: timeMs } = readManifestState(state ?? {}, partition);
-    candidates.push({ survivor, part, found: { partition, source, term, position, timeMs } });
+    const { term, position, number, timestamp: timeMs } = readManifestState(state ?? {}, partition);
+    candidates.push({
+      survivor,
+      part,
+      number,
+      found: { partition, source, term, position, timeMs },
+    });
   }
   return candidates.toSorted(
     ({ found: a }, { found: b }) => b.term - a.term || b.position - a.position,

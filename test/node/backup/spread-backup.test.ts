@@ -10,6 +10,8 @@ import {
   recoverCluster,
 } from "../../../src/node/backup/recover.ts";
 import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
+import type { Partition } from "../../../src/partition/partition.ts";
+import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
 import { textOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, restored } from "./backup-world.ts";
@@ -175,6 +177,10 @@ function recoverOn(
   );
 }
 
+function settingsOf({ stack }: Partition) {
+  return { level: stack.level.current, workflows: stack.workflows.reads.definitions() };
+}
+
 suite("the data directories of a stopped spread cluster", () => {
   /** A cluster with one replica of each partition. */
   let old: Machines;
@@ -219,9 +225,68 @@ suite("the data directories of a stopped spread cluster", () => {
     await assert.rejects(recoverOn({ old, world }, { host: "x", hosts: "ac" }), {
       code: "DATADAMAGED",
       message:
-        /^partition 1 has no intact replica: its replicas were on b; .* without an intact replica: 4; use --with/,
+        /^partition 1 has no intact replica: its replicas were on b; .* without an intact replica: 4; use --with.* add --empty-partitions 1,4 /,
     });
     assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
+  });
+
+  test("recovery empties only the partitions that are both lost and listed", async () => {
+    for (const [emptyPartitions, code, message] of [
+      [[1], "DATADAMAGED", /^partition 4 has no intact replica.* --empty-partitions 1,4 /],
+      [[1, 2, 4], "BADVALUE", /lists 2, but \/srv\/c has an intact replica/],
+      [[1, 4, 6], "BADVALUE", /lists 6, but the last partition is 5/],
+    ] as const) {
+      const world = new Machines();
+      const recovery = recoverOn({ old, world }, { host: "x", hosts: "ac" }, { emptyPartitions });
+      await assert.rejects(recovery, { code, message });
+      assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
+    }
+  });
+
+  test("recovery without the first partition saves the others, onto members and more partitions", async () => {
+    await using world = new Machines();
+    for (const host of "xy") {
+      const options = { members: membersOf("xy", host), partitions: 12, emptyPartitions: [3, 0] };
+      const { lost } = await recoverOn({ old, world }, { host, hosts: "bc" }, options);
+      assert.deepEqual(lost, [
+        { partition: 0, slots: { first: 0, last: 2_730 }, holders: ["a"] },
+        { partition: 3, slots: { first: 8_192, last: 10_922 }, holders: ["a"] },
+      ]);
+    }
+    await startAll(world);
+    const machine = must(world.all[0]);
+    assert.equal(machine.node.cluster.replicationFactor, 1);
+    for (const key of keys) {
+      const isLost = partitionOfSlot(slotOfAscii(key), 6) % 3 === 0;
+      assert.equal(await machine.get(key), isLost ? "" : "new", key);
+    }
+    await setAll(machine, "again");
+    await assertAll(must(world.all[1]), "again");
+  });
+
+  test("an emptied partition has the shared settings, no other rows, and unused numbers", async () => {
+    const former = await spreadCluster("ab", 1);
+    const a = must(former.all[0]);
+    const { requests } = a.node;
+    const caller = { owner: requests.openOwner() };
+    await former.time.drive(
+      requests.call("workflow.define", { workflow: "order", version: 7 }, caller),
+    );
+    const settings = settingsOf(a.partition(0));
+    const numbers = [1, 3, 5].map((id) => must(former.all[1]).partition(id).number);
+    await former.stop();
+    await using world = new Machines();
+    await recoverOn(
+      { old: former, world },
+      { host: "x", hosts: "b" },
+      { emptyPartitions: [0, 2, 4] },
+    );
+    const partition = (await must(world.all[0]).start(restoredOptions)).partition(0);
+    assert.deepEqual(settingsOf(partition), settings);
+    const { records, once, queues } = partition.stack;
+    assert.deepEqual([records.count, once.count, queues.totals.waiting], [0, 0, 0]);
+    // This machine's clock is behind, so only the survivors can tell how far the numbers had got.
+    assert.ok(partition.number > Math.max(...numbers));
   });
 
   test("recovery uses a replica that awaits deletion if it is the only one left", async () => {
