@@ -106,7 +106,14 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#addresses = new AddressChecks(async (other) =>
       (await this.dial(other, "ask")).close("checked"),
     );
-    this.health = new Health({ node, local, statuses, directory, addresses: this.#addresses });
+    this.health = new Health({
+      node,
+      local,
+      statuses,
+      directory,
+      addresses: this.#addresses,
+      isRelayed: (other) => this.#peers.relayOf(other) !== undefined,
+    });
     const known = { node, local, statuses, directory, health: this.health };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });

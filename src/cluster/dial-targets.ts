@@ -1,8 +1,10 @@
 /** Computes the addresses at which a node dials the other members. Pure. */
+import { buildOf } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { Status } from "./messages.ts";
 import type { Target } from "./peers.ts";
+import { relayLevel } from "./relay.ts";
 import { type NodeFacts, type Roster, memberOf } from "./roster.ts";
 
 /**
@@ -11,11 +13,14 @@ import { type NodeFacts, type Roster, memberOf } from "./roster.ts";
  */
 export function dialTargets(
   { roster, facts }: { readonly roster: Roster; readonly facts: NodeFacts },
-  statuses: readonly Pick<Status, "linked">[],
+  statuses: readonly Partial<Pick<Status, "linked" | "facts">>[],
   join: readonly Address[],
 ): Target[] {
   const own = addressText(facts.address);
-  const reported = statuses.flatMap(({ linked = [] }) => linked);
+  const reported = statuses.flatMap(({ linked = [], facts: peer }) => {
+    const relay = peer && buildOf(peer).maxLevel >= relayLevel ? peer.node : undefined;
+    return linked.map(({ node, address }) => ({ node, address, relay }));
+  });
   const members = [...roster.members, ...reported.filter(({ node }) => memberOf(roster, node))];
   // Skip this node's own address, which a member that it replaces also has.
   const others = members.filter(

@@ -29,6 +29,8 @@ export interface LinkEvents {
 const noBytes = Buffer.alloc(0);
 const tickEveryMs = 500;
 const noticeMaxMs = 2;
+/** A relay stops reading from one side while this much waits for the other. */
+const relayBufferMaxBytes = 2_097_152;
 /** A welcome contains the roster. A hello comes from an unauthenticated peer, so it is limited. */
 const lineMaxBytes = { hello: 8_192, welcome: 1_048_576 } as const;
 
@@ -37,6 +39,8 @@ export class Link implements ConnectionEvents {
   readonly line: Promise<string>;
   /** Whether the peer understands repeated heartbeats and changes of a status. */
   abbreviates = false;
+  /** Whether the link leads through a relay (relay.ts), and a direct one has become possible. */
+  isDetour: () => boolean = () => false;
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #writer = new FrameWriter();
@@ -50,6 +54,8 @@ export class Link implements ConnectionEvents {
   /** Bytes that arrived before {@link open}. */
   #early = noBytes;
   #events: LinkEvents | undefined;
+  /** Receives this link's bytes unparsed, if this node is a relay. */
+  #onward: Link | undefined;
   #timer: Timer;
   /** Counts ticks, not elapsed time, so a pause of this process is not taken for a silent peer. */
   #silentTicks = 0;
@@ -96,6 +102,12 @@ export class Link implements ConnectionEvents {
     if (this.#closeReason !== undefined) events.closed(this.#closeReason, false);
     else this.data(this.#early);
     this.#early = noBytes;
+  }
+
+  /** Like {@link open}, but copies all bytes to another link, and closes it with this one. */
+  pipeTo(onward: Link): void {
+    this.#onward = onward;
+    this.open({ section: () => {}, closed: (why) => onward.close(why) });
   }
 
   /** Sends a section immediately, together with all queued messages. */
@@ -153,6 +165,10 @@ export class Link implements ConnectionEvents {
       return;
     }
     this.#silentTicks = 0;
+    if (this.#onward !== undefined) {
+      this.#copyTo(this.#onward.#connection, chunk);
+      return;
+    }
     try {
       this.#reader.push(asBuffer(chunk));
     } catch (error) {
@@ -161,7 +177,9 @@ export class Link implements ConnectionEvents {
     }
   }
 
-  drained(): void {}
+  drained(): void {
+    if (this.#onward !== undefined) this.#onward.#connection.resume();
+  }
 
   ended(): void {
     this.closed();
@@ -169,6 +187,11 @@ export class Link implements ConnectionEvents {
 
   closed(): void {
     this.close("the peer closed the connection", true);
+  }
+
+  #copyTo(onward: Connection, chunk: Uint8Array): void {
+    if (chunk.length > 0) onward.writeBytes(chunk);
+    if (onward.bufferedBytes > relayBufferMaxBytes) this.#connection.pause();
   }
 
   #write(): void {
@@ -221,7 +244,8 @@ export class Link implements ConnectionEvents {
     if (this.silentMs > limits.peerSilenceMaxMs)
       this.close(`the peer sent nothing for ${limits.peerSilenceMaxMs} ms`);
     // On a link without other traffic, an unsolicited pong serves as the heartbeat.
-    else if (this.#events !== undefined && !this.#hasWritten) this.send(sectionKinds.pong);
+    else if (this.#events !== undefined && this.#onward === undefined && !this.#hasWritten)
+      this.send(sectionKinds.pong);
     this.#hasWritten = false;
   }
 }

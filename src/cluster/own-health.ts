@@ -20,6 +20,8 @@ export interface OwnHealthParts {
   readonly local: LocalReplicas;
   readonly directory: Directory;
   readonly addresses: AddressChecks;
+  /** Whether the link to a member leads through another one (relay.ts). */
+  isRelayed(node: number): boolean;
 }
 
 /** Whether the partition's last known leader found the member's replica behind. */
@@ -39,7 +41,7 @@ export class OwnHealth {
   }
 
   get report(): HealthReport {
-    const { node: own, local, directory, addresses } = this.#parts;
+    const { node: own, local, addresses } = this.#parts;
     const leads = [...this.#lags.keys()];
     const behind = local.roster.members.map(({ node }) => ({
       node,
@@ -51,7 +53,7 @@ export class OwnHealth {
       isDiskStalled: this.#sinceStallMs < diskStalledAfterMs,
       isMemoryFull: own.memory.report?.isFull === true,
       unlinked: [...this.#unlinkedMs]
-        .filter(([node, ms]) => ms >= unlinkedAfterMs && !directory.isReachable(node))
+        .filter(([node, ms]) => ms >= unlinkedAfterMs && !this.#isLinked(node))
         .map(([node]) => node),
       undialable: addresses.failed,
       leads,
@@ -74,13 +76,17 @@ export class OwnHealth {
     this.#sinceStallMs = this.#writingMs >= diskStalledAfterMs ? 0 : this.#sinceStallMs + passedMs;
   }
 
+  /** A relayed link does not count: it serves, but ends when the member in between is stopped. */
+  #isLinked(node: number): boolean {
+    return this.#parts.directory.isReachable(node) && !this.#parts.isRelayed(node);
+  }
+
   #watchLinks(passedMs: number): void {
-    const { local, directory, addresses } = this.#parts;
+    const { local, addresses } = this.#parts;
     const unlinkedMs = new Map<number, number>();
     const linked: number[] = [];
     for (const { node } of local.roster.members) {
-      if (!directory.isReachable(node))
-        unlinkedMs.set(node, (this.#unlinkedMs.get(node) ?? 0) + passedMs);
+      if (!this.#isLinked(node)) unlinkedMs.set(node, (this.#unlinkedMs.get(node) ?? 0) + passedMs);
       else if (node !== local.facts.node) linked.push(node);
     }
     this.#unlinkedMs = unlinkedMs;

@@ -2,7 +2,11 @@
  * Maintains one link to each other node. Both sides dial, with exponential back-off, so a restarted
  * node is linked immediately. If both dial at once, both keep the link that the node with the
  * higher id opened. This module knows nothing about Raft.
+ *
+ * A node that only other members reach is linked through one of them (relay.ts). Direct attempts
+ * continue, and a direct link replaces the relayed one.
  */
+import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
@@ -25,6 +29,7 @@ import {
   helloVersion,
   wantsOnlyWelcome,
 } from "./messages.ts";
+import { Relay, type RelayedHello } from "./relay.ts";
 import { isRemoved, levelOf, memberOf } from "./roster.ts";
 
 export interface PeerEvents {
@@ -53,6 +58,8 @@ export interface PeerEvents {
 export interface Target {
   readonly node: number;
   readonly address: Address;
+  /** A peer that reports a link to the node, and can relay. */
+  readonly relay?: number | undefined;
 }
 
 export type Purpose = "link" | "checkpoint" | "forward" | "backup" | "ask";
@@ -61,6 +68,8 @@ interface Peer {
   readonly link: Link;
   readonly run: number;
   readonly dialer: number;
+  /** The member that the link leads through, unless it is direct. */
+  readonly relay: number | undefined;
 }
 
 interface Attempts {
@@ -72,6 +81,8 @@ interface Attempts {
 }
 
 const firstPauseMs = 100;
+/** By then a direct attempt has succeeded, or the peers have reported that the node is down. */
+const relayAfterMs = 1_000;
 
 export class Peers {
   readonly #environment: Environment;
@@ -79,12 +90,16 @@ export class Peers {
   readonly #events: PeerEvents;
   readonly #peers = new Map<number, Peer>();
   readonly #attempts = new Map<string, Attempts>();
+  /** For each node without a link that a peer reaches. */
+  readonly #relayAttempts = new Map<number, Attempts>();
+  readonly #relay: Relay;
   #isOpen = false;
 
   constructor(environment: Environment, credentials: Credentials, events: PeerEvents) {
     this.#environment = environment;
     this.#credentials = credentials;
     this.#events = events;
+    this.#relay = new Relay(environment);
   }
 
   get count(): number {
@@ -99,6 +114,11 @@ export class Peers {
     return this.#peers.get(node)?.link;
   }
 
+  /** The member through which the node is linked; `undefined` for a direct link or none. */
+  relayOf(node: number): number | undefined {
+    return this.#peers.get(node)?.relay;
+  }
+
   broadcast(kind: number, text: string): void {
     for (const { link } of this.#peers.values()) link.send(kind, text);
   }
@@ -107,22 +127,37 @@ export class Peers {
     for (const { link } of this.#peers.values()) link.flush();
   }
 
-  /** Dials each target that has no link and whose back-off has elapsed. */
+  /** Dials each target that has no direct link and whose back-off has elapsed. */
   dialMissing(targets: readonly Target[]): void {
     const nowMs = this.#environment.clock.monotonicMs();
     for (const target of targets) {
       const key = `${target.node} ${addressText(target.address)}`;
-      const attempts = this.#attempts.get(key) ?? { count: 0, nextMs: 0, lastLogged: "" };
-      if (this.#peers.has(target.node)) this.#attempts.delete(key);
+      const attempts = this.#attempts.get(key) ?? firstAttemptAt(0);
+      if (this.#isDirect(target.node)) this.#attempts.delete(key);
       else if (attempts.nextMs <= nowMs) {
         this.#attempts.set(key, attempts);
         void this.#attempt(target, attempts);
       }
     }
+    this.#relayMissing(targets, nowMs);
   }
 
   /** Opens a dedicated connection. Rejects with the errors of {@link dial}. */
-  dial({ node: to, address }: Target, purpose: Purpose): ReturnType<typeof dial> {
+  dial(target: Target, purpose: Purpose): ReturnType<typeof dial> {
+    // `ask` tests the address itself.
+    const relay = purpose === "ask" ? undefined : this.relayOf(target.node);
+    if (relay === undefined) return this.#dial(target, purpose, relay);
+    return this.#dial(target, purpose, relay).then((dialed) => {
+      dialed.link.isDetour = () => this.#isDirect(target.node);
+      return dialed;
+    });
+  }
+
+  #dial(
+    { node: to, address }: Target,
+    purpose: Purpose,
+    relay: number | undefined,
+  ): ReturnType<typeof dial> {
     const { node: from, run, clusterId: cluster, clusterName, roster } = this.#events.welcome();
     const { secret = "" } = this.#credentials;
     const version = helloVersion(this.#events.build, levelOf(roster));
@@ -130,7 +165,9 @@ export class Peers {
     const member = memberOf(roster, to);
     const callee = member && calleeText(clusterName, member);
     const own = addressText(this.#events.address());
-    return dial(this.#environment, address, { ...hello, callee, address: own });
+    const between = relay === undefined ? undefined : memberOf(roster, relay);
+    const sent: RelayedHello = { ...hello, callee, address: own, relay: between?.node };
+    return dial(this.#environment, between?.address ?? address, sent);
   }
 
   /** The caller forwards all events of the connection, from its first byte on. */
@@ -148,32 +185,63 @@ export class Peers {
   stop(): void {
     this.#isOpen = false;
     for (const { link } of this.#peers.values()) link.close("this node is stopping");
+    this.#relay.stop();
   }
 
-  async #attempt(target: Target, attempts: Attempts): Promise<void> {
-    const { clock, random, logger } = this.#environment;
+  #isDirect(node: number): boolean {
+    return this.#peers.has(node) && this.relayOf(node) === undefined;
+  }
+
+  /** Dials each node without a link through the peers that reach it, one after the other. */
+  #relayMissing(targets: readonly Target[], nowMs: number): void {
+    const offers = targets.filter(
+      ({ node, relay }) => !this.#peers.has(node) && this.#isDirect(relay ?? 0),
+    );
+    const nodes = new Set(offers.map(({ node }) => node));
+    for (const node of this.#relayAttempts.keys())
+      if (!nodes.has(node)) this.#relayAttempts.delete(node);
+    for (const node of nodes) {
+      const attempts = this.#relayAttempts.get(node) ?? firstAttemptAt(nowMs + relayAfterMs);
+      this.#relayAttempts.set(node, attempts);
+      if (attempts.nextMs > nowMs) continue;
+      const own = offers.filter((offer) => offer.node === node);
+      const target = must(own[attempts.count % own.length]);
+      void this.#attempt(target, attempts, target.relay);
+    }
+  }
+
+  async #attempt(target: Target, attempts: Attempts, relay?: number): Promise<void> {
+    const { clock, random } = this.#environment;
     attempts.nextMs = Infinity;
     try {
-      const { link, welcome } = await this.dial(target, "link");
-      this.#install(welcome.node, { link, run: welcome.run, dialer: this.#events.welcome().node });
+      const { link, welcome } = await this.#dial(target, "link", relay);
+      const dialer = this.#events.welcome().node;
+      this.#install(welcome.node, { link, run: welcome.run, dialer, relay });
     } catch (error) {
-      const why = errorText(error);
-      if (why !== attempts.lastLogged && this.#isOpen)
-        logger.warn(
-          { address: addressText(target.address), why },
-          `cannot reach ${this.#nameOf(target.node)}`,
-        );
-      attempts.lastLogged = why;
-      if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
+      // A node that no relay reaches is reported by the direct attempts.
+      if (relay === undefined) this.#reportFailure(target, attempts, error);
     }
     const halfMs = Math.min(limits.peerRedialMaxMs, firstPauseMs * 2 ** attempts.count++) / 2;
     attempts.nextMs = clock.monotonicMs() + halfMs + randomBelow(random, halfMs);
   }
 
+  #reportFailure(target: Target, attempts: Attempts, error: unknown): void {
+    const { logger } = this.#environment;
+    const why = errorText(error);
+    if (why !== attempts.lastLogged && this.#isOpen)
+      logger.warn(
+        { address: addressText(target.address), why },
+        `cannot reach ${this.#nameOf(target.node)}`,
+      );
+    attempts.lastLogged = why;
+    if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
+  }
+
   /** Checks a hello and hands the link to its user. Rejects with {@link PeerRefusal}. */
-  async #admit(link: Link, hello: PeerHello): Promise<void> {
-    const { from, run, purpose } = hello;
+  async #admit(link: Link, hello: RelayedHello): Promise<void> {
+    const { from, run, purpose, relay } = hello;
     checkSecret(hello, this.#credentials);
+    if (relay === this.#events.welcome().node) return this.#relayFor(link, hello);
     this.#events.called(hello);
     checkHello(hello, this.#events.welcome(), this.#events.build);
     // Welcome a new node only with a confirmed roster. It picks its document source from that
@@ -192,24 +260,43 @@ export class Peers {
       throw copiedDirectoryRefusal();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
     link.sendLine(`OK ${JSON.stringify(this.#events.welcome())}`, wantsOnlyWelcome(hello));
-    if (purpose === "link") this.#install(from, { link, run, dialer: from });
+    if (purpose === "link") this.#install(from, { link, run, dialer: from, relay });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
     else if (purpose === "forward") this.#events.forward(link, run);
     else if (purpose === "backup") this.#events.backup(link);
   }
 
+  /** Relays only within the cluster, and only to a member's address in the roster. */
+  async #relayFor(link: Link, hello: RelayedHello): Promise<void> {
+    const self = this.#events.welcome();
+    checkHello({ ...hello, to: self.node }, self, this.#events.build);
+    const callee = memberOf(self.roster, hello.to);
+    if (callee === undefined || wantsOnlyWelcome(hello) || !this.#isDirect(hello.to))
+      throw new PeerRefusal("BUSY", "the relay has no direct link to that node");
+    await this.#relay.connect(link, hello, callee.address);
+  }
+
+  #logPath(node: number, { relay }: Peer, before: Peer | undefined): void {
+    const { logger } = this.#environment;
+    const name = this.#nameOf(node);
+    if (relay !== undefined && before === undefined)
+      logger.warn({}, `linked to ${name} through ${this.#nameOf(relay)}; check the direct path`);
+    else if (relay === undefined && before?.relay !== undefined)
+      logger.info({}, `linked to ${name} directly again`);
+  }
+
   #nameOf(node: number): string {
     if (node === 0) return "a node of --join";
-    return memberOf(this.#events.welcome().roster, node)?.name ?? "a node that is not a member";
+    const { members, removed = [] } = this.#events.welcome().roster;
+    return [...members, ...removed].find((each) => each.node === node)?.name ?? "a joining node";
   }
 
   #install(node: number, peer: Peer): void {
     const { link } = peer;
     const known = this.#peers.get(node);
     // Keep an existing link from another run until it closes, so that two processes never speak for
-    // one node. Within a run, the higher dialer id wins, so both sides keep the same link.
-    const keepsExisting =
-      known !== undefined && (known.run !== peer.run || known.dialer > peer.dialer);
+    // one node.
+    const keepsExisting = known !== undefined && (known.run !== peer.run || outranks(known, peer));
     if (
       keepsExisting ||
       !this.#isOpen ||
@@ -221,6 +308,7 @@ export class Peers {
     }
     this.#peers.set(node, peer);
     known?.link.close("superseded by another link");
+    this.#logPath(node, peer, known);
     this.#events.up(node);
     link.open({
       section: (kind, partition, body) => this.#events.section(node, kind, partition, body),
@@ -229,8 +317,21 @@ export class Peers {
         this.#peers.delete(node);
         if (!this.#isOpen) return;
         this.#environment.logger.info({ why }, `lost the link to ${this.#nameOf(node)}`);
-        this.#events.down(node, byPeer);
+        // Silence suggests a cut, and a relayed link may have ended with its relay.
+        const hasExited = byPeer && peer.relay === undefined;
+        if (!hasExited) this.#relayAttempts.set(node, firstAttemptAt(0));
+        this.#events.down(node, hasExited);
       },
     });
   }
+}
+
+function firstAttemptAt(nextMs: number): Attempts {
+  return { count: 0, nextMs, lastLogged: "" };
+}
+
+/** A direct link wins, and then the higher dialer id, so that both sides keep the same link. */
+function outranks(known: Peer, peer: Peer): boolean {
+  const isDirect = known.relay === undefined;
+  return isDirect === (peer.relay === undefined) ? known.dialer > peer.dialer : isDirect;
 }

@@ -104,9 +104,10 @@ suite("feature levels", () => {
       message: /"d": no member has that name; the members are a, b, c/,
     });
     const { nodeId } = c.node.identity;
-    // Node c appears dead to a, but keeps its link to b.
+    // Node c appears dead to a, but keeps its link to b. A relay would take a second longer.
+    world.network.cut("a", "c");
+    await world.pass(10);
     world.network.partition("a", "c");
-    await world.pass(8_000);
     await assert.rejects(finish(), /--without c/);
     await finish("c");
     assert.deepEqual(a.node.identity.membership?.roster.leaving, [nodeId]);

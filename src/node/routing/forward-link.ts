@@ -81,6 +81,11 @@ export class ForwardLink {
     return this.#link.isClosed;
   }
 
+  /** See `Link.isDetour`. */
+  get isDetour(): boolean {
+    return this.#link.isDetour();
+  }
+
   /** Starts a message; the caller writes its body. It is sent by the next {@link flush}. */
   begin(kind: number, partition: number, id: number): OperationWriter {
     const writer = this.#writer;

@@ -63,6 +63,10 @@ export class Forwarder {
     return this.#host !== undefined;
   }
 
+  uses(link: ForwardLink): boolean {
+    return this.#host?.link === link;
+  }
+
   advanceTime(passedMs: number): void {
     for (const [node, leftMs] of this.#pausedMs) {
       if (leftMs > passedMs) this.#pausedMs.set(node, leftMs - passedMs);

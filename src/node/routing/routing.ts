@@ -61,6 +61,7 @@ export class Routing {
     for (const route of this.routes) route.tick(passedMs, stalledMs);
     if (!this.#node.directory.forwards) return;
     this.hosting.tick();
+    for (const link of this.#links.values()) if (link?.isDetour === true) this.#retire(link);
     if (++this.#ticks % ticksPerSweep !== 0) return;
     for (const { forwarder, waiters } of this.routes)
       forwarder.hints.sweep((source) => waiters.isAwaited(source));
@@ -99,8 +100,16 @@ export class Routing {
     if (!this.#isFlushing) this.#node.wake();
   }
 
+  /** Closes a link once all its writes are answered, so that the next one is dialed anew. */
+  #retire(link: ForwardLink): void {
+    for (const { forwarder } of this.routes) if (forwarder.uses(link)) forwarder.leave();
+    if (!this.routes.some(({ forwarder }) => forwarder.uses(link))) link.close("no longer needed");
+  }
+
   #linkTo(node: number): ForwardLink | undefined {
-    if (this.#links.has(node) || this.#isStopped) return this.#links.get(node);
+    const known = this.#links.get(node);
+    if (known?.isDetour === true) return undefined;
+    if (this.#links.has(node) || this.#isStopped) return known;
     this.#links.set(node, undefined);
     this.#dial(node).then(
       (link) => this.#install(node, link),

@@ -174,7 +174,7 @@ describe("a partition without a leader in a spread cluster", () => {
     await using world = await GatewayWorld.open({ hosts: 3 });
     await world.call("c", "queue.create", { queue });
     const worker = subscribe(world, "c", 1);
-    for (const other of "ab") world.network.partition("c", other);
+    for (const other of "abd") world.network.partition("c", other);
     await world.within(10_000, () => worker.cutOffs === 1);
   });
 
