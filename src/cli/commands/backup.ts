@@ -14,7 +14,7 @@ import type { BackupStream } from "../../node/backup/online-backup.ts";
 import { Node } from "../../node/node.ts";
 import { storedClusterId } from "../../postgres/postgres-import.ts";
 import { PostgresStore } from "../../postgres/postgres-store.ts";
-import { backupOfNode } from "./backup-download.ts";
+import { backupOfAnyNode, backupOfNode } from "./backup-download.ts";
 import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
 import {
@@ -29,7 +29,6 @@ import { print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
 import { type NodeFlags, addressVariable } from "../connection-flags.ts";
 import { stateAt } from "./recover-probe.ts";
-import { firstReachableAddress } from "../resp-connection.ts";
 import { systemEnvironment } from "../system-environment.ts";
 
 interface BackupFlags
@@ -66,6 +65,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
 async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
   const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined) {
+    if (hasAddress || process.env[addressVariable]) return backupOfAnyNode(flags, notes);
     const address = await nodeToBackUp(flags);
     if (address === undefined) return backupOfDatabase(flags, notes);
     return backupOfNode({ ...flags, address });
@@ -78,11 +78,10 @@ async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStre
 
 /**
  * Returns the node's address, or `undefined` to read the database that TRUBA_LOG or the
- * configuration file names. A given address wins. So does the configured node, if it is running on
- * that database, because it also has the documents.
+ * configuration file names. The configured node wins if it is running on that database, because it
+ * also has the documents.
  */
 async function nodeToBackUp(flags: BackupFlags): Promise<string | undefined> {
-  if (flags.hasAddress || process.env[addressVariable]) return firstReachableAddress(flags);
   const sources = { environment: process.env, files: systemConfigurationFiles };
   const { values, postgres, problems } = loadConfiguration({ ...sources, flags: { ...flags } });
   // A mistyped URL is reported. Other problems do not concern the backup of a running node.
