@@ -14,6 +14,7 @@ import { AttemptsWorkload, attemptsSwarm } from "./workloads/attempts-workload.t
 import { HandlerWorkload, handlerSwarm } from "./workloads/handler-workload.ts";
 import { Liveness } from "./checkers/liveness.ts";
 import { requireLogTurnover } from "./checkers/log-turnover.ts";
+import { PartialFailure } from "./checkers/partial-failure.ts";
 import { FeatureUse } from "./workloads/feature-use.ts";
 import { withLimits } from "./small-limits.ts";
 import { Steadiness } from "./checkers/steadiness.ts";
@@ -175,9 +176,23 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   await drills.settle();
   const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
   await requireLogTurnover({ nodes, pass: (ms) => cluster.pass(ms) }, cluster.random);
+  await requirePartialFailure(cluster);
   await cluster.documents?.drill();
   await backups?.require();
   return undecided;
+}
+
+function requirePartialFailure(cluster: Cluster): Promise<void> {
+  const { machines: members, time, trace, network, random } = cluster;
+  const world = {
+    members,
+    time,
+    trace,
+    block: (from: number, to: number) => network.block(from, to),
+    unblockAll: () => network.unblockAll(),
+    pass: (ms: number) => cluster.pass(ms),
+  };
+  return new PartialFailure(world, random).require();
 }
 
 /** A failed assertion in production code also counts as a violation. */

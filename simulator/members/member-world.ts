@@ -7,6 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { protocolVersion } from "../../src/documents/links/wire.ts";
 import { documentLinks } from "../../src/node/document-links.ts";
 import type { Node } from "../../src/node/node.ts";
+import type { FailureWorld } from "../cluster/checkers/partial-failure.ts";
 import { LinkNetwork } from "../cluster/network/link-network.ts";
 import { Trace, type TraceLine } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -96,6 +97,19 @@ export class MemberWorld implements HostWorld {
 
   failed({ name }: MemberHost, cause: unknown): void {
     this.violate(new Violation(-1, `${name} has failed: ${errorText(cause)}`, { cause }));
+  }
+
+  /** These hosts, as the check of lasting faults uses them. */
+  failureWorld(members: readonly MemberHost[]): FailureWorld {
+    const { time, trace, network } = this;
+    return {
+      members,
+      time,
+      trace,
+      block: (from, to) => network.partitionOneWay(this.host(from).name, this.host(to).name),
+      unblockAll: () => network.healAll(),
+      pass: (ms) => this.pass(ms),
+    };
   }
 
   /** Saves a violation found in a callback, for the next step to throw. */

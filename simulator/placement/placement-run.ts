@@ -7,6 +7,7 @@ import { type Random, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { requireLogTurnover } from "../cluster/checkers/log-turnover.ts";
+import { PartialFailure } from "../cluster/checkers/partial-failure.ts";
 import { withLimits } from "../cluster/small-limits.ts";
 import { tagsOf } from "../cluster/workloads/state-book.ts";
 import { pick, recordLimits } from "../cluster/swarm.ts";
@@ -109,6 +110,8 @@ async function play(scene: Scene, random: Random): Promise<object> {
   const { undecided } = workload.check();
   const nodes = () => outages.members.map(({ node }) => must(node));
   await requireLogTurnover({ nodes, pass: (ms) => world.pass(ms) }, random);
+  outages.note(Infinity);
+  await new PartialFailure(world.failureWorld(outages.members), random).require();
   return { ...workload.counts, undecided };
 }
 

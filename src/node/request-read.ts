@@ -16,7 +16,7 @@ import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol
 import type { RunInfo } from "../protocol/workflow-verbs.ts";
 import { isRead, isRequestOf, operationOf } from "./request-operation.ts";
 import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
-import type { QueryOptions, Route } from "./routing/route.ts";
+import { type QueryOptions, type Route, availableOf } from "./routing/route.ts";
 
 type Name = "request" | "sessions";
 
@@ -105,8 +105,9 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const pages = (yield step) as ResponseOf<"workflow.definitions">[];
     return { workflows: mergeWorkflows(pages.flatMap((page) => page.workflows)) };
   }
-  // A request without a key reads rows that every partition has, so partition 0 can serve it.
-  const [response] = yield { ...step, routes: [routeOfSlot(routes, slot === "all" ? 0 : slot)] };
+  // A request without a key reads rows that every partition has, so any of them can serve it.
+  const route = slot === "all" ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
+  const [response] = yield { ...step, routes: [route] };
   return response as object;
 }
 

@@ -76,7 +76,7 @@ export class Requests {
     this.#node = node;
     this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
     const refuses = (): boolean => node.routes.every(({ refusesWrites }) => refusesWrites);
-    this.room = new Backpressure(node.load, refuses, node.pipelineMaxBytes);
+    this.room = new Backpressure(node.load, refuses, node.pipelineMaxBytes, node.routes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
     this.takes = new WorkDispatcher({
       clock: node.clock,
@@ -186,7 +186,11 @@ export class Requests {
         }
       };
       onAbort(signal, abort);
-      if (room.admits(begin)) begin();
+      if (
+        !room.isTight ||
+        room.admits(begin, this.#destinationOf([{ verb, request } as AnyRequest]))
+      )
+        begin();
     });
   }
 
@@ -209,7 +213,7 @@ export class Requests {
           reject(error);
         }
       };
-      if (this.room.admits(begin)) begin();
+      if (!this.room.isTight || this.room.admits(begin, this.#destinationOf(requests))) begin();
     });
     if (outcome.kind === "aborted") {
       const { index, code, text } = outcome;
@@ -346,6 +350,18 @@ export class Requests {
     requestId: Buffer | undefined,
   ): void {
     this.routeOf(operation.slot).submit(operation, sink, tag, requestId);
+  }
+
+  /** The partition of a write or group, if it has a valid key. */
+  #destinationOf(requests: readonly AnyRequest[]): Route | undefined {
+    const keyed = requests.find((each) => !lacksTag(each));
+    try {
+      const slot = keyed === undefined ? "all" : slotOfRequest(keyed);
+      return slot === "all" ? undefined : this.routeOf(slot);
+    } catch {
+      // The same error rejects the request when it is submitted.
+      return undefined;
+    }
   }
 
   #groupOperation(

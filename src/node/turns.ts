@@ -206,6 +206,7 @@ export class Turns {
       if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
       for (const partition of this.#replicas.partitions) partition.tick();
+      if (this.#isTicking) for (const each of this.#replicas.partitions) each.checkProgress();
       this.#node.secondPassed();
       this.#store?.look();
       // In a cluster, watch only the local disk. Unreachable peers are no reason to stop.

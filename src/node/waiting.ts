@@ -8,7 +8,13 @@
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOutcome, itemsCount } from "../machines/outcome.ts";
+import {
+  type ErrorOutcome,
+  type Outcome,
+  errorOf,
+  errorOutcome,
+  itemsCount,
+} from "../machines/outcome.ts";
 import { type Waiter, nothingOf } from "../partition/waiters.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import type { Route } from "./routing/route.ts";
@@ -52,6 +58,20 @@ function leaveWaitQueues(parts: WaitingParts, waiter: Waiter): void {
   for (const { waiters } of parts.routes) waiters.leave(parts.source, waiter);
 }
 
+/** The error for a waiter that no partition can serve. */
+function outageOf({ routes }: WaitingParts): ErrorOutcome | undefined {
+  return routes.every(({ outage }) => outage !== undefined) ? routes[0]?.outage : undefined;
+}
+
+/**
+ * Whether a take failed only because one of several partitions is unavailable. That partition is
+ * not asked again, because from level 3 on a host hints no sessions that it cannot hand out.
+ */
+function isPartialFailure({ routes }: WaitingParts, { code }: ErrorOutcome): boolean {
+  if (code !== "NOQUORUM" && code !== "UNKNOWNOUTCOME" && code !== "DISKFULL") return false;
+  return routes.length > 1 && routes.every(({ mayForward, level }) => mayForward && level >= 3);
+}
+
 /**
  * Waits for the first available items, up to `count`. After `waitMs` the result is empty, but only
  * once every partition has been checked: a forwarded partition may not have sent its first hint
@@ -70,7 +90,8 @@ export class WaitingTake implements Waiter {
   #isDone = false;
 
   /**
-   * Throws TrubaError NOTLEADER or STOPPED. `answer` is called once, unless the wait is cancelled.
+   * Throws TrubaError NOTLEADER, NOQUORUM, DISKFULL or STOPPED. `answer` is called once, unless the
+   * wait is cancelled.
    */
   constructor(
     parts: WaitingParts,
@@ -81,6 +102,8 @@ export class WaitingTake implements Waiter {
       answer: (outcome: Outcome) => void;
     },
   ) {
+    const outage = outageOf(parts);
+    if (outage !== undefined) throw errorOf(outage);
     this.#parts = parts;
     this.#count = wait.count;
     this.#answer = wait.answer;
@@ -134,6 +157,11 @@ export class WaitingTake implements Waiter {
   refused(outcome: ErrorOutcome): void {
     // A request in flight will get its own outcome.
     if (!this.#isDone && !this.#asked) this.#finish(outcome);
+  }
+
+  outageBegan(): void {
+    const outage = outageOf(this.#parts);
+    if (outage !== undefined) this.refused(outage);
   }
 
   informed(): void {
@@ -237,7 +265,7 @@ export class CreditWaiter implements Waiter {
       this.#parts.giveBack(outcome);
       return false;
     }
-    if (outcome.kind === "error") {
+    if (outcome.kind === "error" && !isPartialFailure(this.#parts, outcome)) {
       this.#end(outcome);
       return false;
     }

@@ -14,7 +14,7 @@ import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
-import type { Route } from "./routing/route.ts";
+import { type Route, availableOf } from "./routing/route.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 
 /** Receives a subscription's items. */
@@ -71,8 +71,7 @@ export class WorkDispatcher {
    */
   async check(source: WorkSource): Promise<void> {
     const all = "queue" in source ? [this.#queue(source, detached).route] : this.#parts.routes;
-    const led = all.filter(({ lacksLeader }) => !lacksLeader);
-    await Promise.all((led.length > 0 ? led : all).map((route) => route.query("source", source)));
+    await Promise.all(availableOf(all).map((route) => route.query("source", source)));
   }
 
   /** Returns a function that cancels the wait. Throws TrubaError for a bad request. */
@@ -163,7 +162,7 @@ export class WorkDispatcher {
   ): TakeSubscription {
     // Otherwise the subscription would permanently skip a replica that is still arriving or
     // loading.
-    for (const route of this.#parts.routes) route.mustAcceptWaiters();
+    for (const route of availableOf(this.#parts.routes)) route.mustAcceptWaiters();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
@@ -191,7 +190,7 @@ export class WorkDispatcher {
     const all = this.#parts.routes;
     // A fully replicated node keeps serving its other partitions while it rebuilds a replica.
     const routes = all.filter(({ local, mayForward }) => mayForward || local?.serves === true);
-    (routes[0] ?? must(all[0])).mustAcceptWaiters();
+    for (const route of availableOf(routes.length > 0 ? routes : all)) route.mustAcceptWaiters();
     // An unknown kind fails immediately instead of waiting.
     const stack = routes.find(({ local }) => local?.serves === true)?.local?.stack;
     for (const kind of request.kinds) stack?.sessions.mustHaveKind(kind);

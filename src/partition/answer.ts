@@ -31,6 +31,7 @@ export class BatchWaiters {
   readonly tags: number[] = [];
   /** Encoded size of the batch. */
   bytes = 0;
+  isDismissed = false;
 
   get count(): number {
     return this.sinks.length;
@@ -47,6 +48,7 @@ export class BatchWaiters {
 
   /** Settles all waiters with `outcome` now. The batch's real outcomes are discarded later. */
   dismiss(outcome: Outcome): void {
+    this.isDismissed = true;
     this.settleFrom(0, outcome);
     this.sinks.fill(undefined);
   }

@@ -14,10 +14,17 @@ export class Barriers {
    */
   readonly #waiting: Barrier[] = [];
   #applied: Position = 0;
+  #awaited: Position = 0;
+
+  /** Whether a read has waited for an entry that is still not applied. It may have failed since. */
+  get isBehind(): boolean {
+    return this.#awaited > this.#applied;
+  }
 
   /** Resolves when `position` is applied. */
   wait(position: Position): Promise<void> {
     if (position <= this.#applied) return Promise.resolve();
+    this.#awaited = position;
     return new Promise((resolve, reject) => {
       this.#waiting.push({ position, resolve, reject });
     });

@@ -1,7 +1,9 @@
 /**
  * The first stage of the write pipeline: encodes operations into the open batch while the previous
- * batch commits.
+ * batch commits. While the log accepts nothing, as during an election, full batches queue up here.
+ * They have not been sent, so they can still be rejected with a definite error.
  */
+import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { OperationWriter } from "../machines/operation.ts";
@@ -25,13 +27,16 @@ export class BatchBuilder {
   readonly writer = new OperationWriter();
   readonly #load: PipelineLoad;
   #waiting = new BatchWaiters();
+  /** The full batches before the open one, still without headers. */
+  readonly #held = new Fifo<SealedBatch>();
 
   constructor(load: PipelineLoad) {
     this.#load = load;
   }
 
+  /** The number of operations in the batch that is sealed next; 0 if none are gathered. */
   get count(): number {
-    return this.#waiting.count;
+    return (this.#held.first?.waiting ?? this.#waiting).count;
   }
 
   /** Whether the open batch has reached its limit of bytes or operations. */
@@ -54,22 +59,33 @@ export class BatchBuilder {
     this.#waiting.bytes = this.writer.bytes;
   }
 
-  /** Closes the open batch, returns it, and starts a new one. */
+  /** Queues the open batch and starts a new one. It is copied, because arenas are reused. */
+  hold(): void {
+    const { batch, waiting } = this.#close();
+    this.#held.push({ batch: Buffer.from(batch), waiting });
+  }
+
+  /** Removes the oldest batch, and returns it with this header. */
   seal(header: Omit<BatchHeader, "count" | "format">): SealedBatch {
-    const waiting = this.#waiting;
-    const batch = this.writer.take();
-    writeBatchHeader(batch, header, waiting.count);
-    this.#waiting = new BatchWaiters();
-    return { batch, waiting };
+    const sealed = this.#held.shift() ?? this.#close();
+    writeBatchHeader(sealed.batch, header, sealed.waiting.count);
+    return sealed;
   }
 
   /** Rejects all gathered operations with one outcome. None of them enters the log. */
   refuse(outcome: ErrorOutcome): void {
+    const batches: SealedBatch[] = [];
+    for (let held = this.#held.shift(); held; held = this.#held.shift()) batches.push(held);
+    for (const { waiting } of [...batches, this.#close()]) {
+      this.#load.operations -= waiting.count;
+      this.#load.bytes -= waiting.bytes;
+      waiting.settleFrom(0, outcome);
+    }
+  }
+
+  #close(): SealedBatch {
     const waiting = this.#waiting;
     this.#waiting = new BatchWaiters();
-    this.writer.take();
-    this.#load.operations -= waiting.count;
-    this.#load.bytes -= waiting.bytes;
-    waiting.settleFrom(0, outcome);
+    return { batch: this.writer.take(), waiting };
   }
 }

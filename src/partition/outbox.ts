@@ -172,9 +172,15 @@ export class Outbox {
     else if (this.#sent < this.#batches.length || (isStuck && !isOrdered)) this.#resendAll(stamps);
   }
 
-  /** Settles the waiters now. Their batches keep their sequence numbers and are resent later. */
+  /**
+   * Settles the waiters now. Their batches keep their sequence numbers and are resent later. They no
+   * longer count as load, or they would slow the other partitions for as long as this one is lost.
+   */
   dismiss(outcome: ErrorOutcome): void {
-    for (let at = 0; at < this.#batches.length; at++) this.#batches.at(at).waiting.dismiss(outcome);
+    for (let at = 0; at < this.#batches.length; at++) {
+      const sealed = this.#batches.at(at);
+      if (!sealed.waiting.isDismissed) this.#release(sealed).dismiss(outcome);
+    }
   }
 
   /** Discards all pending batches, and settles their waiters with `outcome`. */
@@ -184,6 +190,7 @@ export class Outbox {
   }
 
   #release({ waiting }: SealedBatch): BatchWaiters {
+    if (waiting.isDismissed) return waiting;
     const { load } = this.#parts;
     load.operations -= waiting.count;
     load.bytes -= waiting.bytes;

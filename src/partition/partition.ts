@@ -62,6 +62,7 @@ import type { EncodedOperation, ProposalTarget, WriteRefusal } from "./proposal-
 import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
+import { StallCheck } from "./stall-check.ts";
 import { Waiters } from "./waiters.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
 
@@ -110,6 +111,11 @@ const undecided = errorOutcome(
   "a majority of the replicas cannot be reached; the write was already sent and may be applied when they return",
 );
 
+const unconfirmed = errorOutcome(
+  "UNKNOWNOUTCOME",
+  "a full or stalled disk keeps this node from confirming the write; it was already sent and may still be applied",
+);
+
 export class Partition implements ProposalTarget {
   readonly id: number;
   readonly log: SharedLog;
@@ -136,6 +142,7 @@ export class Partition implements ProposalTarget {
   readonly #own: OwnOperations;
   readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
+  readonly #stall: StallCheck;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
   readonly #followedLine: TimeLine;
@@ -150,6 +157,8 @@ export class Partition implements ProposalTarget {
   #hasBegun = false;
   /** The number of consecutive ticks without a known leader. */
   #leaderlessTicks = 0;
+  /** Whether the log is replicated over the disks of a cluster; see {@link checkProgress}. */
+  #isMember = false;
   readonly #onTimeChange = (): void => {
     this.#leadership?.timeChanged();
     this.waiters.timeChanged();
@@ -169,6 +178,7 @@ export class Partition implements ProposalTarget {
     this.log = parts.log;
     this.#parts = parts;
     this.isAbsent = parts.log instanceof AbsentLog;
+    this.#stall = new StallCheck(parts.id);
     this.state = new State(parts.random.u32());
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
@@ -235,8 +245,13 @@ export class Partition implements ProposalTarget {
     this.#refusal = refusal;
     this.hasPendingWork = true;
     // Gathered operations would otherwise wait for as long as the disk is full.
-    if (refusal?.outcome.code === "DISKFULL" && refusal.admits === undefined)
-      this.#gather.refuse(refusal.outcome);
+    if (this.#logFull !== undefined) this.#gather.refuse(this.#logFull);
+  }
+
+  /** The error of every write while the log cannot grow. */
+  get #logFull(): ErrorOutcome | undefined {
+    const outcome = this.#refusal?.outcome;
+    return outcome?.code === "DISKFULL" && !this.admitsOwn ? outcome : undefined;
   }
 
   /** Position of the last applied entry. */
@@ -354,6 +369,7 @@ export class Partition implements ProposalTarget {
   }
 
   get mayPropose(): boolean {
+    if (this.#stall.refusal !== undefined) return false;
     return this.admitsOwn && this.#outbox.isOpen && !this.#replaced && !this.#stopped;
   }
 
@@ -378,12 +394,15 @@ export class Partition implements ProposalTarget {
 
   /**
    * A barrier for linearizable reads: resolves once the state holds every write acknowledged before
-   * the call. Another object may own the state by then. Rejects with TrubaError NOTLEADER, NOQUORUM
-   * or STOPPED.
+   * the call. Another object may own the state by then. Rejects with TrubaError NOTLEADER,
+   * NOQUORUM, DISKFULL or STOPPED.
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
     if (this.isAbsent) throw errorOf(this.#noReplica());
+    if (this.#isMember && this.#isLeaderless) throw errorOf(this.#noLeader());
+    const { refusal } = this.#stall;
+    if (refusal !== undefined && this.#barriers.isBehind) throw errorOf(refusal);
     await this.#barriers.wait(await this.log.barrier());
   }
 
@@ -444,13 +463,19 @@ export class Partition implements ProposalTarget {
   /** Registers the sink for the outcome of the operation just written. */
   enqueue(sink: OutcomeSink | undefined, tag: number): void {
     this.#gather.add(sink, tag);
-    if (this.#gather.full) this.seal();
+    if (this.#gather.full) {
+      this.seal();
+      if (this.#gather.full) this.#gather.hold();
+    }
     this.#parts.wake();
   }
 
-  /** Closes the open batch and sends it to the log, unless the log cannot accept it now. */
+  /** Sends the gathered batches to the log, as far as it accepts them now. */
   seal(): void {
-    if (this.#gather.count === 0 || !this.#outbox.isOpen) return;
+    while (this.#gather.count > 0 && this.#outbox.isOpen) this.#sealOldest();
+  }
+
+  #sealOldest(): void {
     this.batches.observe(this.#gather.count);
     const header = this.#outbox.next(this.#stamps, this.#parts.random.u32());
     this.#outbox.send(this.#gather.seal(header));
@@ -506,6 +531,25 @@ export class Partition implements ProposalTarget {
         this.propose(writerLeft(writer));
   }
 
+  /**
+   * Called every second on a member of a cluster. Fails the requests that wait for a stalled log or
+   * a full disk, so that their clients can turn to another node.
+   */
+  checkProgress(): void {
+    if (this.#stopped || this.isAbsent) return;
+    this.#isMember = true;
+    const logFull = this.#logFull;
+    if (logFull !== undefined && !this.waiters.isForwarded) this.waiters.refuseAll(logFull);
+    const isAwaited = !this.idle || this.#barriers.isBehind;
+    if (!isAwaited && this.#stall.refusal !== undefined) this.wake();
+    this.#stall.tick({ isAwaited, isDiskFull: logFull !== undefined });
+    const { refusal } = this.#stall;
+    if (refusal === undefined) return;
+    this.#outbox.dismiss(unconfirmed);
+    this.#gather.refuse(refusal);
+    this.#barriers.rejectAll(errorOf(refusal));
+  }
+
   /** Stops proposing and leading, and rejects all waiters. */
   stop(): void {
     this.#halt();
@@ -559,6 +603,7 @@ export class Partition implements ProposalTarget {
   }
 
   mustAcceptWaiters(): void {
+    if (this.#isMember && this.#logFull !== undefined) throw errorOf(this.#logFull);
     if (this.serves && !this.#stopped) return;
     throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
   }
@@ -576,6 +621,7 @@ export class Partition implements ProposalTarget {
 
   /** Bookkeeping after entries were applied. */
   #applied(): void {
+    this.#stall.progressed();
     const { idRoom, onNotice } = this.#parts;
     const { pending } = this.#stack.notices;
     if (pending.length > 0)
@@ -674,9 +720,7 @@ export class Partition implements ProposalTarget {
         `this replica of partition ${this.id} is still catching up`,
         limits.notLeaderRetryAfterMs,
       );
-    if (!this.#gather.full || this.#outbox.isOpen) return undefined;
-    const text = `too many pending writes: the log of partition ${this.id} is not accepting entries; nothing was done`;
-    return errorOutcome("OVERLOADED", text, limits.overloadedRetryAfterMs);
+    return this.#stall.refusal;
   }
 
   #noReplica(): ErrorOutcome {

@@ -37,6 +37,8 @@ export interface Waiter {
   refused(outcome: ErrorOutcome): void;
   /** Called once the source's available work is known and has been offered to this waiter. */
   informed?(): void;
+  /** Called when the partition has become unavailable. */
+  outageBegan?(): void;
 }
 
 /** The partition that pops are sent to, and a view of its work. */
@@ -141,10 +143,10 @@ export class Waiters implements OutcomeSink {
   /**
    * Adds a waiter to the end of the wait queue of `source`. It is served until it leaves, starting
    * immediately if items are ready. Throws TrubaError NOTLEADER or STOPPED if this partition does
-   * not accept waiters.
+   * not accept waiters. A waiter for sessions has other partitions too, so its caller checks that.
    */
   enter(source: WorkSource, waiter: Waiter): void {
-    this.#partition.mustAcceptWaiters();
+    if ("queue" in source) this.#partition.mustAcceptWaiters();
     const key = keyOf(source);
     let waitQueue = this.#waitQueues.get(key);
     if (waitQueue === undefined) {
@@ -236,6 +238,12 @@ export class Waiters implements OutcomeSink {
   timeChanged(): void {
     this.#due.clear();
     this.#setDue();
+  }
+
+  /** Tells all waiters that the partition has become unavailable. */
+  outageBegan(): void {
+    for (const { waiters } of this.#waitQueues.values())
+      for (const waiter of waiters) waiter.outageBegan?.();
   }
 
   /** Rejects all waiters and watchers with `outcome`. */

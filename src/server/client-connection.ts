@@ -166,8 +166,9 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /** Whether the node has capacity for a write. If not, the connection retries when it does. */
-  admits(): boolean {
-    return this.context.node.requests.room.admits(this.#retry);
+  admits(slot?: number): boolean {
+    const { requests } = this.context.node;
+    return requests.room.admits(this.#retry, slot === undefined ? slot : requests.routeOf(slot));
   }
 
   /** Whether the node can buffer a reply of any size. If not, the connection retries later. */
@@ -199,13 +200,13 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /** Whether a held write may proceed: the node has capacity and no earlier read is waiting. */
-  mayWrite(): boolean {
-    return !this.order.blocksWrite("all") && this.admits();
+  mayWrite(slot?: number): boolean {
+    return !this.order.blocksWrite("all") && this.admits(slot);
   }
 
   /** Like {@link hold}, until {@link mayWrite} is true. */
-  holdWrite(take: () => void): void {
-    this.hold({ ready: () => this.mayWrite(), take });
+  holdWrite(take: () => void, slot?: number): void {
+    this.hold({ ready: () => this.mayWrite(slot), take });
   }
 
   /** Queues an error reply in request order. */
@@ -237,7 +238,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     barrier: Promise<void> | (() => Promise<void> | undefined) | undefined,
     ways: TurnRead,
   ): void {
-    const { requests, routing } = this.context.node;
+    const { requests, routing, store } = this.context.node;
     const holdsWrites = this.order.readWaits(scope, barrier !== undefined);
     let queried: (() => void) | undefined;
     const answer = (outcome: Outcome = done): void => {
@@ -257,6 +258,8 @@ export abstract class ClientConnection implements Reader, ListedClient {
       let outcome: Outcome | undefined;
       if (isHere())
         outcome = await (typeof early === "function" ? outcomeOfBarrier(early()) : early);
+      // A read without a single key may not need the partition that failed the barrier.
+      if (scope === "all" && outcome?.kind === "error" && store === undefined) outcome = undefined;
       if (outcome === undefined || !isHere()) {
         try {
           if (!this.#closed) queried = await ways.query();

@@ -155,8 +155,8 @@ export class LineConnection extends ClientConnection {
     const requestId = idEnd > idStart ? Buffer.from(buffer.subarray(idStart, idEnd)) : undefined;
     if (requestId !== undefined) checkRequestId(requestId);
     const { idRoom } = this.context.node.requests;
-    if (this.order.blocksWrite(operation.slot) || !this.admits())
-      this.holdWrite(this.#retry(line, hasWaited));
+    if (this.order.blocksWrite(operation.slot) || !this.admits(operation.slot))
+      this.holdWrite(this.#retry(line, hasWaited), operation.slot);
     else if (requestId !== undefined && idRoom.isFull(requestId) && !hasWaited)
       this.holdUntil(idRoom.wait(), this.#retry(line, true));
     else this.#submit(operation, requestId);

@@ -217,7 +217,9 @@ export class SegmentPool {
     const { segmentBytes, roomBytes } = this.#options;
     const freeBytes = this.#freeBytes();
     const neededBytes = this.#neededBytes();
-    if (this.#blocked) return { level: "none", freeBytes, neededBytes };
+    // A large batch may need the next segment although the active one has room.
+    const lacksSegment = this.#outOfSpace && this.#waiter !== undefined;
+    if (this.#blocked || lacksSegment) return { level: "none", freeBytes, neededBytes };
     if (!this.#outOfSpace && freeBytes >= neededBytes)
       return { level: "enough", freeBytes, neededBytes };
     const hasNext = this.#spares.length > 0 || (!this.#outOfSpace && freeBytes >= segmentBytes);

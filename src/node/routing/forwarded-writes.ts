@@ -17,6 +17,8 @@ export interface Write extends EncodedOperation {
 }
 
 export class ForwardedWrites {
+  /** How many writes have ever left this buffer. */
+  completed = 0;
   readonly #partition: number;
   readonly #load: PipelineLoad;
   #gathered = new Fifo<Write>();
@@ -105,6 +107,7 @@ export class ForwardedWrites {
   }
 
   #release(write: Write): Write {
+    this.completed++;
     this.#load.operations--;
     this.#load.bytes -= write.bytes.length;
     return write;

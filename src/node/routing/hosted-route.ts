@@ -6,7 +6,7 @@
  * further requests and reports the last accepted write to the gateway.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { Growth } from "../../machines/growth.ts";
+import { type Growth, growthRanks } from "../../machines/growth.ts";
 import { OperationReader, operationCodes } from "../../machines/operation.ts";
 import { type Outcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
 import { nameText, readName } from "../../machines/queues/queue-admin.ts";
@@ -52,8 +52,9 @@ export class HostedRoute implements OutcomeSink {
   #acceptedId: number;
   #isOpen = true;
   /** The replica as of the last {@link flush}. */
-  #seen: { partition: Partition | undefined; position: number } = {
+  #seen: { partition: Partition | undefined; position: number; refuses: boolean } = {
     partition: undefined,
+    refuses: false,
     position: 0,
   };
 
@@ -167,11 +168,12 @@ export class HostedRoute implements OutcomeSink {
     const partition = this.replica();
     if (partition === undefined) return;
     const { position } = partition;
+    const refuses = partition.admit(growthRanks.none) !== undefined;
     if (partition !== this.#seen.partition)
       for (const interest of this.#interests.values()) this.#changed.add(interest);
-    else if (position !== this.#seen.position)
+    else if (position !== this.#seen.position || refuses !== this.#seen.refuses)
       for (const interest of this.#ofKinds) this.#changed.add(interest);
-    this.#seen = { partition, position };
+    this.#seen = { partition, position, refuses };
     for (const interest of this.#changed)
       if (interest.state === "hinted") this.#hint(interest, partition);
     this.#changed.clear();
@@ -227,11 +229,13 @@ export class HostedRoute implements OutcomeSink {
   #hint(interest: Interest, { stack }: Partition): void {
     const { source } = interest;
     const missing = missingIn(stack, source);
+    // The oldest session is taken first, so one that cannot be taken would starve other partitions.
+    const offersSessions = "kinds" in source && !missing && !this.#seen.refuses;
     const hint: Hint = {
       missing,
       ready: "queue" in source ? stack.queues.readyCount(source.queue) : 0,
       mayPrefetch: "queue" in source && stack.queues.mayPrefetchNext(source.queue),
-      dueMs: "kinds" in source && !missing ? stack.sessions.nextStored(source.kinds) : Infinity,
+      dueMs: offersSessions ? stack.sessions.nextStored(source.kinds) : Infinity,
     };
     const text = `${missing?.code} ${hint.ready} ${hint.mayPrefetch} ${hint.dueMs}`;
     if (text !== interest.sent) this.send(messageKinds.hint, interest.id, hint);

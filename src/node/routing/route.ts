@@ -62,9 +62,14 @@ export interface RouteParts {
   mark(route: Route): void;
 }
 
+/** Far longer than a commit takes. */
+const stuckAfterMs = 250;
+
 export class Route implements ProposalTarget {
   readonly id: number;
   readonly forwarder: Forwarder;
+  /** Set in a cluster while the partition has had no majority for longer than requests wait. */
+  outage: ErrorOutcome | undefined;
   readonly #parts: RouteParts;
   readonly #own = new OwnOperations();
   #isLocal = true;
@@ -77,6 +82,9 @@ export class Route implements ProposalTarget {
   #link: ForwardLink | undefined;
   #hostlessMs = 0;
   #leaderlessMs = 0;
+  /** For how long writes have been pending without any progress. */
+  #stuckMs = 0;
+  #progress = 0;
 
   constructor(id: number, parts: RouteParts) {
     const { node } = parts;
@@ -106,6 +114,11 @@ export class Route implements ProposalTarget {
     return this.mayForward && this.#parts.node.directory.leaderOf(this.id) === undefined;
   }
 
+  /** Whether requests that any partition can serve should avoid this one. */
+  get isUnavailable(): boolean {
+    return this.lacksLeader || (this.mayForward && this.outage !== undefined);
+  }
+
   get waiters(): Waiters {
     return this.#partition.waiters;
   }
@@ -128,6 +141,11 @@ export class Route implements ProposalTarget {
   /** Whether no write is pending. */
   get idle(): boolean {
     return this.#partition.idle && this.forwarder.writes.isIdle;
+  }
+
+  /** See node/backpressure.ts. */
+  get isStuck(): boolean {
+    return this.#stuckMs >= stuckAfterMs;
   }
 
   /** Whether every write is rejected at once, so that none needs to wait for capacity. */
@@ -266,6 +284,8 @@ export class Route implements ProposalTarget {
   /** `stalledMs` is how long the process was paused since the last tick, or 0 if it was not. */
   tick(passedMs: number, stalledMs: number): void {
     const { deadAfterMs } = this.#parts.node;
+    this.#noteProgress(passedMs);
+    this.#noteOutage();
     this.steer();
     if (this.#own.hasFailed) this.wake();
     this.#own.hasFailed = false;
@@ -356,6 +376,23 @@ export class Route implements ProposalTarget {
     return serves || (!this.#wasAbsent && directory.hostsOf(this.id).length === 0);
   }
 
+  #noteProgress(passedMs: number): void {
+    const progress = this.#partition.position + this.forwarder.writes.completed;
+    const wasStuck = this.isStuck;
+    this.#stuckMs = this.idle || progress !== this.#progress ? 0 : this.#stuckMs + passedMs;
+    this.#progress = progress;
+    // The turn resumes the callers that wait for capacity.
+    if (this.isStuck !== wasStuck) this.#parts.node.wake();
+  }
+
+  #noteOutage(): void {
+    const before = this.outage;
+    const isLeaderless = this.#leaderlessMs >= limits.hostlessMaxMs && this.lacksLeader;
+    const refusal = isLeaderless ? this.#noHost() : this.admit(growthRanks.none);
+    this.outage = refusal?.code === "NOQUORUM" ? refusal : undefined;
+    if (before === undefined && this.outage !== undefined) this.waiters.outageBegan();
+  }
+
   #useLocal(): void {
     const partition = this.#partition;
     this.#isLocal = true;
@@ -402,4 +439,10 @@ export class Route implements ProposalTarget {
     const text = `no replica of partition ${this.id} is available to this node; the request was not executed`;
     return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
   }
+}
+
+/** The routes that are not known to be unavailable; or all, to report the error, if none is left. */
+export function availableOf(routes: readonly Route[]): readonly Route[] {
+  const available = routes.filter(({ isUnavailable }) => !isUnavailable);
+  return available.length > 0 ? available : routes;
 }

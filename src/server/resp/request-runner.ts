@@ -79,7 +79,7 @@ export class RequestRunner {
     try {
       if (command.kind === "control") this.#control(command, call);
       else if (this.#transactions.isOpen) this.#transactions.queue(command, call);
-      else if ((node.requests.room.isTight || unread.isTight) && !this.#hasRoomFor(command))
+      else if ((node.requests.room.isTight || unread.isTight) && !this.#hasRoomFor(command, call))
         this.#waitForRoom(command, call);
       else if (command.kind === "write") this.#write(command, call);
       else if (command.kind === "many") this.#writeMany(command, call);
@@ -97,15 +97,27 @@ export class RequestRunner {
   }
 
   /** Whether the node has capacity for a write, or for a read's reply. */
-  #hasRoomFor({ kind, flags }: Command): boolean {
-    if (kind === "write" || kind === "many" || kind === "log") return this.#client.admits();
+  #hasRoomFor(command: Command, call: Call): boolean {
+    const { kind, flags } = command;
+    if (kind === "write" || kind === "many" || kind === "log")
+      return this.#client.admits(this.#firstSlotOf(command, call));
     return !flags.includes("readonly") || this.#client.admitsAnswer();
   }
 
+  /** The slot of the command's first key; `undefined` if it has no valid one. */
+  #firstSlotOf({ keys: [first], group }: Command, call: Call): number | undefined {
+    if (first === 0 || first >= call.count) return undefined;
+    const [start, end] = [call.start(first), call.end(first)];
+    if (group !== "records") return slotOf(call.buffer, start, end);
+    const { key } = this.#client.context;
+    return key.parse(call.buffer, start, end) === undefined ? key.slot : undefined;
+  }
+
   #waitForRoom(command: Command, call: Call): void {
+    const copy = new CopiedCall(call);
     this.#client.hold({
-      ready: () => this.#hasRoomFor(command),
-      take: this.#retry(command, call),
+      ready: () => this.#hasRoomFor(command, copy),
+      take: () => this.#take(command, copy),
     });
   }
 
@@ -141,7 +153,8 @@ export class RequestRunner {
         : command.parse(withoutRequestId(requestId, call), client, {
             requestId: requestId.toString("latin1"),
           });
-    if (order.blocksWrite(operation.slot)) return client.holdWrite(this.#retry(command, call));
+    if (order.blocksWrite(operation.slot))
+      return client.holdWrite(this.#retry(command, call), operation.slot);
     order.write(operation.slot, queue.length);
     const tag = queue.expect(this.#renderOf(command));
     context.node.routeOf(operation.slot).submit(operation, queue, tag, requestId);

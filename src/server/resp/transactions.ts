@@ -125,10 +125,10 @@ export class Transactions implements TransactionControl {
   }
 
   #submit(transaction: Transaction, asArray: boolean): void {
-    if (!this.#client.mayWrite())
-      return this.#client.holdWrite(() => this.#submit(transaction, asArray));
-    const { queue, order } = this.#client;
     const slot = transaction.place();
+    if (!this.#client.mayWrite(slot))
+      return this.#client.holdWrite(() => this.#submit(transaction, asArray), slot);
+    const { queue, order } = this.#client;
     order.write(slot, queue.length);
     const tag = queue.expect((outcome) => transaction.render(outcome, asArray));
     const route = this.#client.context.node.routeOf(slot);
