@@ -69,6 +69,13 @@ export class Waits implements Pick<ClusterHealth, "waits" | "removalObstacle"> {
       if (problem !== undefined && problem.kind !== "behind")
         return (which) => `the new replica of ${which} needs ${blockedBy(name, problem)}`;
     }
+    // A running member must store the new roster before it can give up its replica.
+    const source = replicas.find(
+      (each) => each.role === "learner" && each.problem === "disk-full" && !staying.includes(each),
+    );
+    if (source !== undefined)
+      return (which) =>
+        `${source.name} cannot give up ${which} while its disk is full; free space on it, or stop it`;
     return directory.forwards ? this.#rebuildWait(partition, staying, survey) : undefined;
   }
 

@@ -47,6 +47,8 @@ export class Checkpointer {
   #hasToken = true;
   /** Whether a run on disk is damaged. If so, the next checkpoint is a full one, from memory. */
   #isDamaged = false;
+  /** Only the first failure of a series is an error, since a full disk is retried every second. */
+  #isFailing = false;
 
   constructor(parts: CheckpointerParts) {
     this.#parts = parts;
@@ -193,11 +195,12 @@ export class Checkpointer {
       else await store.addDelta(frozen, manifest);
       durable = true;
     } catch (error) {
-      logger.error(
+      logger[this.#isFailing ? "debug" : "error"](
         { partition, error: errorText(error) },
         "checkpoint failed; keeping the log and retrying later",
       );
     }
+    this.#isFailing = !durable;
     await state.thaw(frozen, durable, clock);
     if (!durable) return false;
     if (repairs) this.#isDamaged = false;
