@@ -553,6 +553,8 @@ export const limits = {
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: how long a node is silent before its leases and sessions are freed. */
   deadAfterMs: 10_000,
+  /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
+  reclaimGraceMs: 10_000,
   /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
   rebuildAfterMs: 300_000,
   /** Default `--rebalance-after`: how long all nodes must be up before replicas are rebalanced. */

@@ -215,6 +215,8 @@ export class Caller {
       let maybeDone = false;
       const mayTry = (last: unknown): last is TrubaError => {
         maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
+        // The first refusal makes the channel ask whether its node is ready.
+        if (last !== error && this.#crowdsOutOthers(last)) return false;
         return isTriedAgain(last) && !(maybeDone && !isKnown());
       };
       try {
@@ -228,6 +230,12 @@ export class Caller {
       if (number > 0) this.#ids.settle(number);
       this.#leave();
     }
+  }
+
+  /** Retries for a partition without a majority must leave capacity for the other partitions. */
+  #crowdsOutOthers(error: unknown): boolean {
+    if (!(error instanceof TrubaError) || error.code !== "NOQUORUM") return false;
+    return this.channel.isNodeReady === true && this.#writes > limits.clientWritesMaxCount / 2;
   }
 
   /** Resolves when a write may begin. Rejects with the signal's reason as soon as it aborts. */

@@ -54,8 +54,8 @@ export interface SubscriptionSink<Item> {
   /** Delivers items, never more than the credit allows. */
   items(items: readonly Item[]): void;
   /**
-   * The channel was closed or the queue was deleted. With NOCONNECTION, the node has also taken
-   * back the delivered items. Called once, and not after `close`.
+   * The channel was closed or the queue was deleted. With NOCONNECTION, the delivered items have
+   * lost their holder too. Called once; after `close`, only if the subscription has `reclaim`.
    */
   ended(error: Error): void;
 }
@@ -67,6 +67,23 @@ export interface Subscription {
   close(): void;
   /** Called after `close`, once no item is held. Some channels keep a stream open until then. */
   release?(): void;
+  /** Set if the subscription itself holds its items, and the node reserves them for a reclaim. */
+  readonly reclaim?: SendReclaim | undefined;
+}
+
+/** Sends a reclaim. Rejects as {@link Channel.call} does. */
+export type SendReclaim = <V extends "queue.reclaim" | "session.reclaim">(
+  verb: V,
+  request: RequestOf<V>,
+  options: CallOptions,
+) => Promise<ResponseOf<V>>;
+
+/** The end of a connection or stream that held tasks or sessions. */
+export interface Loss {
+  /** Set if the work may be reserved. Otherwise the node has taken it back. */
+  readonly reclaim?: SendReclaim | undefined;
+  /** Whether the queue or session of this name is unaffected, being in another partition. */
+  readonly spares?: (name: string) => boolean;
 }
 
 /** Gets a snapshot, then consecutive changes. A new snapshot replaces too large a backlog. */
@@ -89,6 +106,8 @@ export interface Channel {
   readonly level?: number;
   /** The node accepts the request id of a document change, but would apply a repeat again. */
   readonly ignoresDocumentIds?: boolean;
+  /** The node has last reported that it is ready, so a NOQUORUM concerns only some partitions. */
+  readonly isNodeReady?: boolean;
   /** How often the channel has switched to another node. */
   readonly moves?: number;
   /** The channel is looking for another node, which the next request would go to. */
@@ -124,11 +143,11 @@ export interface Channel {
   /** Reports the changes of a document. A missing document appears as `{}`. */
   watch(document: string, sink: WatchSink): Watching;
   /**
-   * Calls `listener` when a connection is lost, so that the node takes back its tasks and sessions,
-   * unless detached. Absent in a channel without connections. With several connections, it reports
-   * the one that owns `leases`, or by default the one that owns the sessions.
+   * Calls `listener` when a connection is lost, which held all tasks and sessions that are not
+   * detached. Absent in a channel without connections. With several connections, it reports the
+   * one that owns `leases`, or by default the one that owns the sessions.
    */
-  onLoss?(listener: () => void, leases?: QueueLeases): void;
+  onLoss?(listener: (loss: Loss) => void, leases?: QueueLeases): void;
   /** Calls `listener` with notifications about held tasks and sessions that are not detached. */
   onNotice?(listener: (notice: Notice) => void): void;
   /** Estimated log time, which leases expire by, in ms since 1970. It may step backwards. */

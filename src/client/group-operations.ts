@@ -141,12 +141,13 @@ export class GroupSessions<In, Out> {
     const { tag, detached = false } = optionsOf(options, placeNames, "new in a group");
     const encoded = this.#encode(data);
     const keeper = this.#keeper;
+    const after = keeper.lastLoss;
     return this.#record({
       verb: "session.new",
       request: withData({ kind, ...present({ tag, detached: detached || undefined }) }, encoded),
       key: tagKey(tag),
       async done(response) {
-        const held = keeper.hold(response, { detached });
+        const held = keeper.hold(response, { detached, after });
         const records = encoded === undefined ? [] : [await values.decode(await encoded)];
         const createdAtMs = keeper.caller.channel.serverNowMs();
         return new Session({ held, keeper, values }, { kind, repeats: 0, createdAtMs, records });

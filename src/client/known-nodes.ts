@@ -11,7 +11,7 @@
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 
-/** Errors that may affect only one node, so the client looks for another node that is ready. */
+/** Errors that may affect only one node, so the client asks whether its node is ready. */
 export const nodeLocalErrors: ReadonlySet<string> = new Set<ErrorCode>([
   "NOQUORUM",
   "LOADING",

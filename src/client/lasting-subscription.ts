@@ -1,8 +1,9 @@
 /** A subscription to tasks or sessions that keeps its credit and resubscribes with back-off. */
 import { assert } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/time/clock.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
-import type { Subscription, SubscriptionSink } from "./channel.ts";
+import type { Loss, SendReclaim, Subscription, SubscriptionSink } from "./channel.ts";
 
 export interface LastingOptions<Item> {
   readonly caller: Caller;
@@ -15,8 +16,10 @@ export interface LastingOptions<Item> {
   items(items: readonly Item[]): void;
   /** Resolves when all pending settlements have reached the node. */
   settled(): Promise<void>;
-  /** The connection was lost and the delivered items have gone back. A resubscribe follows. */
-  lost(error: Error): void;
+  /** In a channel without connections: the stream that held the delivered items was lost. */
+  lost(loss: Loss): void;
+  /** Whether to subscribe again after this error, which is normally permanent. */
+  retries?(error: TrubaError): boolean;
   /** The subscription has failed permanently. Called once, and never after `close`. */
   ended(error: Error): void;
 }
@@ -93,8 +96,29 @@ export class LastingSubscription<Item> {
   /** Subscribes with all free credit. If there is none, `#flush` subscribes when some returns. */
   #subscribe(): void {
     this.#retry = undefined;
+    if (!this.#open || this.#current !== undefined) return;
     this.#unsent = 0;
-    if (!this.#open || this.#current !== undefined || this.#free === 0) return;
+    if (this.#free > 0) this.#subscribeWith(this.#free, this.#options.ahead?.());
+  }
+
+  /** Moves items to a new stream, even after `close`. It gets credit only after the response. */
+  readonly #reclaim: SendReclaim = async (verb, request, options) => {
+    if (this.#current === undefined && this.#free < this.#options.credit) {
+      this.#retry?.cancel();
+      this.#retry = undefined;
+      this.#unsent = this.#free;
+      this.#subscribeWith(0, undefined);
+    }
+    try {
+      const reclaim = this.#current?.reclaim;
+      if (reclaim === undefined) throw new TrubaError("CLOSED", "the subscription has ended");
+      return await reclaim(verb, request, options);
+    } finally {
+      this.scheduleFlush();
+    }
+  };
+
+  #subscribeWith(credit: number, ahead: number | undefined): void {
     const round = ++this.#generation;
     const sink: SubscriptionSink<Item> = {
       items: (items) => {
@@ -105,8 +129,8 @@ export class LastingSubscription<Item> {
       },
     };
     try {
-      this.#sentAhead = this.#options.ahead?.();
-      const subscription = this.#options.subscribe(this.#free, sink, this.#sentAhead);
+      this.#sentAhead = ahead;
+      const subscription = this.#options.subscribe(credit, sink, ahead);
       // The subscription may have ended before `subscribe` returned.
       if (round === this.#generation) this.#current = subscription;
     } catch (error) {
@@ -122,17 +146,24 @@ export class LastingSubscription<Item> {
   }
 
   #lose(error: Error): void {
+    const { caller } = this.#options;
+    const reclaim = this.#current?.reclaim && this.#reclaim;
     this.#generation++;
     this.#current = undefined;
-    if (!this.#open) return;
-    if (!isTriedAgain(error)) {
+    if (!(error instanceof TrubaError && this.#retries(error))) {
+      if (!this.#open) return;
       this.#open = false;
-      this.#options.ended(error);
-      return;
+      return this.#options.ended(error);
     }
-    const { caller } = this.#options;
-    const waitMs = caller.waitMs(++this.#failures, error);
-    this.#retry = caller.clock.after(waitMs, () => this.#subscribe());
-    if (error.code === "NOCONNECTION") this.#options.lost(error);
+    if (this.#open) {
+      const waitMs = caller.waitMs(++this.#failures, error);
+      this.#retry = caller.clock.after(waitMs, () => this.#subscribe());
+    }
+    if (error.code === "NOCONNECTION" && caller.channel.onLoss === undefined)
+      this.#options.lost({ reclaim });
+  }
+
+  #retries(error: TrubaError): boolean {
+    return this.#options.retries?.(error) === true || isTriedAgain(error);
   }
 }

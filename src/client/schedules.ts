@@ -13,6 +13,7 @@ import {
 import { momentMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
+import { defineWhereAvailable } from "./workflows/define.ts";
 
 /** Options of `create`. One of `cron` and `at` is required. */
 export interface ScheduleOptions extends WriteOptions {
@@ -90,8 +91,13 @@ export class Schedules<In, Out> {
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
       payload: await this.#values.encode(value),
     };
-    if (this.#defining) await this.#caller.call("workflow.define", this.#defining, { signal });
-    return (await this.#caller.call("schedule.create", request, given)).created;
+    const define = () =>
+      this.#defining && defineWhereAvailable(this.#caller, this.#defining, { signal });
+    const refusal = await define();
+    const { created } = await this.#caller.call("schedule.create", request, given);
+    // Only the schedule's partition needs the definition, and it may have just become available.
+    if (refusal !== undefined) await define();
+    return created;
   }
 
   /**

@@ -57,8 +57,6 @@ export interface TrubaOptions {
   readonly opentelemetry?: OpenTelemetry;
 }
 
-const lostText = "the connection was lost, so the node has reclaimed the task or session";
-
 export const trubaNames: NamesOf<TrubaOptions> = { timeout: true, opentelemetry: true };
 
 export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptions): number {
@@ -95,7 +93,7 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
-    channel.onLoss?.(() => this.#sessionKeeper.loseConnected(new TrubaError("FENCED", lostText)));
+    channel.onLoss?.((loss) => this.#sessionKeeper.disconnected(loss));
     channel.onNotice?.((notice) => {
       if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
       else this.#sessionKeeper.noticed(notice);
@@ -263,8 +261,7 @@ export class Truba implements AsyncDisposable {
     if (known !== undefined) return known;
     const keeper = new LeaseKeeper(this.#caller, queueName);
     this.#leaseKeepers.set(queueName, keeper);
-    const lose = (): void => keeper.loseAll(new TrubaError("LEASELOST", lostText));
-    this.#caller.channel.onLoss?.(lose, keeper);
+    this.#caller.channel.onLoss?.((loss) => keeper.disconnected(loss), keeper);
     return keeper;
   }
 }

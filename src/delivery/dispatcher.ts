@@ -55,9 +55,6 @@ export class Dispatcher<Item> {
     this.handler = handler;
     this.#caller = caller;
     this.#courier = courier;
-    caller.channel.onLoss?.(() =>
-      courier.abandon(new Error("the node is cut off from its cluster")),
-    );
     handler.onChange = () => this.#adjust();
   }
 

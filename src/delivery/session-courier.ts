@@ -30,6 +30,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     this.#keeper = new SessionKeeper(caller);
     this.#handler = handler;
     this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
+    caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
       if (notice.type !== "cancelled") this.#keeper.noticed(notice);
     });

@@ -18,6 +18,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
     this.#caller = caller;
     this.#keeper = new LeaseKeeper(caller, handler.settings.name);
     this.#handler = handler;
+    caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
       if (notice.type === "cancelled" && notice.queue === this.#keeper.queue)
         this.#keeper.cancelled(notice);

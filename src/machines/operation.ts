@@ -86,6 +86,9 @@ export const operationCodes = {
   workflowRemove: 143,
   workflowTurn: 144,
   workflowReceipt: 145,
+  reserved: 146,
+  queueReclaim: 147,
+  sessionReclaim: 148,
 } as const;
 
 /** Returns the feature level that an operation needs. Each level has a range of codes. */

@@ -1,8 +1,17 @@
 /**
  * An owner holds leased tasks and active sessions. It identifies a client connection by node, node
- * run and connection number (docs/reference/queues-and-sessions.md#holders). When the connection
- * closes or the node restarts, the owner's work is released immediately. *Detached* work has no
- * owner, and is released only when it times out.
+ * run and connection number (docs/reference/queues-and-sessions.md#holders). When the client
+ * goes away, its work is released immediately. *Detached* work has no owner, and is released only
+ * when it times out.
+ *
+ * When the node goes away, the work of a client that reclaims passes to a *reservation*: an owner
+ * without a connection. Leases and epochs stay valid, so the client can move the work to its next
+ * connection. The leader releases what is left after the grace period (partition/reservations.ts).
+ *
+ *                     node  run                                 connection
+ *     connection      id    the node's run                      from 1; negated if it reclaims
+ *     reservation     0     the operation that made it          1 after a crash, 2 if orderly
+ *     detached        0     0                                   0
  */
 import { must } from "../base/assert.ts";
 import type { Moment } from "./machine.ts";
@@ -13,7 +22,7 @@ export interface Owner {
   readonly node: number;
   /** Identifies one start of the node. Unique across all nodes. */
   readonly run: number;
-  /** Numbered from 1 within the run. */
+  /** Unique within the run. */
   readonly connection: number;
 }
 
@@ -24,6 +33,30 @@ export const detached: Owner = { node: 0, run: 0, connection: 0 };
 
 export function isDetached(owner: Owner): boolean {
   return owner.connection === 0;
+}
+
+export function isSameOwner(a: Owner, b: Owner): boolean {
+  return a.connection === b.connection && a.run === b.run && a.node === b.node;
+}
+
+/** Whether the owner's client has announced that it reclaims its work after reconnecting. */
+export function isReclaiming(owner: Owner): boolean {
+  return owner.connection < 0;
+}
+
+const crashed = 1;
+const orderly = 2;
+
+/** The reservation that gets this owner's work, or `undefined` if the work is released. */
+export function reservationFor(owner: Owner, release: Release): Owner | undefined {
+  if (!release.mayReserve || !isReclaiming(owner)) return undefined;
+  const connection = release.isOrderly ? orderly : crashed;
+  return { node: detached.node, run: release.moment.number, connection };
+}
+
+/** Whether the reservation's unclaimed deliveries do not count as attempts. */
+export function isOrderlyReservation({ connection }: Owner): boolean {
+  return connection === orderly;
 }
 
 /** The number of bytes that {@link writeOwner} writes. */
@@ -48,6 +81,8 @@ export interface Holder {
   heldOn(node: number): number;
   /** Nodes whose owners hold rows. */
   holdingNodes(): number[];
+  /** The reservations that hold rows. */
+  reservations(): Owner[];
   /** Releases up to `maxRows` of an owner's rows, lowest numbers first. Returns how many. */
   release(owner: Owner, release: Release): number;
   /** Like {@link release}, but for all owners on a node except those of `run`. */
@@ -59,6 +94,8 @@ export interface Release {
   readonly maxRows: number;
   /** The owners shut down gracefully, so their deliveries do not count as attempts. */
   readonly isOrderly: boolean;
+  /** The clients may still be running, so work is reserved for those that reclaim. */
+  readonly mayReserve: boolean;
 }
 
 /** An index of the task or session numbers that each owner holds, maintained by a table hook. */
@@ -115,6 +152,16 @@ export class Holdings {
   /** The nodes whose owners hold numbers. */
   get nodes(): number[] {
     return [...this.#nodes.keys()].filter((node) => this.countOn(node) > 0);
+  }
+
+  /** The reservations that hold numbers. */
+  get reservations(): Owner[] {
+    const { node } = detached;
+    const found: Owner[] = [];
+    for (const [run, { connections }] of this.#nodes.get(node) ?? [])
+      for (const [connection, { size }] of connections)
+        if (size > 0) found.push({ node, run, connection });
+    return found;
   }
 
   /** Returns the lowest `maxCount` numbers held by the node's runs other than `run`, ascending. */

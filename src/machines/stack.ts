@@ -162,11 +162,15 @@ export class MachineStack {
     return [...nodes].filter((node) => node !== detached.node).sort((a, b) => a - b);
   }
 
-  /** Releases the work held by the clients of a dead node, across all of its runs. */
+  /** The reservations that hold rows, each once. */
+  reservations(): Owner[] {
+    const all = this.#holders.flatMap((holder) => holder.reservations());
+    return [...new Map(all.map((owner) => [owner.run, owner])).values()];
+  }
+
+  /** Releases or reserves the work held by the clients of a dead node, across all of its runs. */
   releaseNode(node: number, moment: Moment): Outcome {
-    return this.#giveBack(moment, false, (holder, how) =>
-      holder.releaseOtherRuns(node, noRun, how),
-    );
+    return this.#releaseOtherRuns({ node, run: noRun }, moment, false);
   }
 
   /** For a restore: clears the old cluster's members, and releases all work that was in flight. */
@@ -196,17 +200,15 @@ export class MachineStack {
     if (operation.code === operationCodes.forget)
       return { kind: "count", count: this.once.forget(operation.f64(), limits.dueMaxRows) };
     const { code } = operation;
-    if (code === operationCodes.disconnected || code === operationCodes.closed) {
+    const { disconnected, closed, reserved, restarted, stopped } = operationCodes;
+    if (code === disconnected || code === closed || code === reserved) {
       const owner = readOwner(operation);
-      const isOrderly = code === operationCodes.closed;
-      return this.#giveBack(moment, isOrderly, (holder, how) => holder.release(owner, how));
+      const release = { moment, isOrderly: code !== disconnected, mayReserve: code === reserved };
+      return this.#giveBack(release, (holder, how) => holder.release(owner, how));
     }
-    if (code === operationCodes.restarted || code === operationCodes.stopped) {
-      const node = operation.f64();
-      const run = operation.f64();
-      return this.#giveBack(moment, code === operationCodes.stopped, (holder, how) =>
-        holder.releaseOtherRuns(node, run, how),
-      );
+    if (code === restarted || code === stopped) {
+      const current = { node: operation.f64(), run: operation.f64() };
+      return this.#releaseOtherRuns(current, moment, code === stopped);
     }
     return this.#applyOne(operation, moment);
   }
@@ -284,15 +286,23 @@ export class MachineStack {
     );
   }
 
-  /** Releases one batch of rows. If the count reaches the batch limit, more rows may remain. */
-  #giveBack(
+  #releaseOtherRuns(
+    { node, run }: Omit<Owner, "connection">,
     moment: Moment,
     isOrderly: boolean,
+  ): Outcome {
+    const release = { moment, isOrderly, mayReserve: this.level.current >= 3 };
+    return this.#giveBack(release, (holder, how) => holder.releaseOtherRuns(node, run, how));
+  }
+
+  /** Releases one batch of rows. If the count reaches the batch limit, more rows may remain. */
+  #giveBack(
+    release: Omit<Release, "maxRows">,
     of: (holder: Holder, release: Release) => number,
   ): Outcome {
     let count = 0;
     for (const holder of this.#holders)
-      count += of(holder, { moment, isOrderly, maxRows: limits.sweepMaxRows - count });
+      count += of(holder, { ...release, maxRows: limits.sweepMaxRows - count });
     return { kind: "count", count };
   }
 

@@ -6,6 +6,7 @@ import type { ProcessHold } from "../base/time/process-hold.ts";
 import {
   type CallOptions,
   type Channel,
+  type Loss,
   type Subscription,
   type SubscriptionSink,
   type TaskDemand,
@@ -14,6 +15,7 @@ import {
   type WatchSink,
 } from "../client/channel.ts";
 import type { Insertion } from "../client/queues/transaction.ts";
+import { slotOfName } from "../client/resp/request-place.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
@@ -66,7 +68,7 @@ export class LocalChannel implements Channel {
   readonly #hold: ProcessHold | undefined;
   /** Calls since the last yield: a loop of instant reads must not starve the event loop. */
   #inTurn = 0;
-  readonly #lossListeners: (() => void)[] = [];
+  readonly #lossListeners: ((loss: Loss) => void)[] = [];
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   #closed = false;
 
@@ -78,9 +80,11 @@ export class LocalChannel implements Channel {
     this.#documents = documents;
     this.#clock = clock;
     this.#owner = requests.openOwner({
-      cutOff: () => {
-        requests.owners.giveBack(this.#owner, true);
-        for (const listener of this.#lossListeners) listener();
+      isInProcess: true,
+      cutOff: (partition) => {
+        requests.owners.giveBack(this.#owner, partition);
+        const spares = (name: string) => requests.routeOf(slotOfName(name)).id !== partition;
+        for (const listener of this.#lossListeners) listener({ spares });
       },
       notice: (notice) => {
         for (const listener of this.#noticeListeners) listener(notice);
@@ -227,7 +231,7 @@ export class LocalChannel implements Channel {
     return this.#requests.logTimeMs;
   }
 
-  onLoss(listener: () => void): void {
+  onLoss(listener: (loss: Loss) => void): void {
     this.#lossListeners.push(listener);
   }
 

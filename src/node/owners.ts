@@ -1,16 +1,20 @@
 /** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
 import { assert, must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import { type Owner, isDetached, noRun } from "../machines/owner.ts";
+import { type Owner, isDetached, isReclaiming, noRun } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import { closed, disconnected, restarted, stopped } from "../partition/own-operations.ts";
+import { closed, disconnected, reserved, restarted, stopped } from "../partition/own-operations.ts";
 import type { Notice } from "../protocol/notice.ts";
 import type { Route } from "./routing/route.ts";
 
 /** An owner's connection. */
 export interface OwnerListener {
-  /** Must notify the client and release everything that it holds. */
-  cutOff(): void;
+  /** The client reclaims its work after reconnecting. */
+  readonly reclaims?: boolean;
+  /** Whether {@link cutOff} leaves the work of other partitions alone. */
+  readonly isInProcess?: boolean;
+  /** Must notify the client, and close the owner or give back its work in this partition. */
+  cutOff(partition: number): void;
   notice?(notice: Notice): void;
 }
 
@@ -26,6 +30,8 @@ export class Owners {
   readonly #everHeld = new Set<number>();
   /** Keyed by connection. */
   readonly #listeners = new Map<number, OwnerListener>();
+  /** The connections whose work is reserved when they close. */
+  readonly #reconnecting = new Set<number>();
 
   /**
    * A gateway cannot count the remaining work, so it keeps releasing while the batches are full.
@@ -53,7 +59,8 @@ export class Owners {
   }
 
   open(listener?: OwnerListener): Owner {
-    const owner = { ...this.#self, connection: ++this.#connections };
+    const number = ++this.#connections;
+    const owner = { ...this.#self, connection: listener?.reclaims === true ? -number : number };
     if (listener !== undefined) this.#listeners.set(owner.connection, listener);
     return owner;
   }
@@ -66,20 +73,22 @@ export class Owners {
     else held.add(partition);
   }
 
-  /**
-   * Releases the owner's work; the owner stays usable. If `isOrderly`, the deliveries do not count.
-   */
-  giveBack(owner: Owner, isOrderly = false): void {
-    for (const id of this.#held.get(owner.connection) ?? []) {
-      const route = must(this.#routes[id]);
-      const isUncounted = (isOrderly || this.isStopping) && route.level >= 2;
-      route.propose(isUncounted ? closed(owner) : disconnected(owner));
-    }
+  /** Releases the owner's work in one partition, uncounted. The owner stays usable. */
+  giveBack(owner: Owner, partition: number): void {
+    this.#release(owner, partition, true);
   }
 
+  /** The connection is about to end although its client is alive, and may reclaim its work. */
+  expectReconnect(owner: Owner): void {
+    if (isReclaiming(owner) && this.#listeners.has(owner.connection))
+      this.#reconnecting.add(owner.connection);
+  }
+
+  /** Releases or reserves the owner's work. If `isOrderly`, the deliveries do not count. */
   close(owner: Owner, isOrderly: boolean): void {
     assert(!isDetached(owner), "a detached owner has no connection to close");
-    this.giveBack(owner, isOrderly);
+    for (const id of this.#held.get(owner.connection) ?? []) this.#release(owner, id, isOrderly);
+    this.#reconnecting.delete(owner.connection);
     this.#listeners.delete(owner.connection);
     this.#held.delete(owner.connection);
   }
@@ -112,7 +121,30 @@ export class Owners {
     const stack = !mayForward && local?.isAbsent === false ? local.stack : undefined;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;
-      if (isDone || stack?.heldBy({ ...this.#self, connection }) !== 0) listener.cutOff();
+      const owner = { ...this.#self, connection };
+      if (!isDone && (stack?.heldBy(owner) === 0 || this.#isSpared(owner, partition))) continue;
+      this.expectReconnect(owner);
+      listener.cutOff(partition);
     }
+  }
+
+  /**
+   * Closing the connection of a client that cannot reclaim would cost its work in the partitions
+   * that still serve. So it stays open, and the client learns of a loss at its next write.
+   */
+  #isSpared(owner: Owner, partition: number): boolean {
+    const { lacksLeader, level } = must(this.#routes[partition]);
+    if (!lacksLeader || (isReclaiming(owner) && level >= 3)) return false;
+    if (this.#listeners.get(owner.connection)?.isInProcess === true) return false;
+    const used = [...must(this.#held.get(owner.connection))];
+    return used.some((id) => !must(this.#routes[id]).lacksLeader);
+  }
+
+  #release(owner: Owner, partition: number, isOrderly: boolean): void {
+    const route = must(this.#routes[partition]);
+    if (this.#reconnecting.has(owner.connection) && route.level >= 3)
+      route.propose(reserved(owner));
+    else if ((isOrderly || this.isStopping) && route.level >= 2) route.propose(closed(owner));
+    else route.propose(disconnected(owner));
   }
 }

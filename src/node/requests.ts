@@ -280,7 +280,7 @@ export class Requests {
       new Sweep({ asked, route, sink, tag }).begin(operation, requestId);
       return undefined;
     }
-    if (asked.verb === "session.new" && asked.request.detached !== true)
+    if (asked.verb === "session.new" ? asked.request.detached !== true : kindOf(verb) === "take")
       this.mayHold(context.owner, operation.slot);
     this.#submit(operation, sink, tag, requestId);
     if (asked.verb === "workflow.start")

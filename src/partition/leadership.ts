@@ -9,6 +9,8 @@ import { operationCodes } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { RequestIdExpiry } from "./request-id-expiry.ts";
+import { type OwnOperation, ended } from "./own-operations.ts";
+import { ReservationExpiry } from "./reservations.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
 import type { FailureDetector } from "./failure-detector.ts";
@@ -29,6 +31,7 @@ export class Leadership implements OutcomeSink {
   readonly #due: LogAlarm;
   readonly #forgetting: RequestIdExpiry;
   readonly #wall: WallClockDuties;
+  readonly #reservations = new ReservationExpiry();
   /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
   #ended = false;
@@ -66,10 +69,14 @@ export class Leadership implements OutcomeSink {
     this.#due.setNoLater(this.#nextDue());
   }
 
-  /** Called every second. Returns the nodes that should be declared dead. */
-  tick(living: readonly WriterProgress[]): WriterProgress[] {
+  /** Called every second. Returns the operations for dead nodes and overdue reservations. */
+  tick(living: readonly WriterProgress[]): OwnOperation[] {
+    const { silence, stack, partition } = this.#parts;
     this.#wall.tick();
-    return this.#parts.silence?.tick(living, this.#parts.stack.holdingNodes()) ?? [];
+    const dead = silence?.tick(living, stack.holdingNodes()) ?? [];
+    // Nobody can reclaim while the log accepts no writes, so that time does not count.
+    const overdue = partition.mayPropose ? this.#reservations.tick(stack.reservations()) : [];
+    return [...dead.map(ended), ...overdue];
   }
 
   /** Stops proposing, because this term of leadership is over. */

@@ -99,6 +99,11 @@ export function closed(owner: Owner): OwnOperation {
   return { ...disconnected(owner), code: operationCodes.closed };
 }
 
+/** Reserves the work of a connection whose client will reconnect. Feature level 3. */
+export function reserved(owner: Owner): OwnOperation {
+  return { ...disconnected(owner), code: operationCodes.reserved };
+}
+
 /** Releases all work of a node that stops cleanly, without counting deliveries. Feature level 2. */
 export function stopped(node: number): OwnOperation {
   return { ...restarted(node, noRun), code: operationCodes.stopped };

@@ -54,7 +54,6 @@ import {
   type OwnOperation,
   OwnOperations,
   digestReport,
-  ended,
   restarted,
   writerLeft,
 } from "./own-operations.ts";
@@ -522,7 +521,7 @@ export class Partition implements ProposalTarget {
       onCutOff?.(this.id, false);
     if (this.#leadership === undefined) return;
     const { writers } = this;
-    for (const silent of this.#leadership.tick(writers)) this.propose(ended(silent));
+    for (const operation of this.#leadership.tick(writers)) this.propose(operation);
     if (!this.mayPropose) return;
     for (const operation of this.#levelChanges()) this.propose(operation);
     // Writers form the quorum in a digest dispute, so a former replica must not remain one.

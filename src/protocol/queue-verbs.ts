@@ -172,6 +172,14 @@ export const queueVerbs = defineVerbs(group, {
     response: { ...settled, leaseEndsAtMs: moment("when the leases end") },
     errors: ["NOQUEUE", "LEASELOST"],
   },
+  "queue.reclaim": {
+    kind: "take",
+    since: "0.6.0",
+    help: "For workers: after reconnecting, make this connection the holder of leased tasks. Their leases and delivery counts do not change.",
+    request: { queue, leases },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST", "NOTSUPPORTED"],
+  },
   "queue.check": {
     kind: "write",
     help: "In MULTI: abort the transaction unless the leases are still valid.",

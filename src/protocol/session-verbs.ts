@@ -135,6 +135,14 @@ export const sessionVerbs = defineVerbs(group, {
     response: { dueAtMs: moment("when the session will count as hung"), signals },
     errors: ownerErrors,
   },
+  "session.reclaim": {
+    kind: "take",
+    since: "0.6.0",
+    help: "For workers: after reconnecting, make this connection the owner of an active session or run. Its epoch does not change, and its silence timeout restarts.",
+    request: { session, epoch },
+    response: { dueAtMs: moment("when the session will count as hung"), signals },
+    errors: [...ownerErrors, "NOTSUPPORTED"],
+  },
   "session.delete": {
     kind: "write",
     help: "Finish and delete a session, as its owner.",

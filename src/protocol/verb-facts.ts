@@ -15,7 +15,7 @@ interface VerbRow {
   /**
    * - `write`: one operation of the log; accepts a request id and is allowed in a group.
    * - `admin`: as `write`, but not in a group.
-   * - `take`: delivers tasks or sessions, and may wait.
+   * - `take`: makes the connection the holder of tasks or sessions; has no request id.
    * - `read`: changes nothing.
    * - `change`: writes a document; not allowed in a group. Its request id, if any, is a field.
    */

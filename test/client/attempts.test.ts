@@ -231,8 +231,8 @@ for (const way of ways) {
 }
 
 suite("graceful shutdown of a node", () => {
-  test("a stopping node waits for running work, delivers no more, and returns the rest uncounted", async () => {
-    await using server = await TestNode.start();
+  test("at level 2, a stopping node waits for running work, delivers no more, and returns the rest uncounted", async () => {
+    await using server = await TestNode.start({ maxLevel: 2 });
     await using db = await connect(server.address);
     const gate = new Gate();
     const jobs = db.queue("default");

@@ -131,7 +131,8 @@ suite("the client over HTTP", () => {
   });
 
   test("a group that succeeds after its task was considered lost frees only one credit", async () => {
-    await using node = await TestNode.start();
+    // At this level the task is lost together with its stream.
+    await using node = await TestNode.start({ maxLevel: 2 });
     let breaking = new AbortController();
     await using db = await connectHttp(await node.httpUrl(), {
       async fetch(address, init) {

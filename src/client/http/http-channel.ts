@@ -65,20 +65,18 @@ export interface HttpChannelOptions {
   readonly token?: string | undefined;
 }
 
-/** The error codes that start a search for another node. */
-const failures = new Set([
-  ...nodeLocalErrors,
-  "NOCONNECTION",
-  "UNKNOWNOUTCOME",
-  "SHUTTINGDOWN",
-  "STOPPED",
-]);
+/** The errors that a ready node may return for one partition. */
+const partitionErrors = new Set([...nodeLocalErrors, "UNKNOWNOUTCOME"]);
+
+/** The error codes that may start a search for another node. */
+const failures = new Set([...partitionErrors, "NOCONNECTION", "SHUTTINGDOWN", "STOPPED"]);
 
 export class HttpChannel implements Channel {
   readonly comesAndGoes = true;
   ignoresDocumentIds = false;
   moves = 0;
   level = 1;
+  isNodeReady = false;
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   readonly #options: HttpChannelOptions;
   readonly #streams = new Set<HttpStream>();
@@ -92,6 +90,8 @@ export class HttpChannel implements Channel {
   #asked: ClockReading;
   /** Requests wait for this check of the node's cluster id. */
   #checking: Promise<void> | undefined;
+  /** Set while the node is asked whether it is ready. */
+  #isAskingNode = false;
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
@@ -101,11 +101,11 @@ export class HttpChannel implements Channel {
       discover: options.discover,
       clock: options.clock,
       status: (url) => this.#status(url, options.clock.monotonicMs() + limits.clientConnectMaxMs),
-      moved: () => {
+      moved: (from) => {
         this.moves++;
         this.#shared = this.#sharedStreams(this.#failover.url);
         const left = new TrubaError("NOCONNECTION", "the client switched to another node");
-        for (const stream of Array.from(this.#streams)) stream.end(left);
+        for (const stream of Array.from(this.#streams)) stream.leave(from, left);
       },
     });
     this.#time = new LogTime(options.clock);
@@ -114,6 +114,11 @@ export class HttpChannel implements Channel {
 
   get isMoving(): boolean {
     return this.#failover.moving !== undefined;
+  }
+
+  /** The query parameter, which a node below feature level 3 may reject. */
+  get #reclaims(): "true" | undefined {
+    return this.level >= 3 ? "true" : undefined;
   }
 
   async call<V extends Verb>(
@@ -137,12 +142,13 @@ export class HttpChannel implements Channel {
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
     const { queue, leaseMs, credit, ahead } = demand;
-    const query = queryText({ credit, leaseMs, ahead });
+    const query = queryText({ credit, leaseMs, ahead, reclaims: this.#reclaims });
     return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
   }
 
   sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
-    return this.#stream(`/v1/sessions/due${queryText({ kinds: kinds.join(","), credit })}`, sink);
+    const query = queryText({ kinds: kinds.join(","), credit, reclaims: this.#reclaims });
+    return this.#stream(`/v1/sessions/due${query}`, sink);
   }
 
   async document<V extends DocumentVerb>(
@@ -200,6 +206,7 @@ export class HttpChannel implements Channel {
     this.level = status.level ?? 1;
     // Version 0.3.0 has no cluster id. It also ignores the request ids of document changes.
     this.ignoresDocumentIds = status.clusterId === undefined;
+    this.isNodeReady = status.ready;
     if (!status.ready) this.#failover.failed(url);
   }
 
@@ -242,11 +249,12 @@ export class HttpChannel implements Channel {
         if (chosen !== undefined) await chosen.then(() => signal.throwIfAborted());
         return this.#shared.open(path, signal);
       },
-      tell: (sent) => this.#send(sent).catch(() => {}),
+      send: (sent) => this.#send(sent),
       notice: (notice) => {
         for (const listener of this.#noticeListeners) listener(notice);
       },
       holds,
+      reclaims: holds && this.#reclaims !== undefined,
       sink: {
         items: (items: readonly Item[]) => sink.items(items),
         ended: (error) => {
@@ -294,13 +302,24 @@ export class HttpChannel implements Channel {
         url ?? this.#failover.url,
         url !== undefined && sent.changes,
       );
-      if (url !== undefined && failures.has(failure.code)) this.#failover.failed(url);
+      if (url !== undefined && failures.has(failure.code)) {
+        // A partition without a majority fails at every node, so the node's status decides.
+        const isAnswer = error instanceof TrubaError && sent.url === undefined;
+        if (isAnswer && partitionErrors.has(failure.code)) this.#checkNode();
+        else this.#failover.failed(url);
+      }
       throw failure.code === "NOCONNECTION" ? (this.#failover.foreign ?? failure) : failure;
     } finally {
       timer.cancel();
       offAbort(sent.signal, abort);
       this.#inFlight.delete(controller);
     }
+  }
+
+  #checkNode(): void {
+    if (this.#isAskingNode) return;
+    this.#isAskingNode = true;
+    void this.askTime().then(() => (this.#isAskingNode = false));
   }
 
   /** The timeout of one attempt. It is capped, so that there is time to retry a silent node. */

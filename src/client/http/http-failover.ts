@@ -26,7 +26,7 @@ export interface HttpFailoverParts {
   readonly clock: Clock;
   status(url: string): Promise<NodeStatus>;
   /** Called when {@link HttpFailover.url} has changed. */
-  moved(): void;
+  moved(from: string): void;
 }
 
 export class HttpFailover {
@@ -110,9 +110,10 @@ export class HttpFailover {
       const refusal = status && (await this.#refusal(url, status));
       this.foreign = refusal ?? this.foreign;
       if (status?.ready === true && refusal === undefined) {
+        const from = this.#url;
         this.#url = url;
         this.#learn(url, status);
-        this.#parts.moved();
+        this.#parts.moved(from);
         return;
       }
       this.#known.failed([url]);

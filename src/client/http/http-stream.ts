@@ -1,9 +1,16 @@
 /** One subscription over HTTP: a stream of server-sent events, and requests that give it credit. */
+import { offAbort, onAbort } from "../../base/abort.ts";
 import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import type { Subscription, SubscriptionSink } from "../channel.ts";
+import type { ResponseOf } from "../../protocol/requests.ts";
+import {
+  channelClosed,
+  type SendReclaim,
+  type Subscription,
+  type SubscriptionSink,
+} from "../channel.ts";
 import { EventStreamDecoder, type ServerEvent } from "./event-stream.ts";
 import {
   badAnswer,
@@ -19,11 +26,13 @@ export interface HttpStreamParts {
   readonly clock: Clock;
   /** Begins the stream. */
   open(signal: AbortSignal): Promise<Response>;
-  /** Sends a control request for the subscription. If it is lost, the stream has ended too. */
-  tell(sent: HttpExchange): Promise<unknown>;
+  /** Sends a request about the subscription. */
+  send(sent: HttpExchange): Promise<unknown>;
   notice(notice: Notice): void;
-  /** True if the stream delivers tasks or sessions, which the node reclaims when it ends. */
+  /** True if the stream delivers tasks or sessions, which the node takes back when it ends. */
   readonly holds: boolean;
+  /** True if the node was asked to reserve them for a reclaim. */
+  readonly reclaims: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -37,6 +46,9 @@ export class HttpStream implements Subscription {
   readonly #controller = new AbortController();
   readonly #decoder = new EventStreamDecoder();
   #id: string | undefined;
+  /** Callbacks that wait for the id, or for the stream's end. */
+  readonly #idWaiters: (() => void)[] = [];
+  #endedBy: TrubaError | undefined;
   /** Credit not sent yet, because the subscription's id is still unknown. */
   #credit = 0;
   #ahead: number | undefined;
@@ -49,6 +61,29 @@ export class HttpStream implements Subscription {
   constructor(parts: HttpStreamParts) {
     this.#parts = parts;
     this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
+  }
+
+  get reclaim(): SendReclaim | undefined {
+    return this.#parts.reclaims ? this.#reclaim : undefined;
+  }
+
+  readonly #reclaim: SendReclaim = async (verb, request, options) => {
+    if (this.#id === undefined && this.#state !== "over") await this.#awaitId(options.signal);
+    options.signal?.throwIfAborted();
+    if (this.#state === "over") throw this.#endedBy ?? channelClosed();
+    const sent = { ...options, ...post(`subscriptions/${this.#id}/${verb}`, request) };
+    return fromWire(await this.#parts.send(sent)) as ResponseOf<typeof verb>;
+  };
+
+  #awaitId(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        offAbort(signal, wake);
+        resolve();
+      };
+      onAbort(signal, wake);
+      this.#idWaiters.push(wake);
+    });
   }
 
   begin(): void {
@@ -95,6 +130,7 @@ export class HttpStream implements Subscription {
     if (this.#state === "over") return;
     this.#state = "over";
     this.#onStopped();
+    for (const wake of this.#idWaiters.splice(0)) wake();
     this.#watch?.cancel();
     this.#controller.abort();
     this.#parts.over();
@@ -126,10 +162,11 @@ export class HttpStream implements Subscription {
 
   #opened(id: string): void {
     this.#id = id;
+    for (const wake of this.#idWaiters.splice(0)) wake();
     this.#flush();
   }
 
-  /** Handles the node ending the stream; it reclaims the delivered items. */
+  /** Handles the node ending the stream; the delivered items lose their holder. */
   #ended(error: TrubaError): void {
     const reported = error.retryable
       ? new TrubaError("NOCONNECTION", `${error.code} ${error.message}`)
@@ -148,11 +185,16 @@ export class HttpStream implements Subscription {
     const path = `subscriptions/${this.#id}`;
     const credit = { count: this.#credit, ahead: this.#ahead };
     if (this.#state !== "open")
-      void this.#parts.tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
+      void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
     else if (credit.count > 0 || credit.ahead !== undefined)
-      void this.#parts.tell(post(`${path}/credit`, credit));
+      void this.#tell(post(`${path}/credit`, credit));
     this.#credit = 0;
     this.#ahead = undefined;
+  }
+
+  /** If a control request is lost, the stream has ended too. */
+  #tell(sent: HttpExchange): Promise<unknown> {
+    return this.#parts.send(sent).catch(() => {});
   }
 
   /** Restarts the silence timer. */
@@ -163,10 +205,21 @@ export class HttpStream implements Subscription {
     });
   }
 
+  /** Like {@link end}, but first asks the node at `url`, which may be running, to reserve items. */
+  leave(url: string, error: TrubaError): void {
+    if (!this.#parts.reclaims || this.#id === undefined) return this.end(error);
+    const path = `/v1/subscriptions/${this.#id}?reserve=true`;
+    const untilMs = this.#parts.clock.monotonicMs() + 1_000;
+    void this.#tell({ method: "DELETE", url, path, untilMs }).then(() => this.end(error));
+  }
+
   /** Ends the stream and reports the error to the sink. */
   end(error: TrubaError): void {
-    const wasOpen = this.#state === "open";
+    // The handlers of a stopping worker still need their items.
+    const isReported =
+      this.#state === "open" || (this.#state === "closing" && this.#parts.reclaims);
+    this.#endedBy ??= error;
     this.#abort();
-    if (wasOpen) this.#parts.sink.ended(error);
+    if (isReported) this.#parts.sink.ended(error);
   }
 }

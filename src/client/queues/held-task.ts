@@ -1,6 +1,7 @@
 /** A task that a client holds: its state, lease and abort signal. */
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredTask, Int64 } from "../../protocol/requests.ts";
+import type { Loss } from "../channel.ts";
 
 /** Only a `held` task can be settled. `grouped`: an atomic group is about to settle it. */
 export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "lost";
@@ -13,6 +14,8 @@ export interface TaskHolder {
   gone(held: HeldTask): void;
   /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
   waitsChanged(change: 1 | -1): void;
+  /** Called when a reclaim of its tasks has ended, so that prefetched tasks may start again. */
+  reclaimEnded(): void;
 }
 
 export class HeldTask {
@@ -46,6 +49,8 @@ export class HeldTask {
   unstored: { readonly error: unknown } | undefined;
   /** True if the consumer's loop exited without settling the task, as when its body throws. */
   abandoned = false;
+  /** The last loss of a connection before the task was delivered or reclaimed. */
+  after: Loss | undefined;
   #controller: AbortController | undefined;
   #isGone = false;
   /** The error that caused the loss of the lease. */

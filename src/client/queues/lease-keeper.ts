@@ -2,6 +2,7 @@
  * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
  * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
  * If a full node refuses an acknowledgement, the task is kept until the node accepts it.
+ * After a lost connection it reclaims the tasks. Settlements need no reclaim: they name a lease.
  */
 import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -9,6 +10,8 @@ import { limits } from "../../base/limits.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
 import { type Caller, isNodeFull, isUnstorable } from "../caller.ts";
+import type { Loss, SendReclaim } from "../channel.ts";
+import { Reclaims } from "../reclaims.ts";
 import { HeldTask, type TaskHolder } from "./held-task.ts";
 import { TaskEnds } from "./task-ends.ts";
 
@@ -41,6 +44,9 @@ export class LeaseKeeper {
   readonly ends: TaskEnds;
   readonly #caller: Caller;
   readonly #held = new Set<HeldTask>();
+  readonly #reclaims: Reclaims<HeldTask>;
+  /** The last loss of the connection that holds all tasks. */
+  #lastLoss: Loss | undefined;
   /** The batches of the current event loop turn. */
   #batches: SettlementBatch[] = [];
   #acks: SettlementBatch | undefined;
@@ -59,6 +65,7 @@ export class LeaseKeeper {
   constructor(caller: Caller, queue: string) {
     this.#caller = caller;
     this.queue = queue;
+    this.#reclaims = new Reclaims(caller);
     this.ends = new TaskEnds(caller, queue);
     caller.channel.onTimeJump?.(() => this.#checkLeases());
   }
@@ -73,6 +80,7 @@ export class LeaseKeeper {
     const { leaseEndsAtMs, leaseMs } = delivered;
     const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
     const held = new HeldTask(delivered, lentMs, holder);
+    held.after = this.#lastLoss;
     this.#stamped(leaseEndsAtMs - lentMs, lentMs);
     this.#track(held);
     return held;
@@ -116,8 +124,10 @@ export class LeaseKeeper {
 
   /** Gives a task back uncounted, or marks it dead if its result could not be stored. */
   giveBack(held: HeldTask): Promise<void> {
-    const { unstored } = held;
-    return this.nack(held, unstored === undefined ? { uncounted: true } : deadBy(unstored.error));
+    const manner = held.unstored === undefined ? { uncounted: true } : deadBy(held.unstored.error);
+    if (!this.isReclaiming(held)) return this.nack(held, manner);
+    this.#drop(held, manner);
+    return Promise.resolve();
   }
 
   /**
@@ -153,6 +163,9 @@ export class LeaseKeeper {
     held.waitsForSpace = true;
     this.#waitingCount++;
     this.#track(held);
+    // The task was not tracked while its acknowledgement was in flight.
+    const missed = held.after === this.#lastLoss ? undefined : this.#lastLoss?.reclaim;
+    if (missed !== undefined) this.#reclaim([held], missed);
     held.holder?.waitsChanged(1);
     if (held.onFull !== undefined) held.onFull(refusal);
     else if (this.#waitingCount === 1) {
@@ -209,10 +222,18 @@ export class LeaseKeeper {
     if (wasHeld) held.leaveHolder();
   }
 
-  /** Marks one holder's tasks as lost: the node has requeued them. */
-  loseOf(holder: TaskHolder, error: Error): void {
-    for (const held of this.#held)
-      if (held.holder === holder) this.lose(held, leaseLost(this.queue, held, error.message));
+  /** Reclaims or loses the tasks of a lost connection, or of one holder's lost stream. */
+  disconnected(loss: Loss, holder?: TaskHolder): void {
+    if (loss.spares?.(this.queue) === true) return;
+    if (holder === undefined) this.#lastLoss = loss;
+    const tasks = [...this.#held].filter((held) => holder === undefined || held.holder === holder);
+    if (loss.reclaim !== undefined) return this.#reclaim(tasks, loss.reclaim);
+    const why = "the connection was lost, so the node has taken the task back";
+    for (const held of tasks) this.lose(held, leaseLost(this.queue, held, why));
+  }
+
+  isReclaiming(held: HeldTask): boolean {
+    return this.#reclaims.isPending(held);
   }
 
   /** Marks all held tasks as lost: the node has requeued them. */
@@ -228,9 +249,47 @@ export class LeaseKeeper {
 
   #drop(held: HeldTask, manner: NackFields): void {
     this.release(held, "given back");
+    if (this.isReclaiming(held)) return this.#nackLater([held], manner);
     this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
       // The node requeues the task when its lease expires.
     });
+  }
+
+  /** For a client without a connection. Stopping and closing do not wait for this. */
+  #nackLater(tasks: readonly HeldTask[], manner: NackFields): void {
+    const request = { queue: this.queue, leases: tasks.map(leaseOf), ...manner };
+    this.#caller.call("queue.nack", request).catch(() => {
+      // The node requeues the tasks when their reservation ends.
+    });
+  }
+
+  #reclaim(tasks: readonly HeldTask[], send: SendReclaim): void {
+    const { queue } = this;
+    for (const held of tasks) held.after = this.#lastLoss;
+    const unclaimed = this.#reclaims.interrupt(tasks);
+    while (unclaimed.length > 0) {
+      const items = unclaimed.splice(0, limits.takeMaxCount);
+      // The client's own settlement may have ended a lease. Its response reports any loss.
+      const unsettled = (): HeldTask[] => items.filter(({ fate }) => fate === "held");
+      const end = (lost: readonly HeldTask[], why: string): void => {
+        for (const held of lost) this.lose(held, leaseLost(queue, held, why));
+        for (const holder of new Set(items.map((held) => held.holder))) holder?.reclaimEnded();
+      };
+      this.#reclaims.start({
+        items,
+        send: (options) => send("queue.reclaim", { queue, leases: items.map(leaseOf) }, options),
+        answered: ({ lost }) => {
+          const gone = unsettled().filter(({ task }) => lost.includes(task));
+          end(gone, "it was taken back or cancelled while the connection was lost");
+        },
+        failed: ({ code, message }) => {
+          const gone = unsettled();
+          if (code === "NOCONNECTION" && gone.length > 0)
+            this.#nackLater(gone, { uncounted: true });
+          end(gone, message);
+        },
+      });
+    }
   }
 
   /** If the result can never be stored, marks the task dead so that its work is not repeated. */
@@ -301,7 +360,7 @@ export class LeaseKeeper {
 
   async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
     const { verb, leaseMs } = manner;
-    const leases: Lease[] = batch.map(({ held: { task, lease } }) => ({ task, lease }));
+    const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
     const plain = { queue: this.queue, leases };
     this.#inFlight++;
     try {
@@ -408,6 +467,10 @@ export class LeaseKeeper {
     const batch = this.#batchOf({ verb: "queue.extend", leaseMs: held.leaseMs });
     this.#add(batch, held).then(ended, ended);
   }
+}
+
+function leaseOf({ task, lease }: HeldTask): Lease {
+  return { task, lease };
 }
 
 function deadBy(error: unknown): NackFields {

@@ -49,14 +49,17 @@ export class TaskFeed implements TaskHolder {
         listener.ready();
       },
       settled: () => keeper.settled(),
-      lost: (error) => keeper.loseOf(this, error),
+      lost: (loss) => keeper.disconnected(loss, this),
       ended: (error) => listener.ended(error),
     });
   }
 
   /** Returns the next buffered task whose lease is still valid, if any. */
   take(): HeldTask | undefined {
-    for (let held = this.#waiting.shift(); held !== undefined; held = this.#waiting.shift()) {
+    for (let held = this.#waiting.first; held !== undefined; held = this.#waiting.first) {
+      // Until the task is reclaimed, another worker may be running it.
+      if (!this.isClosed && this.#keeper.isReclaiming(held)) return undefined;
+      this.#waiting.shift();
       if (held.fate !== "held") continue;
       held.buffered = false;
       this.#started++;
@@ -76,6 +79,10 @@ export class TaskFeed implements TaskHolder {
     this.waitingForSpace += change;
     this.handlersChanged();
     if (change < 0) this.#listener.ready();
+  }
+
+  reclaimEnded(): void {
+    this.#listener.ready();
   }
 
   /** The number of free handlers has changed. */

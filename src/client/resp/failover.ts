@@ -1,7 +1,7 @@
 /**
  * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
- * are tried in turn, repeatedly, with back-off. The client leaves a node that is up but cannot
- * serve only when another node is ready.
+ * are tried in turn, repeatedly, with back-off. The client leaves a running node only if that node
+ * is not ready and another one is.
  */
 import { assert, must } from "../../base/assert.ts";
 import { type Clock, type Timer, delay } from "../../base/time/clock.ts";
@@ -168,8 +168,12 @@ export class Failover {
     return this.#known.checkFirst(address, heartbeat ?? {}, idAt);
   }
 
+  /**
+   * The heartbeat decides whether to move. A partition without a majority fails at every node, and
+   * leaving a ready node would only interrupt the work of the other partitions.
+   */
   #refused(code: string): void {
-    if (nodeLocalErrors.has(code)) void this.#move();
+    if (nodeLocalErrors.has(code)) void this.#link?.askTime();
   }
 
   /** Switches to another node of the cluster, if one is ready. */
@@ -187,7 +191,7 @@ export class Failover {
       if (isReady && this.#refusal(link) === undefined && this.#link === from) {
         const reason = "the node cannot serve, and another one can";
         this.#drop(from, reason);
-        from.lose(reason);
+        from.leave(reason);
         this.#adopt(link);
       } else void link?.close();
     }
@@ -245,7 +249,6 @@ export class Failover {
     const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
     const { clusterId } = heartbeat;
     this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
-    // An idle worker sends no requests, so only the heartbeat shows that its node is cut off.
     if (heartbeat.ready === false) void this.#move();
   }
 }

@@ -209,7 +209,7 @@ export class LeaderLinks {
       beat: () => {
         if (node.link === undefined) return;
         if (this.#cannotServe(node.link))
-          node.link.lose("the node cannot serve, and another one can");
+          node.link.leave("the node cannot serve, and another one can");
         else void this.#checkLeaders(node, node.link);
       },
       lost: (reason) => {
@@ -245,7 +245,7 @@ export class LeaderLinks {
     const isLeaderless = forwarded.some((at) => node.own?.table[at]?.leader === undefined);
     node.leaderlessSinceMs = isLeaderless ? (node.leaderlessSinceMs ?? nowMs) : undefined;
     if (nowMs - (node.leaderlessSinceMs ?? nowMs) >= leaderlessMaxMs)
-      link.lose("the node cannot reach a leader that another one can");
+      link.leave("the node cannot reach a leader that another one can");
   }
 
   #cannotServe({ heartbeat }: RespLink): boolean {

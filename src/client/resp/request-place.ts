@@ -5,6 +5,7 @@
 import { slotOf, slotOfAscii } from "../../placement/slots.ts";
 import { placedRecordKey } from "../../placement/tags.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
+import { verbs } from "../../protocol/verbs.ts";
 
 export interface RequestPlace {
   /**
@@ -27,7 +28,7 @@ export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
   const { key, queue, session, tag, schedule, id }: Readonly<Record<string, unknown>> = request;
   if (typeof key === "string") return { slot: slotOfRecord(key), way: "leader" };
   if (typeof queue === "string")
-    return { slot: slotOfName(queue), way: verb === "queue.pop" ? "holder" : "leader" };
+    return { slot: slotOfName(queue), way: verbs[verb].kind === "take" ? "holder" : "leader" };
   if (typeof id === "string") return { slot: slotOfName(id), way: "leader" };
   const name = typeof tag === "string" ? `{${tag}}` : (session ?? schedule);
   if (typeof name === "string") return { slot: slotOfName(name), way: "first" };

@@ -12,12 +12,16 @@ import { badAnswer, errorIn, responseIn } from "./resp-responses.ts";
 export interface Unsent {
   /** Deadline, by the monotonic clock. Absent: none. */
   readonly endMs?: number;
+  /** It keeps its place, until its deadline, when no node can be reached. */
+  readonly keepsWaiting?: boolean;
   send(link: RespLink): void;
   refuse(error: TrubaError): void;
 }
 
 /** The wire form of a request and of its response. */
 export interface RespExchange {
+  /** See {@link Unsent.keepsWaiting}. */
+  readonly keepsWaiting?: boolean;
   write(link: RespLink): void;
   /** Converts the reply to a response, or throws TrubaError. */
   read(reply: RespReply): object;
@@ -40,6 +44,10 @@ export class RespCall implements Unsent, ReplySink {
     this.#signal = signal;
     this.response = new Promise((resolve, reject) => (this.#caller = { resolve, reject }));
     onAbort(signal, this.#abort);
+  }
+
+  get keepsWaiting(): boolean {
+    return this.#exchange.keepsWaiting === true;
   }
 
   send(link: RespLink): void {

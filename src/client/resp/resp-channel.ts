@@ -32,7 +32,9 @@ import {
   type WaitingRequest,
   waitingVerbs,
   connectionLost,
+  type Loss,
   type QueueLeases,
+  type SendReclaim,
   type SessionDemand,
   type SubscriptionSink,
   type TaskDemand,
@@ -78,7 +80,8 @@ export class RespChannel implements Channel {
   readonly #router: Router;
   readonly #subscriptions = new RespSubscriptions();
   readonly #unsent: Unsent[] = [];
-  readonly #lossListeners: { listener: () => void; leases: QueueLeases | undefined }[] = [];
+  readonly #lossListeners: { listener: (loss: Loss) => void; leases: QueueLeases | undefined }[] =
+    [];
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   /** The latest heartbeat, which is kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
@@ -99,21 +102,23 @@ export class RespChannel implements Channel {
     this.#failover = new Failover(options, {
       ...ofEveryLink,
       connected: (link) => {
-        const level = link.heartbeat?.level;
         const address = addressText(link.address);
         if (address !== (this.#address ?? address)) this.moves++;
         this.#address = address;
         this.#unreachable = undefined;
+        if (link.heartbeat?.clusterId !== this.#heartbeat?.clusterId) this.#forgetWork();
         this.#heartbeat = link.heartbeat;
-        // A node that reports no level has no notices either.
-        if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
+        link.announceWorker();
         this.#leaders.follow(link);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
       lost: (link, reason) => this.#lose(link, reason, true),
       unreachable: (error) => {
         this.#unreachable = error;
-        this.#refuseUnsent(error);
+        this.#refuseUnsent(
+          () => error,
+          ({ keepsWaiting }) => keepsWaiting !== true,
+        );
       },
       beat: (link) => {
         this.#heartbeat = link.heartbeat;
@@ -124,7 +129,7 @@ export class RespChannel implements Channel {
       ...ofEveryLink,
       changed: () => this.#router.changed(),
       partitionsOn: (link) => this.#router.partitionsOn(link),
-      connected: (link) => void link.ask(["SUBSCRIPTION.NOTICES"]),
+      connected: (link) => link.announceWorker(),
       lost: (link, reason) => this.#lose(link, reason, false),
     });
     this.#router = new Router({
@@ -137,6 +142,10 @@ export class RespChannel implements Channel {
 
   get level(): number {
     return this.#heartbeat?.level ?? 1;
+  }
+
+  get isNodeReady(): boolean {
+    return this.#failover.link?.heartbeat?.ready === true;
   }
 
   call<V extends Verb>(
@@ -200,7 +209,7 @@ export class RespChannel implements Channel {
     return this.#subscribe({ words: ["DOC.WATCH", document], sink });
   }
 
-  onLoss(listener: () => void, leases?: QueueLeases): void {
+  onLoss(listener: (loss: Loss) => void, leases?: QueueLeases): void {
     this.#lossListeners.push({ listener, leases });
   }
 
@@ -233,7 +242,7 @@ export class RespChannel implements Channel {
     if (this.#closed) return;
     this.#closed = true;
     this.#timer?.cancel();
-    this.#refuseUnsent(channelClosed());
+    this.#refuseUnsent(channelClosed, () => true);
     // QUIT lets the node distinguish an orderly close from a crash.
     void this.#failover.link?.ask(["QUIT"]);
     const over = Promise.all([this.#failover.close(), this.#leaders.close()]);
@@ -343,11 +352,7 @@ export class RespChannel implements Channel {
       const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text);
       for (const link of [this.#failover.link, ...this.#leaders.links])
         link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
-      for (const one of this.#unsent.splice(0)) {
-        if ((one.endMs ?? Infinity) > nowMs) this.#unsent.push(one);
-        else one.refuse(notSent());
-      }
-      this.#router.refuse(notSent, nowMs);
+      this.#refuseUnsent(notSent, ({ endMs = Infinity }) => endMs <= nowMs);
       if (this.#pendingCount() > 0) this.#startTimer();
     });
   }
@@ -366,15 +371,40 @@ export class RespChannel implements Channel {
   #lose(link: RespLink, reason: string, isFirst: boolean): void {
     const router = this.#router;
     router.changed();
+    const loss = { reclaim: this.level >= 3 ? this.#reclaim : undefined };
     // Report the loss of held work before any unknown outcome.
     for (const { listener, leases } of this.#lossListeners)
-      if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst) listener();
+      if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst)
+        listener(loss);
     this.#subscriptions.end(connectionLost(reason), link);
   }
 
-  #refuseUnsent(error: TrubaError): void {
-    for (const unsent of this.#unsent.splice(0)) unsent.refuse(error);
-    this.#router.refuse(() => error);
+  /** A reclaim keeps its place, so it reaches the next node before any request for more work. */
+  readonly #reclaim: SendReclaim = (verb, request, options) => {
+    const asked = { verb, request } as AnyRequest;
+    const exchange: RespExchange = {
+      keepsWaiting: true,
+      write: ({ out }) => writeRequest(out, asked, undefined),
+      read: responseIn,
+    };
+    return this.#ask(options, exchange, placeOfRequest(asked));
+  };
+
+  /** A single node has returned with other data, in which the same leases may be another's. */
+  #forgetWork(): void {
+    for (const { listener } of this.#lossListeners) listener({});
+    this.#refuseUnsent(
+      () => new TrubaError("LEASELOST", "the node now belongs to another cluster"),
+      ({ keepsWaiting }) => keepsWaiting === true,
+    );
+  }
+
+  #refuseUnsent(error: () => TrubaError, isRefused: (unsent: Unsent) => boolean): void {
+    for (const unsent of this.#unsent.splice(0)) {
+      if (isRefused(unsent)) unsent.refuse(error());
+      else this.#unsent.push(unsent);
+    }
+    this.#router.refuse(error, isRefused);
   }
 }
 

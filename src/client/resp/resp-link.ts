@@ -82,6 +82,8 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
+  /** The node has accepted SUBSCRIPTION.RECLAIMS. */
+  #reclaims = false;
   /** The node has announced its shutdown and has executed none of the unanswered requests. */
   #isClosing = false;
   /** The number of heartbeats requested since the last byte arrived. */
@@ -210,6 +212,25 @@ export class RespLink {
     }
   }
 
+  /** Asks for notices about held work, and for its reservation. Call it before taking work. */
+  announceWorker(): void {
+    // A node that reports no level has neither. One at level 2 may be upgraded while connected.
+    if (this.heartbeat?.level === undefined) return;
+    void this.ask(["SUBSCRIPTION.NOTICES"]);
+    this.write(["SUBSCRIPTION.RECLAIMS"]);
+    this.expect({ reply: (value) => (this.#reclaims = !(value instanceof RespError)) });
+  }
+
+  /** Like {@link lose}, for a node that may be running, and would take the client for dead. */
+  leave(reason: string): void {
+    if (!this.#open || !this.#reclaims) return this.lose(reason);
+    this.write(["SUBSCRIPTION.LEAVE"]);
+    this.#send();
+    this.#open = false;
+    this.owner.lost(reason);
+    void this.#endGracefully();
+  }
+
   /** Destroys the connection, and notifies the owner and then the sinks. */
   lose(reason: string): void {
     if (!this.#open) return;
@@ -236,6 +257,10 @@ export class RespLink {
   close(): Promise<void> {
     if (!this.#open) return Promise.resolve();
     this.#send();
+    return this.#endGracefully();
+  }
+
+  #endGracefully(): Promise<void> {
     this.#end();
     return new Promise((resolve) => {
       const timer = this.#clock.after(1_000, () => {
@@ -325,7 +350,7 @@ export class RespLink {
     this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
       if (!this.#open) return;
       if (this.#silentBeats++ === patience.silentBeats) {
-        this.lose(`the node was silent for ${patience.silentBeats * patience.beatMs} ms`);
+        this.leave(`the node was silent for ${patience.silentBeats * patience.beatMs} ms`);
         return;
       }
       this.#askTime();

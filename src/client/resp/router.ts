@@ -111,11 +111,11 @@ export class Router {
     this.#parts.clock.soon(() => this.#advance());
   }
 
-  /** Fails the waiting requests whose deadline is at or before `nowMs`; by default, all of them. */
-  refuse(error: () => TrubaError, nowMs = Infinity): void {
+  /** Fails the waiting requests that `isRefused` selects. */
+  refuse(error: () => TrubaError, isRefused: (unsent: Unsent) => boolean): void {
     for (const one of this.#waiting.splice(0)) {
-      if ((one.unsent.endMs ?? Infinity) > nowMs) this.#waiting.push(one);
-      else one.unsent.refuse(error());
+      if (isRefused(one.unsent)) one.unsent.refuse(error());
+      else this.#waiting.push(one);
     }
     this.advanceSoon();
   }

@@ -15,6 +15,8 @@ import type {
   WaitingSignal,
 } from "../../protocol/requests.ts";
 import { type Caller, isUnstorable, refusedCode, type WriteOptions } from "../caller.ts";
+import type { Loss, SendReclaim } from "../channel.ts";
+import { Reclaims } from "../reclaims.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
@@ -45,6 +47,8 @@ export class HeldSession implements SessionHandle {
   #controller: AbortController | undefined;
   /** The error that caused the loss of the session. */
   lostBy: Error | undefined;
+  /** The last loss of a connection before the session was requested or reclaimed. */
+  after: Loss | undefined;
   /** True if the session reached its repeat limit or was marked dead. */
   isDead = false;
   /** The signals known to have arrived during this delivery. */
@@ -107,22 +111,31 @@ export class HeldSession implements SessionHandle {
 /** The sessions that one client holds. */
 export class SessionKeeper {
   readonly caller: Caller;
+  /** The last loss of the connection that holds all sessions. */
+  lastLoss: Loss | undefined;
   readonly #held = new Set<HeldSession>();
+  readonly #reclaims: Reclaims<HeldSession>;
   /** The held sessions that get automatic heartbeats. */
   readonly #touched = new Set<HeldSession>();
   #watch: Timer | undefined;
 
   constructor(caller: Caller) {
     this.caller = caller;
+    this.#reclaims = new Reclaims(caller);
     caller.channel.onTimeJump?.(() => this.#sendHeartbeats());
   }
 
+  /**
+   * For a new session, `after` is the {@link lastLoss} from before its request: the retry of a
+   * request returns the session that an earlier connection owns.
+   */
   hold(
     handle: SessionHandle & Traced,
-    options: { detached: boolean; touchEveryMs?: number },
+    options: { detached: boolean; touchEveryMs?: number; after?: Loss | undefined },
   ): HeldSession {
     const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
     held.touchEveryMs = options.touchEveryMs;
+    held.after = "after" in options ? options.after : this.lastLoss;
     this.#track(held);
     return held;
   }
@@ -248,9 +261,15 @@ export class SessionKeeper {
     if (held.fate !== "lost") held.lose(error);
   }
 
-  /** A connection was lost, so the node has stored its sessions for redelivery. */
-  loseConnected(error: Error): void {
-    for (const held of this.#held) if (!held.detached) this.lose(held, error);
+  /** Reclaims or loses the sessions of a lost connection, or those `ofStream` if that was lost. */
+  disconnected(loss: Loss, ofStream?: ReadonlySet<HeldSession>): void {
+    if (ofStream === undefined) this.lastLoss = loss;
+    const text = "the connection was lost, so the node has taken the session back";
+    for (const held of ofStream ?? this.#held) {
+      if (held.detached || !this.#held.has(held) || loss.spares?.(held.session) === true) continue;
+      if (loss.reclaim === undefined) this.lose(held, new TrubaError("FENCED", text));
+      else this.#reclaim(held, loss.reclaim);
+    }
   }
 
   /** The client is closed. */
@@ -286,6 +305,38 @@ export class SessionKeeper {
     this.#held.add(held);
     if (held.touchEveryMs !== undefined) this.#touched.add(held);
     this.#scheduleHeartbeats();
+    // The session was not tracked while its first or last write was in flight.
+    const missed = held.after === this.lastLoss ? undefined : this.lastLoss?.reclaim;
+    if (missed !== undefined && !held.detached) this.#reclaim(held, missed);
+  }
+
+  #reclaim(held: HeldSession, send: SendReclaim): void {
+    const { channel } = this.caller;
+    const { session, epoch, lastHeartbeatMs, touchEveryMs = Infinity } = held;
+    const hungAtMs = lastHeartbeatMs + touchEveryMs * heartbeatsPerSilence;
+    held.after = this.lastLoss;
+    if (this.#reclaims.interrupt([held]).length === 0) return;
+    this.#reclaims.start({
+      items: [held],
+      maxMs: Math.max(0, hungAtMs - channel.serverNowMs()),
+      send: (options) => send("session.reclaim", { session, epoch }, options),
+      answered: (response) => {
+        held.lastHeartbeatMs = channel.serverNowMs();
+        held.answered(response);
+        // The notices of the gap are lost. A run fetches its signals with its next turn.
+        held.onNudge?.();
+      },
+      failed: (error) => {
+        // The client's own last write may have ended the delivery. Its response reports any loss.
+        if (held.fate !== "held") return;
+        if (error.code === "NOCONNECTION")
+          this.release(held).catch(() => {
+            // The node stores the session when its reservation ends.
+          });
+        const text = `session ${session}: ${error.message}`;
+        this.lose(held, isSessionLoss(error.code) ? error : new TrubaError("FENCED", text));
+      },
+    });
   }
 
   #leave(held: HeldSession, turn: Turn, options?: WriteOptions): Promise<unknown> {

@@ -1,7 +1,6 @@
 /**
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
-import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
@@ -15,6 +14,8 @@ export interface SessionPoolParts {
 }
 
 export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
+  /** Set if a partition may get the kind only after the pool has subscribed. */
+  protected awaitsKind = false;
   readonly #parts: SessionPoolParts;
   #subscription: LastingSubscription<DeliveredSession> | undefined;
   readonly #held = new Set<HeldSession>();
@@ -65,10 +66,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       },
       // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
-      lost: (error) => {
-        const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
-        for (const held of this.#held) keeper.lose(held, fenced);
-      },
+      lost: (loss) => keeper.disconnected(loss, this.#held),
+      retries: ({ code }) => code === "NOKIND" && this.awaitsKind,
       ended: (error) => this.fail(error),
     });
   }

@@ -178,8 +178,9 @@ export class Sessions<In, Out> {
     };
     const { caller } = this.#keeper;
     const createdAtMs = caller.channel.serverNowMs();
+    const after = this.#keeper.lastLoss;
     const handle = await caller.call("session.new", request, given);
-    const held = this.#keeper.hold(handle, { detached });
+    const held = this.#keeper.hold(handle, { detached, after });
     const records = bytes === undefined ? [] : [await values.decode(bytes)];
     const facts = { kind: this.kind, repeats: 0, createdAtMs, records };
     return new Session({ held, keeper: this.#keeper, values }, facts);

@@ -2,6 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
@@ -12,12 +13,13 @@ import {
   type WorkflowSettings,
 } from "../../protocol/workflow-verbs.ts";
 import type { BackoffOptions } from "../backoff.ts";
-import { type CallLimits, limitNames } from "../caller.ts";
+import { type CallLimits, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
+import { defineWhereAvailable } from "./define.ts";
 import { Delivery, type DeliveryHost } from "./delivery.ts";
 import { Replay } from "./replay.ts";
 
@@ -62,9 +64,10 @@ type WorkerParts = CodeParts & { readonly running: Set<Running> };
 /** A running worker. It stops on request, when its signal aborts, or when the database closes. */
 export class WorkflowWorker extends SessionPool<Failing> {
   readonly #host: DeliveryHost;
+  #defineTimer: Timer | undefined;
 
   constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
-    const { keeper, definition } = parts;
+    const { definition } = parts;
     const { name } = definition;
     super({ ...parts, kind: kindOfWorkflow(name) }, `workflow "${name}"`, options);
     const settings: WorkflowSettings = { ...workflowDefaults, ...definition.settings };
@@ -81,8 +84,35 @@ export class WorkflowWorker extends SessionPool<Failing> {
       },
     };
     this.begin(async () => {
-      await keeper.caller.call("workflow.define", { workflow: name, ...settings, alter: true });
+      const refusal = await this.#define();
+      if (refusal !== undefined) {
+        this.awaitsKind = true;
+        this.report(refusal, undefined, {});
+        this.#defineLater();
+      }
       return settings.silenceMs;
+    });
+  }
+
+  protected override unsubscribe(): void {
+    this.#defineTimer?.cancel();
+    super.unsubscribe();
+  }
+
+  #define(): Promise<TrubaError | undefined> {
+    const { keeper, definition, settings } = this.#host;
+    const request = { workflow: definition.name, ...settings, alter: true };
+    return defineWhereAvailable(keeper.caller, request);
+  }
+
+  /** Repeats the definition until every partition has it. The others' runs execute meanwhile. */
+  #defineLater(): void {
+    if (!this.isTaking) return;
+    this.#defineTimer = this.#host.keeper.caller.clock.after(limits.clientRetryMaxMs, () => {
+      this.#define().then(
+        (refusal) => refusal && this.#defineLater(),
+        (error: unknown) => (isTriedAgain(error) ? this.#defineLater() : this.fail(error as Error)),
+      );
     });
   }
 

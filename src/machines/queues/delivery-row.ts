@@ -159,6 +159,13 @@ export class DeliveryRows {
     this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
   }
 
+  /** Gives the current lease to another owner. */
+  putOwner(address: number, owner: Owner): void {
+    const number = this.numberOf(address);
+    const dueAtMs = this.dueAt(address);
+    this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
+  }
+
   remove(number: number): void {
     this.#keyView.setFloat64(0, number, true);
     this.table.remove(this.#key, 0, keyBytes);

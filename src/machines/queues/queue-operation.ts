@@ -42,6 +42,10 @@ const builders: Builders = {
   "queue.ack": (request) => ackOperation(request),
   "queue.nack": (request) => nackOperation(request),
   "queue.extend": (request) => extendOperation(request),
+  "queue.reclaim": ({ queue, leases }, owner) =>
+    new SettleOperation(queue, operationCodes.queueReclaim, leases, (writer) =>
+      writeOwner(writer, owner),
+    ),
   "queue.check": ({ queue, leases }) =>
     new SettleOperation(queue, operationCodes.queueCheck, leases),
   "queue.progress": (request) => progressOperation(request),
@@ -54,7 +58,7 @@ const builders: Builders = {
 };
 
 /**
- * The operation for a request; `owner` will hold the tasks of a pop. Throws TrubaError
+ * The operation for a request; `owner` gets the tasks of a pop or reclaim. Throws TrubaError
  * BADQUEUENAME, BADVALUE, BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE, BADMAXSIZE,
  * BADMAXPAYLOAD or PAYLOADTOOLARGE; NOTSUPPORTED for a read.
  */

@@ -14,7 +14,7 @@ import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import type { Holder, Owner, Release } from "../owner.ts";
+import { type Holder, type Owner, type Release, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
@@ -50,6 +50,7 @@ export class QueueMachine implements TimedMachine, Holder {
     operationCodes.queuePushTraced,
     operationCodes.queueResult,
     operationCodes.queueProgress,
+    operationCodes.queueReclaim,
   ];
   readonly #moment: Moment;
   readonly #tables: QueueTables;
@@ -143,6 +144,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueAck:
       case operationCodes.queueNack:
       case operationCodes.queueExtend:
+      case operationCodes.queueReclaim:
       case operationCodes.queueCheck:
       case operationCodes.queueResult:
       case operationCodes.queueProgress:
@@ -237,6 +239,10 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.holdings.nodes;
   }
 
+  reservations(): Owner[] {
+    return this.#tables.holdings.reservations;
+  }
+
   heldOn(node: number): number {
     return this.#tables.holdings.countOn(node);
   }
@@ -263,9 +269,15 @@ export class QueueMachine implements TimedMachine, Holder {
     deliveries.putWaiting(number, deliveries.deliveriesAt(deliveries.find(number)));
   }
 
-  #giveBackAll(numbers: readonly number[], { moment, isOrderly }: Release): number {
-    const options = isOrderly ? notHandled : holderDisconnected;
-    for (const number of numbers) giveBack(this.#tables, moment, number, options);
+  #giveBackAll(numbers: readonly number[], release: Release): number {
+    const { deliveries } = this.#tables;
+    const options = release.isOrderly ? notHandled : holderDisconnected;
+    for (const number of numbers) {
+      const delivery = deliveries.find(number);
+      const reservation = reservationFor(deliveries.ownerAt(delivery), release);
+      if (reservation === undefined) giveBack(this.#tables, release.moment, number, options);
+      else deliveries.putOwner(delivery, reservation);
+    }
     return numbers.length;
   }
 }

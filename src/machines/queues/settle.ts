@@ -1,8 +1,9 @@
-/** Applies ack, nack, extend, check and progress. Each identifies a delivery by task and lease. */
+/** Applies ack, nack, extend, reclaim, check and progress, each to deliveries by task and lease. */
 import { must } from "../../base/assert.ts";
 import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { type ErrorOutcome, type SettledOutcome, errorOutcome } from "../outcome.ts";
+import { readOwner } from "../owner.ts";
 import { leased } from "./delivery-row.ts";
 import { type GiveBackOptions, giveBack } from "./give-back.ts";
 import { readBytes } from "./push.ts";
@@ -21,6 +22,7 @@ export const nackReason = 4;
  *     result    u32 bytes, result (for an ack with a result)
  *     progress  u32 bytes, progress
  *     extend    f64 lease ms, 0 = the queue's default
+ *     reclaim   the new owner
  *     all       u16 count, then that many pairs of f64 task and f64 lease
  */
 export function settleTasks(
@@ -40,6 +42,7 @@ export function settleTasks(
     code === operationCodes.queueExtend && queue !== undefined
       ? moment.timestamp + (leaseMs === 0 ? queue.rules.leaseMs : leaseMs)
       : 0;
+  const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
   const count = operation.u16();
   const lost: number[] = [];
   for (let i = 0; i < count; i++) {
@@ -53,6 +56,7 @@ export function settleTasks(
     else if (options !== undefined) giveBack(tables, moment, number, options);
     else if (code === operationCodes.queueExtend)
       tables.deliveries.putExtended(delivery, leaseEndsAtMs);
+    else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
     else if (code === operationCodes.queueResult)
       endTask(tables, moment, number, { type: "done", detail });
     else if (detail !== undefined) {

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import type { SessionState } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
-import { Holdings, isDetached } from "../owner.ts";
+import { Holdings, isDetached, isSameOwner } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import type { SessionRows } from "./session-row.ts";
 
@@ -89,13 +89,12 @@ export class SessionIndex {
 
   #change(before: number, after: number): void {
     const rows = this.#rows;
-    // An active session keeps its owner as long as its epoch does not change.
     const stays =
       before !== 0 &&
       after !== 0 &&
-      rows.epoch(before) === rows.epoch(after) &&
       rows.state(before) === "active" &&
-      rows.state(after) === "active";
+      rows.state(after) === "active" &&
+      isSameOwner(rows.owner(before), rows.owner(after));
     if (before !== 0) this.#leave(before, stays);
     if (after !== 0) this.#enter(after, stays);
     else this.#maybeForget(rows.kind(before));

@@ -8,6 +8,7 @@
  *                      with flag 4 it starts stored, and f64 after ms precedes the data
  *     append, replace  id, f64 epoch, data
  *     touch, delete    id, f64 epoch
+ *     reclaim          id, f64 epoch, owner
  *     store            id, f64 epoch, f64 after ms
  *                      (-1 = the kind's delay, -2 = immediately and uncounted), [reason]
  *     signal           id, u8 flags (1 data), [data]
@@ -75,6 +76,8 @@ export function sessionOperation<V extends SessionVerb>(
       return new DataOperation(operationCodes.sessionReplace, asked.request);
     case "session.touch":
       return new HeldOperation(operationCodes.sessionTouch, asked.request);
+    case "session.reclaim":
+      return new ReclaimOperation(asked.request, context.owner);
     case "session.delete":
       return new HeldOperation(operationCodes.sessionDelete, asked.request);
     case "session.store":
@@ -249,6 +252,20 @@ class DataOperation extends HeldOperation {
   override encode(writer: OperationWriter): void {
     super.encode(writer);
     writer.bytesOf(this.#data, 0, this.#data.length);
+  }
+}
+
+class ReclaimOperation extends HeldOperation {
+  readonly #owner: Owner;
+
+  constructor(handle: SessionHandle, owner: Owner) {
+    super(operationCodes.sessionReclaim, handle);
+    this.#owner = owner;
+  }
+
+  override encode(writer: OperationWriter): void {
+    super.encode(writer);
+    writeOwner(writer, this.#owner);
   }
 }
 

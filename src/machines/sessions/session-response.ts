@@ -23,6 +23,7 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
         ...present({ signals }),
       } satisfies ResponseOf<"session.append">;
     }
+    case "session.reclaim":
     case "session.touch": {
       const { dueAtMs, signals } = sessionOutcome(outcome);
       return { dueAtMs, ...present({ signals }) } satisfies ResponseOf<"session.touch">;

@@ -6,7 +6,8 @@
  *     stored   waiting for its due time, and then for a client to take it
  *     dead     kept after the repeat limit of its kind, until it is revived
  *
- * Each change of owner sets a new *epoch*, the operation's number, so the former owner is FENCED.
+ * Each delivery, and its end, sets a new *epoch*, the operation's number, so the former owner is
+ * FENCED. A reclaim keeps the epoch: it moves the session to another connection of the same client.
  * See `session-row.ts`, `session-records.ts` and `kind-rows.ts` for the tables, and
  * `session-operation.ts` for the operations.
  */
@@ -18,7 +19,14 @@ import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, type SessionOutcome, done } from "../outcome.ts";
-import { type Holder, type Owner, type Release, detached, readOwner } from "../owner.ts";
+import {
+  type Holder,
+  type Owner,
+  type Release,
+  detached,
+  readOwner,
+  reservationFor,
+} from "../owner.ts";
 import type { RowSlot, TableSlots } from "../row-slots.ts";
 import type { SortedRows } from "../sorted-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
@@ -46,6 +54,7 @@ import { useKindDelay } from "./repeat-time.ts";
 /** The session operations allowed on a run. A store or turn only releases it, uncounted. */
 const codesForRuns: ReadonlySet<number> = new Set([
   operationCodes.sessionTouch,
+  operationCodes.sessionReclaim,
   operationCodes.sessionStore,
   operationCodes.sessionTurn,
 ]);
@@ -69,6 +78,7 @@ export class SessionMachine implements TimedMachine, Holder {
     operationCodes.sessionRemove,
     operationCodes.sessionSignalOfKind,
     operationCodes.sessionCreateKind,
+    operationCodes.sessionReclaim,
   ];
   /** Called when a session is stored or rescheduled. Runs during apply, so it must defer work. */
   onReady: (() => void) | undefined;
@@ -219,6 +229,10 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#index.holdings.nodes;
   }
 
+  reservations(): Owner[] {
+    return this.#index.holdings.reservations;
+  }
+
   heldOn(node: number): number {
     return this.#index.holdings.countOn(node);
   }
@@ -316,7 +330,9 @@ export class SessionMachine implements TimedMachine, Holder {
     }
     const epoch = operation.f64();
     if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
-    if (isRun && code !== operationCodes.sessionTouch) return this.#life.release(session, moment);
+    const endsDelivery =
+      code === operationCodes.sessionStore || code === operationCodes.sessionTurn;
+    if (isRun && endsDelivery) return this.#life.release(session, moment);
     const outcome = this.#applyAsOwner(operation, session, moment);
     return outcome.kind === "session" ? this.#withSignals(outcome, session) : outcome;
   }
@@ -338,6 +354,8 @@ export class SessionMachine implements TimedMachine, Holder {
         return this.#life.finish(session);
       case operationCodes.sessionStore:
         return this.#life.store(session, operation.f64(), rest(operation).toString(), moment);
+      case operationCodes.sessionReclaim:
+        return this.#life.touch({ ...session, owner: readOwner(operation) }, moment);
       default:
         return this.#life.touch(session, moment);
     }
@@ -371,10 +389,13 @@ export class SessionMachine implements TimedMachine, Holder {
     return { kind: "sessions", sessions };
   }
 
-  #releaseAll(numbers: readonly number[], { moment, isOrderly }: Release): number {
+  #releaseAll(numbers: readonly number[], release: Release): number {
+    const { moment, isOrderly } = release;
     for (const number of numbers) {
       const session = this.#rows.read(this.#rows.find(number));
-      if (isOrderly) this.#life.release(session, moment);
+      const reservation = reservationFor(session.owner, release);
+      if (reservation !== undefined) this.#rows.put({ ...session, owner: reservation });
+      else if (isOrderly) this.#life.release(session, moment);
       else this.#life.postponeDelivery(session, 0, moment, "its owner's connection ended");
     }
     return numbers.length;

@@ -167,6 +167,28 @@ const notices: ControlCommand = {
   },
 };
 
+const reclaims: ControlCommand = {
+  ...notices,
+  name: "SUBSCRIPTION.RECLAIMS",
+  since: "0.6.0",
+  help: `Announce that this client reclaims its work after reconnecting. If the node stops or dies, the work is then reserved for ${limits.reclaimGraceMs / 1_000} s; see QUEUE.RECLAIM and SESSION.RECLAIM. Send it before taking work. It has no effect below feature level 3.`,
+  control(_call, client) {
+    const text = "this connection has already asked for work; send SUBSCRIPTION.RECLAIMS first";
+    if (client.maybeEnableReclaims()) client.answer((reply) => reply.ok());
+    else client.refuse(errorOutcome("ERR", text));
+  },
+};
+
+const leave: ControlCommand = {
+  ...reclaims,
+  name: "SUBSCRIPTION.LEAVE",
+  help: "Close the connection in order to continue at another node. After SUBSCRIPTION.RECLAIMS its work is reserved; otherwise this is the same as QUIT.",
+  control(_call, client) {
+    client.context.node.requests.owners.expectReconnect(client.owner);
+    client.quit();
+  },
+};
+
 function kindsIn({ kinds }: ParsedRequest): string[] {
   return Array.isArray(kinds) ? kinds.map(String) : [];
 }
@@ -254,4 +276,6 @@ export const subscriptionCommands: readonly Command[] = [
   credit,
   close,
   notices,
+  reclaims,
+  leave,
 ];

@@ -15,7 +15,7 @@ import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { toWire } from "./wire.ts";
 
-const cutOff = "the node is cut off from its cluster; the subscription's deliveries are released";
+const cutOff = "the node is cut off from its cluster; subscribe at another node";
 
 /** The source of a stream's items. */
 export interface Subscribed {
@@ -23,6 +23,8 @@ export interface Subscribed {
   readonly credit: number;
   /** The part of the credit that is for prefetching. */
   readonly ahead?: number | undefined;
+  /** The client reclaims its work, so the work is reserved if the node ends the stream. */
+  readonly reclaims?: boolean | undefined;
   /** Throws TrubaError. */
   begin(
     owner: Owner,
@@ -65,6 +67,11 @@ export class EventSubscriptions {
     this.#must(id).stop();
   }
 
+  /** The holder of the stream's items. Throws TrubaError NOSUBSCRIPTION. */
+  ownerOf(id: string): Owner {
+    return this.#must(id).owner;
+  }
+
   /** Ends all streams. */
   end(error: TrubaError): void {
     for (const subscription of this.#open.values()) subscription.end(error);
@@ -82,7 +89,7 @@ export class EventSubscriptions {
 
 class EventSubscription {
   readonly #requests: Requests;
-  readonly #owner: Owner;
+  readonly owner: Owner;
   readonly #output: EventOutput;
   readonly #event: string;
   readonly #subscription: TakeSubscription;
@@ -97,7 +104,8 @@ class EventSubscription {
     this.#requests = requests;
     this.#output = output;
     this.#event = subscribed.event;
-    this.#owner = requests.openOwner({
+    this.owner = requests.openOwner({
+      reclaims: subscribed.reclaims === true,
       cutOff: () => this.end(new TrubaError("NOCONNECTION", cutOff)),
       notice: (notice) => output.send("notice", toWire(notice)),
     });
@@ -106,12 +114,12 @@ class EventSubscription {
     this.#balance = subscribed.credit - this.#lent;
     try {
       const lent = { credit: this.#lent, ahead: this.#lentAhead };
-      this.#subscription = subscribed.begin(this.#owner, lent, {
+      this.#subscription = subscribed.begin(this.owner, lent, {
         items: (items) => this.#items(items),
         ended: (error) => this.end(error),
       });
     } catch (error) {
-      requests.closeOwner(this.#owner);
+      requests.closeOwner(this.owner);
       throw error;
     }
     output.onDrained(() => this.#lend());
@@ -142,6 +150,7 @@ class EventSubscription {
 
   end(error: TrubaError): void {
     this.stop();
+    if (error.retryable) this.#requests.owners.expectReconnect(this.owner);
     this.#output.send("ended", problemOf(error));
     this.#output.end();
   }
@@ -150,7 +159,7 @@ class EventSubscription {
   closed(): void {
     const isOrderly = this.#stopped;
     this.stop();
-    this.#requests.closeOwner(this.#owner, isOrderly);
+    this.#requests.closeOwner(this.owner, isOrderly);
   }
 
   #items(items: readonly object[]): void {

@@ -159,9 +159,14 @@ export async function doRequest(
 /**
  * Runs a take, and cancels its wait if the client disconnects. Rejects with the signal's reason.
  */
-function take(requests: Requests, asked: AnyRequest, signal: AbortSignal): Promise<object> {
+export function take(
+  requests: Requests,
+  asked: AnyRequest,
+  signal: AbortSignal,
+  owner = detached,
+): Promise<object> {
   return new Promise((resolve, reject) => {
-    const context = { owner: detached };
+    const context = { owner };
     let giveUp: (() => void) | undefined;
     const abort = (): void => {
       // A take that does not wait completes anyway, and its items are then released.

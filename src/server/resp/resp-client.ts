@@ -47,6 +47,8 @@ export interface RespClient extends ClientConnection {
   readonly gone: AbortSignal;
   /** Replies OK and closes. Held work is released without counting as a delivery. */
   quit(): void;
+  /** Announces that the client reclaims its work. Returns false if it has taken work already. */
+  maybeEnableReclaims(): boolean;
   /** Resets the connection to its initial state, keeping its id. */
   reset(): void;
 }

@@ -24,6 +24,7 @@ export class RespConnection extends ClientConnection implements RespClient {
   #owner: Owner | undefined;
   #gone: AbortController | undefined;
   #hasQuit = false;
+  #reclaims = false;
   /** The number of unfinished {@link answerInTurn} requests. */
   #turns = 0;
 
@@ -34,6 +35,7 @@ export class RespConnection extends ClientConnection implements RespClient {
 
   get owner(): Owner {
     this.#owner ??= this.context.node.requests.openOwner({
+      reclaims: this.#reclaims,
       cutOff: () => this.destroy(),
       notice: (notice) => {
         if (this.getsNotices && this.reply.resp3) this.subscriptions.notify(notice);
@@ -78,7 +80,9 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.subscriptions.closeAll();
     this.#gone?.abort();
     if (this.#owner === undefined) return;
-    this.context.node.requests.closeOwner(this.#owner, this.#hasQuit || this.context.isStopping);
+    const { node, isStopping } = this.context;
+    if (isStopping && !this.#hasQuit) node.requests.owners.expectReconnect(this.#owner);
+    node.requests.closeOwner(this.#owner, this.#hasQuit || isStopping);
   }
 
   protected override flushed(): void {
@@ -147,6 +151,11 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.#hasQuit = true;
     this.answer((reply) => reply.ok());
     this.closeAfterAnswers();
+  }
+
+  maybeEnableReclaims(): boolean {
+    this.#reclaims ||= this.#owner === undefined;
+    return this.#reclaims;
   }
 
   reset(): void {

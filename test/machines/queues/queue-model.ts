@@ -130,6 +130,7 @@ export class QueueModel {
       case "queue.progress":
       case "queue.cancel":
       case "queue.move":
+      case "queue.reclaim":
         throw new Error(`${asked.verb} is not in this model`);
       default:
         return asked satisfies never;

@@ -69,7 +69,7 @@ export class SessionModel {
     if (action.does !== "level") this.moment.number++;
     switch (action.does) {
       case "level":
-        this.level = 2;
+        this.level = 3;
         return { kind: "done" };
       case "due": {
         const silent = this.#sorted((one) => one.state === "active" && one.due <= timestamp);
@@ -167,6 +167,7 @@ export class SessionModel {
       case "session.append":
       case "session.replace":
       case "session.touch":
+      case "session.reclaim":
       case "session.delete":
       case "session.store":
         return this.#held(asked);
@@ -258,7 +259,9 @@ export class SessionModel {
   #held(
     asked: Extract<
       Asked,
-      { verb: `session.${"append" | "replace" | "touch" | "delete" | "store" | "turn"}` }
+      {
+        verb: `session.${"append" | "replace" | "touch" | "reclaim" | "delete" | "store" | "turn"}`;
+      }
     >,
   ): Outcome {
     const { session, epoch } = asked.request;
@@ -275,7 +278,8 @@ export class SessionModel {
       if (reason === undefined) one.failures = undefined;
       return this.#putOff(one, afterMs === undefined ? this.#kindDue(one) : this.#after(afterMs));
     }
-    if (asked.verb !== "session.touch") {
+    if (asked.verb === "session.reclaim") one.owner = asked.owner;
+    else if (asked.verb !== "session.touch") {
       const added = Buffer.from(asked.request.data).toString("latin1");
       const records = asked.verb === "session.append" ? [...one.records, added] : [added];
       if ([...records, ...(one.signals ?? [])].join("").length > maxBytes)

@@ -134,10 +134,11 @@ class Clients {
     ]);
   }
 
-  /** Generates a request that uses the verbs and fields of feature level 2. */
+  /** Generates a request that uses the verbs and fields of feature levels 2 and 3. */
   #newVerb(held: { session: string; epoch: number }, owner: Owner): Asked {
     const draws = this.#draws;
     const named = { session: held.session, kind: draws.pick(names) };
+    if (draws.oneIn(8)) return { verb: "session.reclaim", request: held, owner };
     if (draws.oneIn(10)) return { verb: "session.remove", request: named, owner };
     if (draws.oneIn(4))
       return { verb: "session.signal", request: { ...named, data: this.#data() }, owner };
@@ -185,7 +186,7 @@ function written(action: Action): Operation | Group {
     case "due":
       return due;
     case "level":
-      return levelOperation(2);
+      return levelOperation(3);
     case "closed":
       return { ...closed(action.owner), slot: 0 };
     case "disconnected":
@@ -246,7 +247,7 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
       state,
     );
   const records = [...model.sessions.values()].reduce((sum, one) => sum + one.records.length, 0);
-  let notes = model.level - 1;
+  let notes = Number(model.level > 1);
   for (const { signals, signalTimes = [], lastError, failures } of model.sessions.values()) {
     notes += [signals, lastError, failures].filter((each) => each !== undefined).length;
     notes += (signals?.length ?? 0) + signalTimes.length;

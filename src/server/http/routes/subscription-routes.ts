@@ -3,6 +3,7 @@ import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { verbs } from "../../../protocol/verbs.ts";
 import { Refusal } from "../problem.ts";
 import {
   type Answer,
@@ -14,7 +15,9 @@ import {
 } from "../route.ts";
 import type { EventSubscriptions, Subscribed } from "../subscriptions.ts";
 import { kindName, queueName, verbSchemas } from "../verb-schemas.ts";
+import { take } from "../verb-routes.ts";
 import { count, object } from "../wire-fields.ts";
+import { fromWire } from "../wire.ts";
 
 const facts = { group: "subscriptions", role: "write" } as const;
 const events = "text/event-stream";
@@ -30,6 +33,16 @@ const ahead = count({
   max: limits.creditMaxCount,
 }).optional();
 
+const reclaims = z
+  .boolean()
+  .meta({ description: "if the node stops or dies, reserve held items for the client to reclaim" })
+  .optional();
+
+const reserve = z
+  .boolean()
+  .meta({ description: "after reclaims=true: reserve the held items when the stream closes" })
+  .optional();
+
 const stream = (what: string): string =>
   [
     `The first event is \`subscription\` {id}. Each \`${what}\` event contains an array. The last event, \`ended\`, contains problem details.`,
@@ -39,7 +52,7 @@ const stream = (what: string): string =>
   ].join(" ");
 
 const { leaseMs } = verbSchemas["queue.pop"].request.shape;
-const taskQuery = object({ credit, leaseMs, ahead });
+const taskQuery = object({ credit, leaseMs, ahead, reclaims });
 const sessionQuery = object({
   kinds: z
     .array(kindName)
@@ -47,6 +60,7 @@ const sessionQuery = object({
     .max(limits.kindsMaxCount)
     .meta({ description: "comma-separated session kinds" }),
   credit,
+  reclaims,
 });
 
 const parameters = {
@@ -93,6 +107,7 @@ export function subscriptionRoutes(
             event: "tasks",
             credit: query.credit,
             ahead: query.ahead,
+            reclaims: query.reclaims,
             begin: (owner, lent, sink) =>
               takes.tasks({ queue, leaseMs: query.leaseMs, ...lent }, owner, sink),
           },
@@ -110,24 +125,43 @@ export function subscriptionRoutes(
       errors: ["NOKIND"],
       handle: (call) => {
         const { takes } = requests;
-        const { kinds, credit: wanted } = call.query as z.infer<typeof sessionQuery>;
+        const { kinds, ...wanted } = call.query as z.infer<typeof sessionQuery>;
         return open(
           call,
           { kinds },
           {
             event: "sessions",
-            credit: wanted,
+            ...wanted,
             begin: (owner, lent, sink) =>
               takes.sessions({ kinds, credit: lent.credit }, owner, sink),
           },
         );
       },
     },
-    ...controlRoutes(subscriptions),
+    ...controlRoutes(requests, subscriptions),
+    ...reclaimRoutes(requests, subscriptions),
   ];
 }
 
-function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
+function reclaimRoutes(requests: Requests, subscriptions: EventSubscriptions): readonly Route[] {
+  return (["queue.reclaim", "session.reclaim"] as const).map((verb) => ({
+    method: "POST",
+    path: `/v1/subscriptions/{id}/${verb}`,
+    ...facts,
+    summary: `Make this stream the holder of ${verb === "queue.reclaim" ? "leased tasks" : "an active session"}`,
+    parameters,
+    body: { json: verbSchemas[verb].request, maxBytes: limits.httpBodyMaxBytes },
+    answers: { 200: { description: verbs[verb].answer, json: verbSchemas[verb].response } },
+    errors: ["NOSUBSCRIPTION", ...verbs[verb].errors],
+    handle: async (call) => {
+      const owner = subscriptions.ownerOf(must(call.parameters["id"]));
+      const asked = fromWire(verb, call.json as Record<string, unknown>);
+      return jsonAnswer(await take(requests, asked, call.signal, owner));
+    },
+  }));
+}
+
+function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): readonly Route[] {
   return [
     {
       method: "POST",
@@ -164,10 +198,14 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       ...facts,
       summary: "Stop deliveries; delivered items stay held until the stream closes",
       parameters,
+      query: object({ reserve }),
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
-        subscriptions.stop(must(call.parameters["id"]));
+        const id = must(call.parameters["id"]);
+        if (call.query["reserve"] === true)
+          requests.owners.expectReconnect(subscriptions.ownerOf(id));
+        subscriptions.stop(id);
         return { status: 204, body: { kind: "none" } };
       },
     },

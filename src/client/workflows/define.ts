@@ -1,0 +1,25 @@
+/** Defines a workflow in the partitions that are available. */
+import { TrubaError } from "../../base/errors.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import type { Caller, CallLimits } from "../caller.ts";
+import { withUpgradeAdvice } from "../older-server.ts";
+
+/**
+ * Resolves with the error NOQUORUM if a partition has no majority. All others then have the
+ * definition. The request is idempotent, so it needs no id.
+ */
+export function defineWhereAvailable(
+  caller: Caller,
+  request: RequestOf<"workflow.define">,
+  limited?: CallLimits,
+): Promise<TrubaError | undefined> {
+  return caller.retried(async (options) => {
+    try {
+      await withUpgradeAdvice(caller.channel.call("workflow.define", request, options), caller);
+      return undefined;
+    } catch (error) {
+      if (error instanceof TrubaError && error.code === "NOQUORUM") return error;
+      throw error;
+    }
+  }, limited);
+}
