@@ -436,7 +436,8 @@ export const errorKinds = {
   LOADING: {
     status: 503,
     retryable: true,
-    meaning: "The node is still starting or catching up. Nothing was changed.",
+    meaning:
+      "The node is still starting or catching up, or its full disk keeps it from following the log. Nothing was changed.",
   },
   UNKNOWNOUTCOME: {
     status: 504,

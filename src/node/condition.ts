@@ -103,7 +103,7 @@ function diskFull({ level, freeBytes, neededBytes }: DiskSpace): ErrorOutcome {
   const stillWorking =
     level === "short"
       ? "reads, pops, acknowledgements and deletions still work"
-      : "reads still work";
+      : "free space on it, or enlarge the volume";
   const free = `${freeBytes} bytes are free on the data disk`;
   const cause =
     freeBytes < neededBytes

@@ -15,6 +15,7 @@ import {
   errorOutcome,
   itemsCount,
 } from "../machines/outcome.ts";
+import { logBlocked } from "../partition/stall-check.ts";
 import { type Waiter, nothingOf } from "../partition/waiters.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import type { Route } from "./routing/route.ts";
@@ -90,7 +91,7 @@ export class WaitingTake implements Waiter {
   #isDone = false;
 
   /**
-   * Throws TrubaError NOTLEADER, NOQUORUM, DISKFULL or STOPPED. `answer` is called once, unless the
+   * Throws TrubaError NOTLEADER, NOQUORUM, LOADING or STOPPED. `answer` is called once, unless the
    * wait is cancelled.
    */
   constructor(
@@ -282,6 +283,6 @@ export class CreditWaiter implements Waiter {
   #end(outcome: ErrorOutcome): void {
     if (this.#isDone) return;
     this.close();
-    this.#ended(outcome);
+    this.#ended(outcome.code === "DISKFULL" ? logBlocked : outcome);
   }
 }

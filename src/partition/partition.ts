@@ -61,7 +61,7 @@ import type { EncodedOperation, ProposalTarget, WriteRefusal } from "./proposal-
 import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
-import { StallCheck } from "./stall-check.ts";
+import { StallCheck, logBlocked } from "./stall-check.ts";
 import { Waiters } from "./waiters.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
 
@@ -394,7 +394,7 @@ export class Partition implements ProposalTarget {
   /**
    * A barrier for linearizable reads: resolves once the state holds every write acknowledged before
    * the call. Another object may own the state by then. Rejects with TrubaError NOTLEADER,
-   * NOQUORUM, DISKFULL or STOPPED.
+   * NOQUORUM, LOADING or STOPPED.
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
@@ -537,11 +537,11 @@ export class Partition implements ProposalTarget {
   checkProgress(): void {
     if (this.#stopped || this.isAbsent) return;
     this.#isMember = true;
-    const logFull = this.#logFull;
-    if (logFull !== undefined && !this.waiters.isForwarded) this.waiters.refuseAll(logFull);
+    const isDiskFull = this.#logFull !== undefined;
+    if (isDiskFull && !this.waiters.isForwarded) this.waiters.refuseAll(logBlocked);
     const isAwaited = !this.idle || this.#barriers.isBehind;
     if (!isAwaited && this.#stall.refusal !== undefined) this.wake();
-    this.#stall.tick({ isAwaited, isDiskFull: logFull !== undefined });
+    this.#stall.tick({ isAwaited, isDiskFull });
     const { refusal } = this.#stall;
     if (refusal === undefined) return;
     this.#outbox.dismiss(unconfirmed);
@@ -602,7 +602,7 @@ export class Partition implements ProposalTarget {
   }
 
   mustAcceptWaiters(): void {
-    if (this.#isMember && this.#logFull !== undefined) throw errorOf(this.#logFull);
+    if (this.#isMember && this.#logFull !== undefined) throw errorOf(logBlocked);
     if (this.serves && !this.#stopped) return;
     throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
   }

@@ -10,6 +10,16 @@ const stallMaxTicks = 7;
 /** The limit if the cause is known to be this node's full disk. */
 const fullDiskMaxTicks = 2;
 
+/**
+ * The error of reads and waiters at a replica whose log cannot grow. Clients retry LOADING, at
+ * another node if there is one, whereas DISKFULL would stop their workers for good.
+ */
+export const logBlocked = errorOutcome(
+  "LOADING",
+  "the replica cannot follow the log while its disk is full; use another node, or free disk space",
+  limits.diskCheckEveryMs,
+);
+
 export class StallCheck {
   /** The error for the requests that need this replica, while it is stalled. */
   refusal: ErrorOutcome | undefined;
@@ -30,12 +40,7 @@ export class StallCheck {
   tick({ isAwaited, isDiskFull }: { isAwaited: boolean; isDiskFull: boolean }): void {
     this.#ticks = isAwaited ? this.#ticks + 1 : 0;
     if (this.#ticks < (isDiskFull ? fullDiskMaxTicks : stallMaxTicks)) this.refusal = undefined;
-    else this.refusal = isDiskFull ? this.#diskFull() : this.#noProgress();
-  }
-
-  #diskFull(): ErrorOutcome {
-    const text = `this node's disk is full, so its replica of partition ${this.#partition} is out of date; use another node, or free disk space`;
-    return errorOutcome("DISKFULL", text, limits.diskCheckEveryMs);
+    else this.refusal = isDiskFull ? logBlocked : this.#noProgress();
   }
 
   #noProgress(): ErrorOutcome {

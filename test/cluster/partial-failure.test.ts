@@ -6,9 +6,11 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { tagsOf } from "../../simulator/cluster/workloads/state-book.ts";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
+import { isTriedAgain } from "../../src/client/caller.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
 import { kinds } from "../node/requests-world.ts";
+import { GatewayWorld } from "../node/routing/gateway-world.ts";
 import { MemberClients } from "../server/member-clients.ts";
 import { type Machine, Machines, threeNodes } from "./machines.ts";
 
@@ -165,9 +167,9 @@ suite("cluster: full disks", () => {
       await world.pass(3_000);
       assert.deepEqual(
         [codesOf(write), read.code, pop.code, sessions],
-        ["UNKNOWNOUTCOME", "DISKFULL", "DISKFULL", ["DISKFULL"]],
+        ["UNKNOWNOUTCOME", "LOADING", "LOADING", ["LOADING"]],
       );
-      assert.throws(() => takeSessions(full), { code: "DISKFULL" });
+      assert.throws(() => takeSessions(full), { code: "LOADING" });
       await b.set("key", "third");
       full.files.capacityBytes = 2 ** 40;
       full.files.clearFaults();
@@ -176,6 +178,18 @@ suite("cluster: full disks", () => {
       await full.set("key", "fourth");
     });
 
+  test("a host's full disk ends a gateway's subscription with an error that workers retry", async () => {
+    const world = await GatewayWorld.open({ hosts: 1 });
+    await world.call("b", "queue.push", { queue, payload: Buffer.of(1) });
+    fill(world.at("a").files);
+    await assert.rejects(world.at("b").set("key", "sent"), { code: "UNKNOWNOUTCOME" });
+    const errors: TrubaError[] = [];
+    const sink = { items: () => assert.fail("a task"), ended: errors.push.bind(errors) };
+    world.at("b").node.requests.takes.tasks({ queue, credit: 1 }, detached, sink);
+    await world.pass(100);
+    assert.deepEqual(errors.map(isTriedAgain), [true]);
+  });
+
   test("a log counts as full when a large batch waits for the next segment", async () => {
     const { world, a, c } = await threeNodes();
     c.files.capacityBytes = 0;
@@ -183,7 +197,7 @@ suite("cluster: full disks", () => {
     await world.pass(1_000);
     const read = begin(c, "record.get", { key: "key" });
     await world.pass(3_000);
-    assert.equal(read.code, "DISKFULL");
+    assert.equal(read.code, "LOADING");
   });
 
   test("a leader whose followers cannot write fails its writes, and still serves reads", async () => {
