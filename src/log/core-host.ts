@@ -86,6 +86,9 @@ const coreOptions = () =>
     applyUnstable: false,
   }) as const;
 
+/** Twice the leader's window of messages, so that a working disk does not reach it. */
+const unsyncedMaxCount = 512;
+
 export class CoreHost {
   readonly #parts: CoreHostParts;
   readonly #replica: ReplicaId;
@@ -149,6 +152,14 @@ export class CoreHost {
    */
   get isVoting(): boolean {
     return this.#unsyncedVote !== undefined && this.#raft.leader === noReplicaId;
+  }
+
+  /**
+   * Whether further appends must be dropped. The leader sends one with every heartbeat, and their
+   * responses would pile up for as long as the disk is full.
+   */
+  get isBacklogged(): boolean {
+    return this.#unsynced.length >= unsyncedMaxCount;
   }
 
   /** Carries out a Ready, except for {@link send} and {@link fetch}. */

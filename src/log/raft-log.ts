@@ -273,6 +273,10 @@ export class RaftLog implements SharedLog, GroupReplica {
     return this.#host?.isVoting === true;
   }
 
+  get isBacklogged(): boolean {
+    return this.#host?.isBacklogged === true;
+  }
+
   get stopped(): TrubaError | undefined {
     return this.#stopped;
   }

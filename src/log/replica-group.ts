@@ -28,6 +28,8 @@ export interface GroupReplica {
   readonly core: Raft | undefined;
   /** See `CoreHost.isVoting`. */
   readonly isVoting: boolean;
+  /** See `CoreHost.isBacklogged`. */
+  readonly isBacklogged: boolean;
   /** The error that stopped the replica, if any. */
   readonly stopped: TrubaError | undefined;
   readonly checkpoint: CheckpointPoint;
@@ -63,6 +65,7 @@ export class ReplicaGroup implements RaftGroup {
     const core = this.#running();
     if (core === undefined) return;
     if (message.type === messageTypes.preVote && this.#replica.isVoting) return;
+    if (message.type === messageTypes.append && this.#replica.isBacklogged) return;
     if (message.type === messageTypes.snapshot) {
       this.#replica.snapshotArrived(message);
       return;

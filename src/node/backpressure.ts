@@ -3,7 +3,7 @@
  * order and their connections are not read, so a burst is slowed instead of rejected. No client can
  * hold on to capacity, because pending operations are always either committed or failed.
  *
- * A partition that has lost its majority keeps its operations for some seconds before it fails them.
+ * A partition without a majority keeps its operations for some seconds before it fails them.
  * Meanwhile the callers of other partitions pass its callers, and use a reserve of the same size.
  */
 import { must } from "../base/assert.ts";

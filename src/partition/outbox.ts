@@ -173,8 +173,8 @@ export class Outbox {
   }
 
   /**
-   * Settles the waiters now. Their batches keep their sequence numbers and are resent later. They no
-   * longer count as load, or they would slow the other partitions for as long as this one is lost.
+   * Settles the waiters now. Their batches keep their sequence numbers and are resent later. They
+   * no longer count as load, or they would slow the other partitions while this one is lost.
    */
   dismiss(outcome: ErrorOutcome): void {
     for (let at = 0; at < this.#batches.length; at++) {

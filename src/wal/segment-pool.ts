@@ -207,7 +207,7 @@ export class SegmentPool {
     const { logger, directory, onSpace } = this.#options;
     onSpace(space);
     if (!changed) return;
-    const facts = { directory, ...space };
+    const facts = { directory, freeBytes: space.freeBytes, neededBytes: space.neededBytes };
     if (level === "enough") logger.info(facts, "disk space is available again");
     else if (level === "short") logger.warn(facts, "disk space is low; rejecting new data");
     else logger.warn(facts, "the disk is full; rejecting all writes");

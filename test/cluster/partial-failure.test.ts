@@ -9,6 +9,7 @@ import type { TrubaError } from "../../src/base/errors.ts";
 import { isTriedAgain } from "../../src/client/caller.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
+import { messageTypes } from "../../src/raft/vocabulary.ts";
 import { kinds } from "../node/requests-world.ts";
 import { GatewayWorld } from "../node/routing/gateway-world.ts";
 import { MemberClients } from "../server/member-clients.ts";
@@ -188,6 +189,23 @@ suite("cluster: full disks", () => {
     world.at("b").node.requests.takes.tasks({ queue, credit: 1 }, detached, sink);
     await world.pass(100);
     assert.deepEqual(errors.map(isTriedAgain), [true]);
+  });
+
+  test("the responses that wait for a follower's full disk do not grow with time", async () => {
+    const { world, a, c } = await threeNodes();
+    fill(c.files);
+    await a.set("key", "second");
+    await world.pass(90_000);
+    let count = 0;
+    const send = c.node.peers.send.bind(c.node.peers);
+    c.node.peers.send = (partition, messages) => {
+      count += messages.filter(({ type }) => type === messageTypes.appendResponse).length;
+      send(partition, messages);
+    };
+    c.files.clearFaults();
+    await world.pass(2_000);
+    assert.equal(await c.get("key"), "second");
+    assert.ok(count < 600, `${count} responses`);
   });
 
   test("a log counts as full when a large batch waits for the next segment", async () => {

@@ -14,8 +14,8 @@ import { RespSocket, connectionTargetOf, firstReachableAddress } from "../resp-c
 const windowCount = 8;
 
 /**
- * Like {@link backupOfNode}, from the first of several addresses whose node can begin a backup. Adds
- * a note for each node that responds but cannot, for example because its disk is full.
+ * Like {@link backupOfNode}, from the first of several addresses whose node can begin a backup.
+ * Adds a note for each node that responds but cannot, for example because its disk is full.
  */
 export async function* backupOfAnyNode(flags: NodeFlags, notes: string[]): BackupStream {
   for (let left = addressesOf(flags.address).map(addressText); ;) {

@@ -441,7 +441,7 @@ export class Route implements ProposalTarget {
   }
 }
 
-/** The routes that are not known to be unavailable; or all, to report the error, if none is left. */
+/** The routes that may be available; or all, to report the error, if none is left. */
 export function availableOf(routes: readonly Route[]): readonly Route[] {
   const available = routes.filter(({ isUnavailable }) => !isUnavailable);
   return available.length > 0 ? available : routes;
