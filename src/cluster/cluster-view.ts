@@ -72,7 +72,7 @@ export interface PartitionPlace {
   readonly term: number;
   /** The number of replicas that the partition will have once all moves are done. */
   readonly wanted: number;
-  /** The leader first, if there is one; then voters, then learners. */
+  /** The leader first, if one is reachable; then voters, then learners. */
   readonly replicas: readonly ReplicaPlace[];
   /** From the local replica, or else the leader's last status; `undefined` without either. */
   readonly totals: PartitionTotals | undefined;
@@ -124,7 +124,7 @@ export interface MemberProblem {
 export interface ClusterHealth {
   /** The member's most important problem, if it has any. */
   problemOf(node: number): MemberProblem | undefined;
-  /** Whether both members are running, but have no link to each other. */
+  /** Whether both members are running, but have no direct link to each other. */
   isCut(one: number, other: number): boolean;
   /** What elections, moves and balancing wait for, each with its remedy. */
   waits(): string[];

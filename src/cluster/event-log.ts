@@ -81,12 +81,12 @@ export class EventLog {
   }
 
   #logLeaders(roster: Roster): void {
-    const { node, health } = this.#parts;
+    const { node, directory } = this.#parts;
     const [elected, lost] = [new PartitionSentences(), new PartitionSentences()];
     for (const { id } of node.partitions) {
       const known = (this.#leaderships[id] ??= { leader: undefined, leaderlessMs: 0 });
       const { leader: previous, leaderlessMs } = known;
-      const leader = memberOf(roster, health.leaderOf(id) ?? 0);
+      const leader = memberOf(roster, directory.leaderOf(id) ?? 0);
       known.leader = leader ?? previous;
       known.leaderlessMs = leader === undefined ? leaderlessMs + checkEveryMs : 0;
       if (leader === undefined) {

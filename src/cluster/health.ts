@@ -1,9 +1,9 @@
 /**
  * The one definition of health, for status, readiness, removals and the planner. A replica is
- * healthy if its node is running, can write, has a link to the leader, and is not behind.
+ * healthy if its node is running, can write, has a direct link to the leader, and is not behind.
  *
- * Every node sends its own {@link HealthReport}, and passes on those of two peers that have no link
- * to each other. So all nodes judge the same reports. No safety rule depends on them.
+ * Every node sends its {@link HealthReport} to all others, so all judge the same reports. No safety
+ * rule depends on them.
  */
 import { addressText } from "../client/addresses.ts";
 import type { ReplicaProblem } from "../protocol/cluster-status.ts";
@@ -30,14 +30,8 @@ export class Health {
     this.#own = new OwnHealth(parts);
   }
 
-  /** See `Status.health`. */
-  get outgoing(): HealthReport[] {
-    const { local, directory } = this.#parts;
-    const direct = [...this.#reports.values()].filter(({ node }) => directory.isReachable(node));
-    return direct.filter(
-      ({ node, unlinked }) =>
-        node === local.facts.node || unlinked.some((other) => this.isCut(node, other)),
-    );
+  get ownReport(): HealthReport {
+    return this.#own.report;
   }
 
   /** Called on every tick. */
@@ -56,21 +50,16 @@ export class Health {
     this.#cached = undefined;
   }
 
-  /** Whether both nodes are running, but have no link to each other. */
+  /** Whether both nodes are running, but have no direct link to each other. */
   isCut(one: number, other: number): boolean {
     const reports = this.#reports;
-    return (
-      reports.get(one)?.unlinked.includes(other) === true &&
-      reports.get(other)?.unlinked.includes(one) === true
-    );
-  }
-
-  /** Like `Directory.leaderOf`, but also finds a leader that only other nodes can reach. */
-  leaderOf(partition: number): number | undefined {
-    const { local, directory } = this.#parts;
-    const leadsElsewhere = ({ node }: Member): boolean =>
-      !directory.isReachable(node) && this.#reports.get(node)?.leads.includes(partition) === true;
-    return directory.leaderOf(partition) ?? local.holdersOf(partition).find(leadsElsewhere)?.node;
+    if (!reports.has(one) || !reports.has(other)) return false;
+    const lacks = (from: number, to: number): boolean =>
+      reports.get(from)?.unlinked.includes(to) === true ||
+      // An older version takes a relayed link for a direct one, so the newer side decides.
+      (!this.#sendsReports(from) && this.#sendsReports(to));
+    // Both must agree, because one side's report may predate a restart of the other.
+    return lacks(one, other) && lacks(other, one);
   }
 
   /** Why the member's replica is not healthy, if it is not. */
@@ -81,7 +70,10 @@ export class Health {
     if (report === undefined) return "down";
     if (report.isDiskFull) return "disk-full";
     if (report.isDiskStalled) return "disk-stalled";
-    if (report.unlinked.length > 0 && this.isCut(node, this.leaderOf(partition) ?? 0))
+    if (
+      report.unlinked.length > 0 &&
+      this.isCut(node, this.#parts.directory.leaderOf(partition) ?? 0)
+    )
       return "disconnected";
     return this.#isBehind(node, partition) ? "behind" : undefined;
   }
@@ -111,7 +103,7 @@ export class Health {
   #linkProblem({ node }: Member): MemberProblem | undefined {
     const others = this.#parts.local.roster.members.filter((other) => this.isCut(node, other.node));
     if (others.length === 0) return undefined;
-    const text = `has no link to ${namesText(others)}`;
+    const text = `has no direct link to ${namesText(others)}`;
     return { kind: "disconnected", text, remedy: "check the network between them" };
   }
 
@@ -139,6 +131,11 @@ export class Health {
     };
   }
 
+  #sendsReports(node: number): boolean {
+    const { local, statuses } = this.#parts;
+    return node === local.facts.node || statuses.last(node)?.health !== undefined;
+  }
+
   #isBehind(node: number, partition: number): boolean {
     return this.#behind.get(partition)?.has(node) === true;
   }
@@ -151,17 +148,13 @@ export class Health {
     });
   }
 
-  /** The reports of all running nodes, this node's first. */
+  /** The reports of all running nodes, by node id. */
   get #reports(): ReadonlyMap<number, HealthReport> {
     if (this.#cached !== undefined) return this.#cached;
     const { local, statuses } = this.#parts;
     const reports = new Map([[local.facts.node, this.#own.report]]);
-    for (const status of statuses.current) {
-      const [own = impliedReport(status, local.roster.members), ...passedOn] = status.health ?? [];
-      reports.set(status.facts.node, own);
-      for (const report of passedOn)
-        if (!reports.has(report.node)) reports.set(report.node, report);
-    }
+    for (const status of statuses.current)
+      reports.set(status.facts.node, status.health ?? impliedReport(status, local.roster.members));
     return (this.#cached = reports);
   }
 }
@@ -195,7 +188,6 @@ function impliedReport(
   const isUnlinked = (node: number): boolean =>
     node !== facts.node && linked?.some((peer) => peer.node === node) === false;
   return {
-    node: facts.node,
     isDiskFull: false,
     isDiskStalled: false,
     isMemoryFull: memory?.isFull === true,

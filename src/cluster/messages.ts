@@ -99,20 +99,16 @@ export interface Status extends Claim {
    * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
    */
   readonly lag?: number;
-  /**
-   * The sender's report, then those of its peers that lack a link to a running node. Versions
-   * before 0.6.0 neither send nor read it.
-   */
-  readonly health?: readonly HealthReport[];
+  /** Versions before 0.6.0 neither send nor read it. */
+  readonly health?: HealthReport;
 }
 
 /** What one node observes. It does not change while the cluster is healthy, even under load. */
 export interface HealthReport {
-  readonly node: number;
   readonly isDiskFull: boolean;
   readonly isDiskStalled: boolean;
   readonly isMemoryFull: boolean;
-  /** The members to which it has no link. */
+  /** The members to which it has no direct link. */
   readonly unlinked: readonly number[];
   /** The members to which it has a link, but cannot open a connection. */
   readonly undialable: readonly { readonly node: number; readonly why: string }[];
@@ -174,7 +170,6 @@ export const readWelcome = readerOf<Welcome>({
 });
 const readFields = readerOf<object>({});
 const healthReport: HealthReport = {
-  node: 0,
   isDiskFull: false,
   isDiskStalled: false,
   isMemoryFull: false,
@@ -202,11 +197,18 @@ export function readStatus(text: string | Buffer, previous?: Status): Status {
   const status = { ...previous, ...readFields(text) };
   if (!isLike(status, firstStatus))
     throw new TrubaError("DATADAMAGED", "a peer's message has a missing or malformed field");
-  const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0, health = [] } = status;
+  const {
+    voters = [],
+    linked = [],
+    replicas = [],
+    spareBytes = 0,
+    lag = 0,
+    health = healthReport,
+  } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
   const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
-  if (hasVoters && hasReplicas && hasLinks && isLike(health, [healthReport])) return status;
+  if (hasVoters && hasReplicas && hasLinks && isLike(health, healthReport)) return status;
   throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
 }
 

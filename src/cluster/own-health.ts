@@ -48,7 +48,6 @@ export class OwnHealth {
       partitions: leads.filter((partition) => this.#lags.get(partition)?.get(node)?.isBehind),
     }));
     return {
-      node: local.facts.node,
       isDiskFull: own.condition === "diskfull",
       isDiskStalled: this.#sinceStallMs < diskStalledAfterMs,
       isMemoryFull: own.memory.report?.isFull === true,

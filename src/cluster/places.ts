@@ -41,7 +41,7 @@ export function replicasOf(parts: PlaceParts, partition: number): ReplicaPlace[]
   const { forwards } = directory;
   const localPartition = must(parts.node.partitions[partition]);
   const ownBytes = localPartition.isAbsent ? 0 : bytesOf(localPartition);
-  const leader = health.leaderOf(partition);
+  const leader = directory.leaderOf(partition);
   const voters = directory.votersOf(partition);
   const learners = forwards ? reports.best(partition)?.lead?.learners : undefined;
   const places = local.holdersOf(partition).map(({ node, name, replicas }): ReplicaPlace => {

@@ -112,10 +112,10 @@ export class RosterView implements ClusterView {
   }
 
   nodes(): KnownNode[] {
-    const { node: own, local, statuses, directory, changes, health } = this.#parts;
+    const { node: own, local, statuses, directory, changes } = this.#parts;
     const { roster, facts } = local;
     const { forwards } = directory;
-    const leaders = own.groups.map((_, partition) => health.leaderOf(partition));
+    const leaders = own.groups.map((_, partition) => directory.leaderOf(partition));
     const voters = own.groups.map((_, partition) => directory.votersOf(partition));
     const isVoter = (replica: number, at: number): boolean => must(voters[at]).includes(replica);
     const isListed = memberOf(roster, facts.node) !== undefined || isRemoved(roster, facts.node);
@@ -140,7 +140,7 @@ export class RosterView implements ClusterView {
         memory: statuses.last(node)?.memory,
         isSelf,
         isUp,
-        role: leaders.includes(node) ? "leader" : "follower",
+        role: isUp && leaders.includes(node) ? "leader" : "follower",
         votes: forwards ? replicas.some(isVoter) : replicas.every(isVoter),
         term: isSelf ? this.term : (statuses.last(node)?.term ?? 0),
         lag: isSelf ? this.lag : statuses.lag(node, newest),

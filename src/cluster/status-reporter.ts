@@ -124,7 +124,7 @@ export class StatusReporter {
       this.#voters,
       own.isDrained,
       replicas,
-      health.outgoing,
+      health.ownReport,
     ]);
   }
 
@@ -149,7 +149,7 @@ export class StatusReporter {
       voters: this.#voters,
       linked: statuses.current.map(({ facts }) => ({ node: facts.node, address: facts.address })),
       drained: own.isDrained,
-      health: this.#parts.health.outgoing,
+      health: this.#parts.health.ownReport,
       ...(directory.forwards && {
         replicas: reports.all().map(packReport),
         spareBytes: reports.spareBytes,

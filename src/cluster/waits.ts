@@ -62,7 +62,7 @@ export class Waits implements Pick<ClusterHealth, "waits" | "removalObstacle"> {
     const learners = staying.filter(({ role }) => role === "learner");
     const lacksVoter = staying.length - learners.length < targetVoterCount(local.roster);
     const isMoving = replicas.some(({ move }) => move !== undefined);
-    if (isMoving && health.leaderOf(0) === undefined)
+    if (isMoving && directory.leaderOf(0) === undefined)
       return (which) => `the move of ${which} needs a leader of partition 0, which plans all moves`;
     for (const { node, name, move } of learners) {
       const problem = lacksVoter || move === "arriving" ? health.memberProblem(node) : undefined;
@@ -127,7 +127,7 @@ export class Waits implements Pick<ClusterHealth, "waits" | "removalObstacle"> {
 
 /** Why the partition has no leader, or `undefined` if it has one. */
 export function electionWait(parts: PlaceParts, partition: number): Sentence | undefined {
-  if (parts.health.leaderOf(partition) !== undefined) return undefined;
+  if (parts.directory.leaderOf(partition) !== undefined) return undefined;
   return (
     majorityWait(parts, partition) ??
     ((which) =>

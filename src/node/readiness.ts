@@ -50,7 +50,7 @@ export function healthError(node: Node): TrubaError | undefined {
     const voters = replicas.filter(({ role }) => role !== "learner");
     for (const one of voters) {
       const other = voters.find((each) => cluster.health?.isCut(one.node, each.node));
-      if (other !== undefined) return degraded(`${one.name} has no link to ${other.name}`);
+      if (other !== undefined) return degraded(`${one.name} has no direct link to ${other.name}`);
     }
   }
   return undefined;

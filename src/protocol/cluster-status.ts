@@ -1,7 +1,7 @@
 /** The status of a cluster's partitions and replicas. Reporting it does not require a quorum. */
 import type { RunState } from "./workflow-verbs.ts";
 
-/** Why a replica does not replicate. `disconnected`: it has no link to its leader. */
+/** Why a replica is not healthy. `disconnected`: it has no direct link to its leader. */
 export const replicaProblems = [
   "down",
   "disk-full",

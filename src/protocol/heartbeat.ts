@@ -28,7 +28,7 @@ export interface ClusterMemberStatus extends ListedNode {
   readonly id?: number;
   /** Set while the member is being removed: the step that its removal waits for. */
   readonly removal?: string;
-  /** Since 0.6.0. The same at every node, unlike `up`, which is the responding node's link. */
+  /** Since 0.6.0. `healthy`, or the member's most important problem. */
   readonly health?: MemberHealth;
   /** Set if the member is running but not healthy: the cause and the remedy. */
   readonly problem?: string | undefined;

@@ -25,7 +25,7 @@ export interface MemberStatus {
   readonly maxLevel: number;
   /** Set while the member is being removed: the step that the removal is waiting for. */
   readonly removal?: string;
-  /** The same at every node, unlike `up`, which is the responding node's link. */
+  /** `healthy`, or the member's most important problem. */
   readonly health: MemberHealth;
   /** Set if the member is running but not healthy: the cause and the remedy. */
   readonly problem?: string | undefined;

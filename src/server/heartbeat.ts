@@ -6,7 +6,7 @@ import { listedNode } from "../node/key-place.ts";
 import { readinessError } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
-import { healthOf, isStaying } from "./members.ts";
+import { isStaying } from "./members.ts";
 import { partitionWarnings } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning, votersWarning } from "./voter-warnings.ts";
@@ -15,16 +15,11 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
   const { replicationFactor } = node.cluster;
   const members = node.cluster.nodes();
   const up = members.filter(({ isUp }) => isUp);
-  // A member that only other nodes can reach is still running.
-  const running = members.map((member) => ({
-    ...member,
-    isUp: healthOf(node.cluster, member) !== "down",
-  }));
   const warning =
     databaseWarning(node.cluster) ??
     node.memory.warning ??
-    sizeWarning(running.filter(({ isUp }) => isUp).length, replicationFactor) ??
-    replicasWarning(node.cluster, running);
+    sizeWarning(up.length, replicationFactor) ??
+    replicasWarning(node.cluster, members);
   return {
     cluster: node.identity.clusterName,
     nodes: up.filter(isStaying).map((known) => listedNode(known, own)),

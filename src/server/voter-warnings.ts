@@ -37,13 +37,8 @@ export function factorWarning(
 
 /** Status also reports the loss of an even factor's extra voter, which the heartbeat ignores. */
 export function downVotersWarning(members: readonly ClusterMemberStatus[]): string | undefined {
-  const down = members.filter((member) => member.votes && isDown(member)).map(({ name }) => name);
+  const down = members.filter(({ votes, up }) => votes && !up).map(({ name }) => name);
   return down.length === 0 ? undefined : downText(down);
-}
-
-/** Nodes before 0.6.0 report only their own link to the member. */
-export function isDown({ health, up }: ClusterMemberStatus): boolean {
-  return health === undefined ? !up : health === "down";
 }
 
 function downText(names: readonly string[]): string {

@@ -138,7 +138,7 @@ suite("the health of members", () => {
       await world.agree(healths, 7_000);
       await world.pass(1_000);
       const { warning, placement } = await world.status("a");
-      assert.match(must(warning), new RegExp(`^${host} has no link to c`));
+      assert.match(must(warning), new RegExp(`^${host} has no direct link to c`));
       for (const other of "abc") {
         const status = await world.status(other);
         assert.deepEqual(
@@ -176,17 +176,17 @@ suite("the health of members", () => {
   });
 });
 
-suite("a follower's lag", () => {
-  /** The distinct verdicts of a minute, at 1,000 entries per ms. */
-  const verdicts = (lag: FollowerLag, delayMs: number): boolean[] => {
-    const seen = new Set<boolean>();
-    for (let ms = 0; ms < 60_000; ms += 100) {
-      lag.advance(100, { state: "replicate", match: 1_000 * (ms - delayMs) }, 1_000 * ms);
-      seen.add(lag.isBehind);
-    }
-    return [...seen];
-  };
+/** The distinct verdicts of a minute, at 1,000 entries per ms. */
+const verdicts = (lag: FollowerLag, delayMs: number): boolean[] => {
+  const seen = new Set<boolean>();
+  for (let ms = 0; ms < 60_000; ms += 100) {
+    lag.advance(100, { state: "replicate", match: 1_000 * (ms - delayMs) }, 1_000 * ms);
+    seen.add(lag.isBehind);
+  }
+  return [...seen];
+};
 
+suite("a follower's lag", () => {
   test("the verdict follows the delay, and stays as it is between the two thresholds", () => {
     assert.deepEqual(verdicts(new FollowerLag(false), 8_000), [false]);
     assert.deepEqual(verdicts(new FollowerLag(false), 11_000), [false, true]);
@@ -223,6 +223,18 @@ suite("what a cluster waits for", () => {
     await world.pass(3_000);
     const { nodes } = await world.status("a");
     assert.match(must(nodes[3]?.removal), /needs a healthy member .*; check c, or add a node/);
+  });
+
+  test("a removal says that a member with a full disk cannot give up its replicas", async (context) => {
+    await using world = await HealthWorld.start("abcd");
+    const { node } = world.at("c");
+    node.setDiskSpace(none);
+    context.mock.method(node.identity, "storeMembership", () => {
+      throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    });
+    await world.remove("a", "c");
+    await world.pass(2_000);
+    assert.match(world.waits("b"), /^c cannot give up partitions 0, 1 while its disk is full/);
   });
 
   test("status points to truba recover when most voters return without their data", async () => {

@@ -2,7 +2,6 @@
 import { itemsIn } from "../../client/resp/resp-responses.ts";
 import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
-import { isDown } from "../../server/voter-warnings.ts";
 import { failureOf } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
@@ -26,7 +25,7 @@ function membersText(members: readonly ClusterMemberStatus[]): string {
       member.name,
       String(member.id ?? "-"),
       member.address || "-",
-      isDown(member) ? "-" : member.role,
+      member.up ? member.role : "-",
       member.votes ? "yes" : "no",
       member.up ? String(member.lag) : "-",
       member.version || "-",

@@ -8,7 +8,7 @@ import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { backlogLines } from "../../server/backlog-lines.ts";
 import type { ClusterStatus } from "../../server/cluster-status.ts";
-import { downVotersWarning, isDown } from "../../server/voter-warnings.ts";
+import { downVotersWarning } from "../../server/voter-warnings.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine, numberColumns, pairsText, tableText } from "../output.ts";
 import { accessErrorHint } from "../connection-options.ts";
@@ -291,8 +291,8 @@ function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementS
 }
 
 function memberRoleText(member: ClusterMemberStatus): string {
-  const { role, health = "healthy", removal } = member;
-  const words = isDown(member) ? ["down"] : health === "healthy" ? [role] : [role, health];
+  const { up, role, health = "healthy", removal } = member;
+  const words = !up ? ["down"] : health === "healthy" ? [role] : [role, health];
   return [...words, ...(removal === undefined ? [] : ["leaving"])].join(", ");
 }
 
