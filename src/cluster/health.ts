@@ -70,11 +70,7 @@ export class Health {
     if (report === undefined) return "down";
     if (report.isDiskFull) return "disk-full";
     if (report.isDiskStalled) return "disk-stalled";
-    if (
-      report.unlinked.length > 0 &&
-      this.isCut(node, this.#parts.directory.leaderOf(partition) ?? 0)
-    )
-      return "disconnected";
+    if (this.isCut(node, this.#parts.directory.leaderOf(partition) ?? 0)) return "disconnected";
     return this.#isBehind(node, partition) ? "behind" : undefined;
   }
 

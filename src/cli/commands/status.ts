@@ -298,7 +298,7 @@ function memberRoleText(member: ClusterMemberStatus): string {
 
 function conditionText(condition: string, isReady: boolean): string {
   if (condition === "serving" && !isReady) return "not ready: no leader, or still catching up";
-  if (condition === "diskfull") return "disk full: writes are rejected, reads still work";
+  if (condition === "diskfull") return "disk full: writes are rejected";
   if (condition === "serving") return "serving, disk has space";
   return condition;
 }
