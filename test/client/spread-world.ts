@@ -5,6 +5,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { must } from "../../src/base/assert.ts";
 import { type Clock, delay } from "../../src/base/time/clock.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import type { Address, Encryption, Network } from "../../src/base/network/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { RespChannel, type RespChannelOptions } from "../../src/client/resp/resp-channel.ts";
@@ -18,7 +19,7 @@ import { CommandIndex } from "../../src/server/command-index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import type { Command } from "../../src/server/command.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
-import { type NodeSetup, openNode } from "../node-builder.ts";
+import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 import { serverContext } from "../server/ports.ts";
 
 export const partitions = [0, 1, 2, 3];
@@ -80,13 +81,21 @@ export async function startMember(setup: MemberSetup): Promise<Member> {
   return { node, context, port, got: index.names };
 }
 
-type WorldSetup = Pick<MemberSetup, "placement" | "tokens" | "kinds">;
+type WorldSetup = Pick<MemberSetup, "placement" | "tokens" | "kinds" | "maxLevel">;
+
+/** The lock of a killed process ends with it. */
+class UnlockedFileSystem extends MemoryFileSystem {
+  override async lock(): Promise<{ release(): void }> {
+    return { release() {} };
+  }
+}
 
 export class SpreadWorld {
   readonly clock = new SimulatedClock();
   readonly random = new SeededRandom(1);
   readonly network = new SimulatedNetwork({ clock: this.clock, random: this.random });
   readonly #setup: WorldSetup;
+  readonly #disks = new Map<string, MemoryFileSystem>();
   readonly #members = new Map<string, Member & { readonly clock: ProcessClock }>();
 
   private constructor(setup: WorldSetup) {
@@ -129,10 +138,30 @@ export class SpreadWorld {
   }
 
   /** Starts a node. Without `join`, the node founds a new cluster. */
-  async start(host: string, join: readonly string[] = []): Promise<void> {
+  start(host: string, join: readonly string[] = []): Promise<void> {
+    this.#disks.set(host, new UnlockedFileSystem());
+    return this.resume(host, join);
+  }
+
+  /** Ends a node's process, and starts it again after `downMs`. */
+  async restart(host: string, how: "stop" | "kill", downMs: number): Promise<void> {
+    const { node, port } = this.member(host);
+    if (how === "stop") {
+      await node.peers.transferLeadership();
+      await node.finishWork(500);
+      await stopNode(node, port);
+    }
+    this.kill(host);
+    await this.pass(downMs);
+    await this.resume(host);
+  }
+
+  /** Starts a node on the disk that it had before. */
+  async resume(host: string, join: readonly string[] = []): Promise<void> {
     const clock = new ProcessClock(this.clock);
     const member = await startMember({
       ...this.#setup,
+      files: must(this.#disks.get(host)),
       clock,
       network: this.network.host(host, clock),
       random: new SeededRandom(this.random.u32()),

@@ -38,7 +38,7 @@ export class TestNode {
   readonly node: Node;
   readonly context: ServerContext;
   #port: ClientPort | undefined;
-  #http: { readonly port: HttpPort; readonly url: string } | undefined;
+  readonly #http: { readonly port: HttpPort; readonly url: string }[] = [];
   #address: Address | undefined;
 
   readonly #tested: TestedNode;
@@ -90,13 +90,24 @@ export class TestNode {
 
   /** Returns `http://HOST:PORT`. The first call opens the HTTP port. */
   async httpUrl(): Promise<string> {
-    if (this.#http === undefined) {
-      const { context } = this;
-      const port = new HttpPort({ context, access: context.access, origins: [] });
-      const address = await port.listen({ host: "127.0.0.1", port: 0 });
-      this.#http = { port, url: `http://127.0.0.1:${address.port}` };
-    }
-    return this.#http.url;
+    return this.#http[0]?.url ?? this.otherHttpUrl();
+  }
+
+  /** Opens a further HTTP port, which a client takes for another node of the cluster. */
+  async otherHttpUrl(number?: number): Promise<string> {
+    const { context } = this;
+    const port = new HttpPort({ context, access: context.access, origins: [] });
+    const address = await port.listen({ host: "127.0.0.1", port: number ?? (await freePort()) });
+    const url = `http://127.0.0.1:${address.port}`;
+    this.#http.push({ port, url });
+    return url;
+  }
+
+  /** Closes the last HTTP port as a stopping node does, and opens it again. */
+  async restartHttp(): Promise<void> {
+    const { port, url } = must(this.#http.pop());
+    await port.close();
+    await this.otherHttpUrl(Number(new URL(url).port));
   }
 
   /** Opens the client port, at its previous address if it had one. */
@@ -120,7 +131,7 @@ export class TestNode {
   }
 
   async stop(): Promise<void> {
-    await this.#http?.port.close();
+    for (const { port } of this.#http) await port.close();
     await this.#tested.stop(this.#port);
   }
 }

@@ -291,6 +291,7 @@ export class SessionModel {
       "session.append": "appended",
       "session.replace": "replaced",
       "session.touch": "touched",
+      "session.reclaim": "touched",
     } as const;
     return outcomeOf(status[asked.verb], one);
   }
