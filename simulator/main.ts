@@ -104,6 +104,8 @@ const numbers = [
   "lists",
   "scans",
   "wakeUps",
+  "reclaims",
+  "reclaimsAfterDeaths",
   "leasesAcrossMoves",
   "leasesOfDeadGateways",
   "undecided",

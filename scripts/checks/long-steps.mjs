@@ -35,6 +35,7 @@ export const rounds = {
   },
   handlers: { command: "scripts/handler-rounds.ts --rounds #", size: [1, 10] },
   attempts: { command: "scripts/attempt-rounds.ts --tasks #", size: [1_000, 10_000] },
+  deploys: { command: "scripts/deploy-rounds.ts --count 200 --seconds #", size: [1, 20] },
   workflows: { command: "scripts/workflow-rounds.ts --runs # --seed @", size: [500, 10_000] },
   "workflows-spread": {
     command: "scripts/workflow-rounds.ts --runs # --seed @ --spread",

@@ -45,22 +45,32 @@ export class Connection {
     if (host === this.host) this.#end("died");
   };
 
-  private constructor(scene: Scene, host: MemberHost, node: Node) {
+  private constructor(scene: Scene, host: MemberHost, node: Node, reclaims: boolean) {
     this.#scene = scene;
     this.host = host;
     this.node = node;
     this.#wasReady = host.isReady;
-    this.owner = node.requests.openOwner({ cutOff: () => this.#cutOff() });
+    this.owner = node.requests.openOwner({ reclaims, cutOff: () => this.#cutOff() });
     scene.world.endListeners.add(this.#onHostEnd);
   }
 
   /** Connects to any running member, ready or not. */
-  static async open(scene: Scene, random: Random, wanted?: MemberHost): Promise<Connection> {
+  static async open(
+    scene: Scene,
+    random: Random,
+    wanted?: MemberHost,
+    reclaims = false,
+  ): Promise<Connection> {
     for (;;) {
       const host = wanted ?? pick(random, scene.outages.members);
-      if (host.node !== undefined) return new Connection(scene, host, host.node);
+      if (host.node !== undefined) return new Connection(scene, host, host.node, reclaims);
       await delay(scene.world.time, 50);
     }
+  }
+
+  /** Like {@link open}, for a client that reclaims its work. */
+  static openReclaiming(scene: Scene, random: Random): Promise<Connection> {
+    return Connection.open(scene, random, undefined, true);
   }
 
   get isOpen(): boolean {
@@ -121,6 +131,12 @@ export class Connection {
   onEnd(listener: () => void): void {
     if (this.isOpen) this.#endListeners.add(listener);
     else listener();
+  }
+
+  /** Closes the connection in order to reclaim its work at another node. */
+  leave(): void {
+    if (this.isOpen) this.node.requests.owners.expectReconnect(this.owner);
+    this.close();
   }
 
   close(): void {

@@ -29,6 +29,7 @@ import {
   segmentBytes,
 } from "./placement-shape.ts";
 import type { Probe } from "./probe.ts";
+import { Reclaimer, reclaimedKind } from "./reclaimer.ts";
 import { Scanner } from "./scanner.ts";
 
 export type PlacementReport = Scene["counts"] &
@@ -76,7 +77,7 @@ async function play(scene: Scene, random: Random): Promise<object> {
   const { shape, world, outages } = scene;
   const checks = new PlacementChecks(scene);
   const port = new PlacementPort(scene);
-  const kinds = [...shape.kinds, lastingKind, consumedKind, heldKind];
+  const kinds = [...shape.kinds, lastingKind, consumedKind, heldKind, reclaimedKind];
   const operator = new PlacementOperator({ scene, random, checks, kinds });
   await operator.create();
   const workload = newWorkload(scene, port);
@@ -88,6 +89,8 @@ async function play(scene: Scene, random: Random): Promise<object> {
     new Consumer(scene, "tasks"),
     new Consumer(scene, "sessions"),
     new Holder(scene, port, checks),
+    new Reclaimer(scene, port, "tasks"),
+    new Reclaimer(scene, port, "sessions"),
   ];
   workload.start();
   for (const probe of probes) probe.start();

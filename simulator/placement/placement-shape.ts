@@ -69,6 +69,9 @@ export function newCounts() {
     wakeUps: 0,
     leasesAcrossMoves: 0,
     leasesOfDeadGateways: 0,
+    /** Successful reclaims after leaving a running node, and after its process has ended. */
+    reclaims: 0,
+    reclaimsAfterDeaths: 0,
   };
 }
 

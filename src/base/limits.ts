@@ -555,6 +555,8 @@ export const limits = {
   deadAfterMs: 10_000,
   /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
   reclaimGraceMs: 10_000,
+  /** Longest pause between attempts to reclaim. A back-off would use up the grace period. */
+  reclaimRetryMs: 200,
   /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
   rebuildAfterMs: 300_000,
   /** Default `--rebalance-after`: how long all nodes must be up before replicas are rebalanced. */

@@ -12,9 +12,6 @@ import { pause } from "./backoff.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
 import type { CallOptions } from "./channel.ts";
 
-/** Not a back-off, which would use up much of the grace period. */
-const retryMs = 200;
-
 export interface Reclaim<Item, Response> {
   /** None of them may have a reclaim in progress. */
   readonly items: readonly Item[];
@@ -77,7 +74,7 @@ export class Reclaims<Item> {
         state.isStale = false;
         response = await reclaim.send(options).catch(ignoreTransient);
         if (response !== undefined && !state.isStale) break;
-        await pause(clock, retryMs, overdue.signal);
+        await pause(clock, limits.reclaimRetryMs, overdue.signal);
       }
     } catch (error) {
       end();

@@ -186,6 +186,8 @@ function logCommand(
   kind: "take" | "admin",
 ): LogCommand {
   const isTake = kind === "take";
+  // A reclaim returns no payloads, so any number of them can share a commit.
+  const delivers = isTake && "count" in verbs[verb].request;
   const prepare = (call: Call, client: RespClient): PreparedRequest => {
     const request = parser.parse(call);
     const { requests } = client.context.node;
@@ -197,7 +199,7 @@ function logCommand(
       // A take of sessions joins the wait queue even without WAIT. Later writes must not pass it.
       waits: isTake && (verb === "session.take" || hasWait),
       holdsWrites: verb === "session.take" && !hasWait,
-      answerMaxBytes: isTake ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
+      answerMaxBytes: delivers ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
       begin: (requestId, sink, tag) =>
         requests.submit(
           verb,

@@ -31,7 +31,7 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
         "a",
         async (world) => {
           const { work } = await startWork(world);
-          await world.restart("a", how, 5_000);
+          await world.restart("a", how, limits.reclaimGraceMs - 500);
           await world.pass(afterGraceMs);
           await work.assertRunsOnce();
         },

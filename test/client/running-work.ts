@@ -47,7 +47,7 @@ export class RunningWork {
     this.#gate.open();
     await this.#setup.until(() => this.ended.length + this.aborted.length >= this.names.length);
     await Promise.all(this.workers.map((worker) => worker.stop()));
-    assert.deepEqual(this.errors, []);
+    assert.deepEqual(this.errors.slice(0, 3), []);
     assert.deepEqual(this.aborted, []);
     assert.deepEqual(this.started.toSorted(), this.names);
     assert.equal(await this.#unfinished(), 0);

@@ -42,6 +42,8 @@ export interface FailoverEvents {
    * unless a node of another cluster responded (`isForeign`).
    */
   unreachable(error: TrubaError, isForeign: boolean): void;
+  /** Whether a reclaim waits for the next connection. */
+  isReclaiming?(): boolean;
   /** The link has a new heartbeat. */
   beat?(link: RespLink): void;
   push?(link: RespLink, items: readonly RespReply[]): void;
@@ -143,7 +145,9 @@ export class Failover {
       this.#known.failed([address]);
     }
     const again = (): void => void this.#connect(round + 1);
-    this.#nextRound = this.#options.clock.after(this.#backoff.delayMs(round), again);
+    const maxMs = this.#events.isReclaiming?.() === true ? limits.reclaimRetryMs : Infinity;
+    const delayMs = Math.min(maxMs, this.#backoff.delayMs(round));
+    this.#nextRound = this.#options.clock.after(delayMs, again);
     this.#events.unreachable(must(foreign ?? failure), foreign !== undefined);
   }
 

@@ -88,6 +88,8 @@ export class RespChannel implements Channel {
   /** The address of the latest connection. */
   #address: string | undefined;
   #closed = false;
+  /** The number of reclaims that wait for a connection or a response. */
+  #reclaimsCount = 0;
   /** Why no node was reached in the last round, while there is no connection. */
   #unreachable: TrubaError | undefined;
   /** Times out all requests; runs while any is pending. */
@@ -120,6 +122,7 @@ export class RespChannel implements Channel {
           ({ keepsWaiting }) => keepsWaiting !== true,
         );
       },
+      isReclaiming: () => this.#reclaimsCount > 0,
       beat: (link) => {
         this.#heartbeat = link.heartbeat;
         this.#leaders.follow(link);
@@ -380,14 +383,19 @@ export class RespChannel implements Channel {
   }
 
   /** A reclaim keeps its place, so it reaches the next node before any request for more work. */
-  readonly #reclaim: SendReclaim = (verb, request, options) => {
+  readonly #reclaim: SendReclaim = async (verb, request, options) => {
     const asked = { verb, request } as AnyRequest;
     const exchange: RespExchange = {
       keepsWaiting: true,
       write: ({ out }) => writeRequest(out, asked, undefined),
       read: responseIn,
     };
-    return this.#ask(options, exchange, placeOfRequest(asked));
+    this.#reclaimsCount++;
+    try {
+      return await this.#ask(options, exchange, placeOfRequest(asked));
+    } finally {
+      this.#reclaimsCount--;
+    }
   };
 
   /** A single node has returned with other data, in which the same leases may be another's. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { connectHttp } from "../../../src/client/http/connect-http.ts";
+import { connect as connectHttp } from "../../../src/browser.ts";
 import { pluck, until } from "../../checks.ts";
 import { RunningWork } from "../running-work.ts";
 import { TestNode } from "../test-node.ts";
@@ -72,7 +72,10 @@ suite("Q28, S15: reclaims over HTTP", () => {
     const work = await RunningWork.start(db, { tags, until });
     seen.addresses.length = 0;
     await db.records().set("key", "value");
-    assert.deepEqual(seen.addresses.filter((address) => address.startsWith(second)), []);
+    assert.deepEqual(
+      seen.addresses.filter((address) => address.startsWith(second)),
+      [],
+    );
     codes.push("SHUTTINGDOWN");
     await db.records().set("key", "value");
     await until(() => seen.reclaims + work.aborted.length >= work.names.length);
