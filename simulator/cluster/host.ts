@@ -243,9 +243,18 @@ export class Host {
       clock: must(this.#clock),
       random,
       paths,
-      isBlocked: (partition, { to }) =>
-        paths.isBlocked(this.number, directory.copy(partition, to)?.host ?? this.number),
+      isBlocked: (partition, { to }) => {
+        const host = directory.copy(partition, to)?.host ?? this.number;
+        return paths.isBlocked(this.number, host) && !this.#isRelayed(partition, to);
+      },
     });
+  }
+
+  /** Whether messages to a replica take the paths of a relay instead of the direct one. */
+  #isRelayed(partition: number, replica: number): boolean {
+    const members = this.node?.identity.membership?.roster.members;
+    const holder = members?.find(({ replicas }) => replicas[partition] === replica);
+    return holder !== undefined && this.node?.peers.isRelayed(holder.node) === true;
   }
 
   #opened(incarnation: number, node: Node): void {

@@ -112,7 +112,7 @@ export class Cluster implements PeerSender, NodeWatch {
       statuses,
       directory,
       addresses: this.#addresses,
-      isRelayed: (other) => this.#peers.relayOf(other) !== undefined,
+      isRelayed: (other) => this.isRelayed(other),
     });
     const known = { node, local, statuses, directory, health: this.health };
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
@@ -231,6 +231,11 @@ export class Cluster implements PeerSender, NodeWatch {
       this.#addresses.repeat(member.node);
       throw error;
     }
+  }
+
+  /** Whether the link to a member leads through another one (relay.ts). */
+  isRelayed(node: number): boolean {
+    return this.#peers.relayOf(node) !== undefined;
   }
 
   // PeerSender

@@ -170,7 +170,7 @@ export class ClientPort {
         else if (socket.client === undefined) socket.connection.end();
         else socket.client.inputEnded();
       },
-      drained: () => socket.client?.flush(),
+      drained: () => (socket.peer === undefined ? socket.client?.flush() : socket.peer.drained()),
       closed: () => this.#forget(socket),
     });
   }

@@ -4,9 +4,26 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { dial } from "../../src/cluster/link.ts";
+import { helloStart } from "../../src/cluster/messages.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { GatewayWorld, counted } from "../node/routing/gateway-world.ts";
-import { threeNodes } from "./machines.ts";
+import { MemberClients } from "../server/member-clients.ts";
+import { type Machine, threeNodes } from "./machines.ts";
+
+/** The hello with which `b` asks `a` for a connection to `c`. */
+function relayedHello({ a, b, c }: Record<"a" | "b" | "c", Machine>) {
+  return {
+    ...a.node.build,
+    purpose: "forward",
+    cluster: a.node.identity.clusterId,
+    from: b.node.identity.nodeId,
+    run: b.node.run,
+    to: c.node.identity.nodeId,
+    relay: a.node.identity.nodeId,
+    roster: must(a.node.identity.membership).roster.version,
+    secret: "",
+  };
+}
 
 suite("cluster: one cut link", () => {
   test("a follower that is cut from its leader serves, and its worker keeps its task", async () => {
@@ -65,19 +82,26 @@ suite("cluster: one cut link", () => {
     assert.deepEqual(answers, counted(100));
   });
 
+  test("a relay stops copying while the dialer does not read, and then continues", async () => {
+    const { world, ...machines } = await threeNodes();
+    await using clients = new MemberClients(world);
+    const { wire } = await clients.connect(machines.a);
+    wire.send(`${helloStart}${JSON.stringify(relayedHello(machines))}\r\n`);
+    await world.pass(100);
+    assert.match(wire.take(), /^OK /);
+    wire.bufferedBytes = 2 ** 24;
+    await world.pass(600);
+    assert.notEqual(wire.take(), "", "the first heartbeat");
+    await world.pass(1_000);
+    assert.equal(wire.take(), "");
+    wire.takeStalled();
+    await world.pass(100);
+    assert.notEqual(wire.take(), "", "the later heartbeats");
+  });
+
   test("a node relays only for its own cluster and secret, and only to a member", async () => {
     const { world, a, b, c } = await threeNodes({ cluster: { admits: (given) => given === "" } });
-    const hello = {
-      ...a.node.build,
-      purpose: "forward",
-      cluster: a.node.identity.clusterId,
-      from: b.node.identity.nodeId,
-      run: b.node.run,
-      to: c.node.identity.nodeId,
-      relay: a.node.identity.nodeId,
-      roster: must(a.node.identity.membership).roster.version,
-      secret: "",
-    };
+    const hello = relayedHello({ a, b, c });
     const caller = { clock: world.time, network: world.network.host("x", world.time) };
     const call = (fields: object) =>
       world.time.drive(dial(caller, a.address, { ...hello, ...fields }));
