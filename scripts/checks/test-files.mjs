@@ -51,7 +51,7 @@ export const postgresFiles = filesOf(`
   client/schedules client/queues/failures client/queues/queues client/queues/tasks
   client/queues/workers client/sessions/lifecycle client/sessions/session-signals
   client/sessions/session-turns client/sessions/sessions client/workflows/schedules
-  client/workflows/ways delivery/attempts
+  client/workflows/ways client/http/reclaim delivery/attempts
 `);
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
@@ -67,7 +67,7 @@ export const quickProcessSuites = filesOf(`
  */
 export const slowUnitFiles = filesOf(`
   cli/commands/member-removal cli/repl/routing client/attempts client/clocks
-  client/documents/document-reconnect client/documents/documents
+  client/documents/document-reconnect client/documents/documents client/lost-partition client/reclaim
   client/queues/failures client/queues/tasks client/queues/workers client/reconnect
   client/resp/routing client/sessions/session-signals client/workflows/inferred-types
   client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes

@@ -551,7 +551,7 @@ export const limits = {
   stopLingerMs: 300,
   /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
-  /** Default `--dead-after`: how long a node is silent before its leases and sessions are freed. */
+  /** Default `--dead-after`: how long a node is silent before it is considered dead. */
   deadAfterMs: 10_000,
   /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
   reclaimGraceMs: 10_000,

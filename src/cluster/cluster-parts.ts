@@ -21,7 +21,7 @@ export interface ClusterOptions extends Credentials {
   readonly version: string;
   /** The addresses of `--join`: the nodes to contact first. */
   readonly join: readonly Address[];
-  /** When a node has been silent this long, its clients' leases and sessions are released. */
+  /** When a node has been silent this long, its clients' work is reserved or released. */
   readonly deadAfterMs: number;
   /** Spread placement: when a node has been silent this long, its replicas are rebuilt. */
   readonly rebuildAfterMs?: number | undefined;

@@ -111,7 +111,7 @@ const table = {
     ...duration({ minMs: 1_000, maxMs: unitsMs.d, plain: "s" }),
     argument: "SECONDS",
     default: String(limits.deadAfterMs / 1_000),
-    help: "time without contact after which a node is considered dead and its leases and sessions are released",
+    help: "time without contact after which a node is considered dead and its clients must reclaim their work",
   },
   rebuildAfter: {
     ...duration({ minMs: 1_000, maxMs: 7 * unitsMs.d, plain: "s" }),
