@@ -129,13 +129,19 @@ export class Caller {
   call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
-    limited: WriteOptions = noLimits,
+    limited: WriteOptions & { readonly hasRandomId?: boolean } = noLimits,
   ): Promise<ResponseOf<V>> {
+    let sent = request;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => {
-      const answer = this.channel.call(verb, request, options);
+      const answer = this.channel.call(verb, sent, options);
       return "workflow" in request ? withUpgradeAdvice(answer, this) : answer;
     };
+    // A run's id chooses its partition. For a session without a tag, the request id does.
+    if (limited.hasRandomId === true || (verb === "session.new" && !("tag" in request)))
+      return this.#once(attempt, limited, waitMs, () => {
+        if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
+      });
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
     if (verbs[verb].kind === "read") return this.read(attempt, limited, waitMs);
     return this.retried(attempt, limited, waitMs);
@@ -188,11 +194,15 @@ export class Caller {
     return { inboxId: id };
   }
 
-  /** Retries a write under one id. A write without an id is retried only if it had no effect. */
+  /**
+   * Retries a write under one id. A write without an id is retried only if it had no effect. With
+   * `relocate` any partition will do, so a write that one refuses starts over with a new id.
+   */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
     { requestId, signal }: WriteOptions,
     waitMs = 0,
+    relocate?: () => void,
   ): Promise<T> {
     if (requestId !== undefined) checkRequestId(requestId);
     signal?.throwIfAborted();
@@ -200,7 +210,7 @@ export class Caller {
     else await this.#turn(signal);
     const hasId = requestId !== undefined || this.channel.isLossless !== true;
     const options = { requestId: hasId ? (requestId ?? this.#ids.next()) : undefined, signal };
-    const number = hasId && requestId === undefined ? this.#ids.last : 0;
+    let number = hasId && requestId === undefined ? this.#ids.last : 0;
     const endMs = this.#endMs(waitMs);
     const sentMs = hasId ? this.clock.wallMs() : 0;
     const sentLogMs = hasId ? this.channel.serverNowMs() : 0;
@@ -213,14 +223,26 @@ export class Caller {
         this.clock.wallMs() - sentMs <= repeatMaxMs &&
         this.channel.serverNowMs() - sentLogMs <= repeatMaxMs;
       let maybeDone = false;
+      let lacksQuorum = false;
       const mayTry = (last: unknown): last is TrubaError => {
         maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
+        lacksQuorum = last instanceof TrubaError && last.code === "NOQUORUM";
         // The first refusal makes the channel ask whether its node is ready.
-        if (last !== error && this.#crowdsOutOthers(last)) return false;
+        if (lacksQuorum && last !== error && this.#crowdsOutOthers) return false;
         return isTriedAgain(last) && !(maybeDone && !isKnown());
       };
+      const again = (): Promise<T> => {
+        // Over HTTP, a browser or proxy may have sent the write more than once.
+        const hadNoEffect = lacksQuorum && !maybeDone && this.channel.comesAndGoes !== true;
+        if (relocate !== undefined && number > 0 && hadNoEffect) {
+          this.#ids.settle(number);
+          options.requestId = this.#ids.next();
+          number = this.#ids.last;
+          relocate();
+        }
+        return attempt({ ...options, untilMs: endMs });
+      };
       try {
-        const again = (): Promise<T> => attempt({ ...options, untilMs: endMs });
         return await this.#again(again, error, { signal, endMs, mayTry });
       } catch (last) {
         if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
@@ -233,8 +255,7 @@ export class Caller {
   }
 
   /** Retries for a partition without a majority must leave capacity for the other partitions. */
-  #crowdsOutOthers(error: unknown): boolean {
-    if (!(error instanceof TrubaError) || error.code !== "NOQUORUM") return false;
+  get #crowdsOutOthers(): boolean {
     return this.channel.isNodeReady === true && this.#writes > limits.clientWritesMaxCount / 2;
   }
 

@@ -25,7 +25,10 @@ export function readinessError(node: Node): TrubaError | undefined {
   // Full memory does not make a node unready, because other nodes would reject the same writes.
   const refusals = node.routes.flatMap((route) => route.admit(growthRanks.none) ?? []);
   // One lost partition of a spread cluster must not take every node out of a load balancer.
-  const toleratedCount = node.peers.directory.forwards ? node.routes.length - 1 : 0;
+  // But if this node's own disk has stalled, the other nodes can serve what it refuses.
+  const { directory, health } = node.peers;
+  const toleratedCount =
+    directory.forwards && !health.ownReport.isDiskStalled ? node.routes.length - 1 : 0;
   if (refusals.length > toleratedCount) return errorOf(must(refusals[0]));
   return node.peers.own.unreadiness;
 }

@@ -19,7 +19,7 @@ import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { RequestIdBudget } from "../partition/request-id-budget.ts";
 import type { WorkSource } from "../partition/work-view.ts";
-import { partitionOfSlot, slotOf } from "../placement/slots.ts";
+import { partitionOfSlot, slotOf, slotOfAscii } from "../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 import { AllPartitionsSink, allPartitionVerbs } from "./all-partitions-sink.ts";
@@ -398,7 +398,7 @@ export class Requests {
 
   /** Picks a tag for a new session. Using the request id sends a retry to the same partition. */
   newTag({ requestId }: Pick<RequestContext, "requestId">): string {
-    if (requestId === undefined) return randomHex(this.#node.random, 4);
+    if (requestId === undefined) return this.#randomTag();
     const plain = canonicalRequestId(requestId);
     // Version 0.3.0 derived the tag from the request id without normalizing it.
     const released = plain === requestId ? undefined : tagOfId(requestId);
@@ -407,5 +407,13 @@ export class Requests {
     return local?.serves === true && local.stack.releasedOnce.has(requestId)
       ? released
       : tagOfId(plain);
+  }
+
+  /** Avoids the partitions without a majority, unless nearly all lack one. */
+  #randomTag(): string {
+    for (let tries = 1; ; tries++) {
+      const tag = randomHex(this.#node.random, 4);
+      if (tries === 32 || !this.routeOf(slotOfAscii(tag)).isUnavailable) return tag;
+    }
   }
 }

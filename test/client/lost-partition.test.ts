@@ -97,6 +97,24 @@ suite("a partition without a majority", () => {
       assert.deepEqual(codes, ["NOQUORUM"]);
     }));
 
+  test("is avoided by new runs and sessions that name no id or tag", () =>
+    SpreadWorld.run("abcde", async (world) => {
+      const outage = planOutage(world);
+      const { db } = await world.connect(outage.gateway);
+      const { requests } = world.member(outage.gateway).node;
+      await db.sessions("orders").create();
+      await outage.begin();
+      const starts = Array.from({ length: 20 }, () => [
+        db.workflows(workflow("imports")).start(null),
+        db.sessions("orders").start(),
+        requests.call("session.new", { kind: "orders" }, { owner: requests.openOwner() }),
+      ]);
+      await Promise.all(starts.flat());
+      await outage.end();
+      assert.equal((await db.workflows("imports").list()).length, 20);
+      assert.equal((await db.sessions("orders").list()).length, 40);
+    }));
+
   test("does not let its retried writes use up the client's capacity", () =>
     withLimits({ clientWritesMaxCount: 8 }, () =>
       SpreadWorld.run("abcde", async (world) => {

@@ -3,6 +3,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { pluck } from "../checks.ts";
 import { codeOf, RequestsWorld, turn, worldWithQueue } from "./requests-world.ts";
 
@@ -83,6 +87,20 @@ suite("Q28: reservations", () => {
     assert.deepEqual(await world.call("queue.peek", { queue, state: "leased" }), before);
     world.node.requests.closeOwner(next);
     assert.equal(await leasedCount(world), 0);
+  });
+
+  test("a restore ends every reservation", async () => {
+    await using world = await worldWithQueue();
+    await hold(world, 1);
+    await world.die();
+    await world.start();
+    const { clock, files } = world;
+    const parts = { random: new SeededRandom(1), network: new NodeNetwork(), logger: silentLogger };
+    const options = { directory: "restored", chunks: world.node.backups.stream() };
+    files.makeDirectorySync("restored");
+    await restoreBackup({ ...parts, clock, files }, options);
+    await using restored = await RequestsWorld.open({ files, dataDirectory: "restored" });
+    assert.deepEqual([await leasedCount(world), await leasedCount(restored)], [1, 0]);
   });
 
   test("a worker that dies while its node waits for work to finish gets no reservation", async () => {

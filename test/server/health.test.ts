@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { FollowerLag } from "../../src/cluster/follower-lag.ts";
-import { healthError } from "../../src/node/readiness.ts";
+import { healthError, readinessError } from "../../src/node/readiness.ts";
 import { registryOf } from "../../src/server/http/metrics-registry.ts";
 import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
 import { statusOf } from "../../src/server/http/node-status.ts";
@@ -111,6 +111,19 @@ suite("the health of members", () => {
     await world.agree("healthy healthy disk-stalled", 7_000);
     world.at("c").syncMs = 0;
     await world.agree("healthy healthy healthy", 14_000);
+  });
+
+  test("a spread node is not ready while its frozen disk makes it refuse a partition", async () => {
+    await using world = await HealthWorld.start("abc", spread());
+    const frozen = world.at("c");
+    frozen.syncMs = 100;
+    for (let count = 0; count < 10; count++) await frozen.set("key", "slow");
+    frozen.syncMs = 12_000;
+    await assert.rejects(frozen.set("key", "last"), { code: "UNKNOWNOUTCOME" });
+    assert.equal(readinessError(frozen.node)?.code, "NOQUORUM");
+    assert.equal(readinessError(world.at("b").node), undefined);
+    frozen.syncMs = 0;
+    await world.within(14_000, () => readinessError(frozen.node) === undefined);
   });
 
   test("a follower that receives no entries is behind, also for the next leader", async (context) => {

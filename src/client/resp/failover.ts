@@ -1,7 +1,7 @@
 /**
  * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
- * are tried in turn, repeatedly, with back-off. The client leaves a running node only if that node
- * is not ready and another one is.
+ * are tried in turn, repeatedly, with back-off. The client leaves a running node only for one
+ * that can serve more.
  */
 import { assert, must } from "../../base/assert.ts";
 import { type Clock, type Timer, delay } from "../../base/time/clock.ts";
@@ -172,15 +172,11 @@ export class Failover {
     return this.#known.checkFirst(address, heartbeat ?? {}, idAt);
   }
 
-  /**
-   * The heartbeat decides whether to move. A partition without a majority fails at every node, and
-   * leaving a ready node would only interrupt the work of the other partitions.
-   */
   #refused(code: string): void {
-    if (nodeLocalErrors.has(code)) void this.#link?.askTime();
+    if (nodeLocalErrors.has(code)) void this.#link?.askTime().then(() => this.#move());
   }
 
-  /** Switches to another node of the cluster, if one is ready. */
+  /** Switches to another node of the cluster, if one can serve more. */
   async #move(): Promise<void> {
     const { clock } = this.#options;
     const from = this.#link;
@@ -190,9 +186,9 @@ export class Failover {
       if (this.#link !== from) break;
       if (from.spellings.includes(address)) continue;
       const link = await this.#open(address).catch(() => undefined);
-      if (link?.heartbeat?.ready === true) await this.#awaitAnswers(from);
-      const isReady = link?.isOpen === true && link.heartbeat?.ready === true;
-      if (isReady && this.#refusal(link) === undefined && this.#link === from) {
+      if (link !== undefined && servesMore(link, from)) await this.#awaitAnswers(from);
+      const isBetter = link?.isOpen === true && servesMore(link, from);
+      if (isBetter && this.#refusal(link) === undefined && this.#link === from) {
         const reason = "the node cannot serve, and another one can";
         this.#drop(from, reason);
         from.leave(reason);
@@ -255,4 +251,13 @@ export class Failover {
     this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
     if (heartbeat.ready === false) void this.#move();
   }
+}
+
+/**
+ * A partition without a majority fails at every node, so leaving a ready node would only interrupt
+ * the work of the other partitions. The exception is a node that is cut off from some members.
+ */
+function servesMore({ heartbeat: other }: RespLink, { heartbeat: own }: RespLink): boolean {
+  if (other?.ready !== true) return false;
+  return own?.ready !== true || other.nodes.length > own.nodes.length;
 }

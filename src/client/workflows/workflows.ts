@@ -149,7 +149,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
       given;
     const request = await startRequest(this.#definition, input, id);
-    if (tx === undefined) return this.#caller.call("workflow.start", request, given);
+    const limited = { ...given, hasRandomId: id !== given.id };
+    if (tx === undefined) return this.#caller.call("workflow.start", request, limited);
     return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
   }
 
