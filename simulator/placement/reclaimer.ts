@@ -89,7 +89,10 @@ export class Reclaimer extends Probe {
     const connection = await Connection.openReclaiming(this.scene, this.random);
     const sinceMs = this.#nowMs;
     const requests = await this.#hold(connection);
-    if (requests === undefined) return void connection.close();
+    if (requests === undefined) {
+      connection.close();
+      return undefined;
+    }
     const holding = { ...requests, connection, sinceMs, reservedMs: 0, hasStrayReclaim: false };
     this.#attach(holding, connection, sinceMs);
     return holding;
