@@ -28,7 +28,14 @@ describe("shell commands for verbs", () => {
     const offered = shellVerbs.map(({ name }) => name);
     assert.deepEqual(
       verbNames.filter((name) => !offered.includes(name)),
-      ["record.check", "queue.check", "workflow.turn", "workflow.receipt"],
+      [
+        "record.check",
+        "queue.reclaim",
+        "queue.check",
+        "session.reclaim",
+        "workflow.turn",
+        "workflow.receipt",
+      ],
     );
     for (const name of offered)
       assert.ok(name.replace(/\..*/, "") in nouns, `${name} needs a noun`);
