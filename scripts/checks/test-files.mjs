@@ -78,6 +78,7 @@ export const slowUnitFiles = filesOf(`
   node/routing/forwarding node/routing/gateway-work node/store-checkpoints partition/equals
   postgres/connecting postgres/slow-line runner server/bounds server/bursts server/follower
   server/forwarding server/gateway server/http/access server/http/api-page server/http/events
+  client/http/reclaim server/health
   server/members server/redis-habits server/spread-status server/takes server/transcripts
   simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
   state/checkpoint-store-crash stored wal/crash-points wal/retire
