@@ -10,6 +10,7 @@ import { must } from "../../../src/base/assert.ts";
 import { TrubaError, errorText } from "../../../src/base/errors.ts";
 import { type Random, chance } from "../../../src/base/random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
+import { relayLevel } from "../../../src/cluster/relay.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
@@ -118,7 +119,10 @@ export class PartialFailure {
     this.#enter(`with the link of h${leader.number} ${way} h${other.number} cut`);
     if (way !== "from") this.#world.block(leader.number, other.number);
     if (way !== "to") this.#world.block(other.number, leader.number);
-    return () => true;
+    // Some runs end in the middle of an upgrade, and older versions do not relay.
+    const rest = others.filter((member) => member !== other);
+    const hasRelay = rest.some(({ node }) => must(node).build.maxLevel >= relayLevel);
+    return (member) => hasRelay || rest.includes(member);
   }
 
   #cut(one: Member, other: Member): void {
