@@ -88,6 +88,8 @@ const coreOptions = () =>
 
 /** Twice the leader's window of messages, so that a working disk does not reach it. */
 const unsyncedMaxCount = 512;
+/** The first tick may follow the sync immediately, so this leaves at least two whole ones. */
+const voteRoundTripTicks = 3;
 
 export class CoreHost {
   readonly #parts: CoreHostParts;
@@ -104,6 +106,8 @@ export class CoreHost {
   /** The Ready with this replica's newest vote, until that vote is durable. */
   #unsyncedVote: Ready | undefined;
   #votedTerm = 0;
+  /** The ticks for which that vote has waited, and the ticks since it became durable. */
+  #voteTicks = { unsynced: 0, sent: 0 };
 
   /** Stages the records that must precede the first message. A sole voter campaigns immediately. */
   constructor(parts: CoreHostParts, recovered: RecoveredReplica) {
@@ -149,9 +153,22 @@ export class CoreHost {
    * Whether an election is waiting for this replica's vote to reach the disk. Meanwhile the replica
    * neither times out nor responds to pre-votes. If syncs take longer than the election timeout,
    * either would start a new election before this one finishes, and no leader would be elected.
+   *
+   * After such a slow sync the other voters are already asking for pre-votes. So the wait continues
+   * until the winner has had time to announce itself.
    */
   get isVoting(): boolean {
-    return this.#unsyncedVote !== undefined && this.#raft.leader === noReplicaId;
+    if (this.#raft.leader !== noReplicaId) return false;
+    if (this.#unsyncedVote !== undefined) return true;
+    const { unsynced, sent } = this.#voteTicks;
+    return unsynced >= limits.raftElectionTicks && sent < voteRoundTripTicks;
+  }
+
+  /** Advances the timers of the core, unless it {@link isVoting}. */
+  tickCore(sendsHeartbeat: boolean): void {
+    if (this.#unsyncedVote === undefined) this.#voteTicks.sent++;
+    else this.#voteTicks.unsynced++;
+    if (!this.isVoting) this.#raft.tick(sendsHeartbeat);
   }
 
   /**
@@ -322,6 +339,7 @@ export class CoreHost {
     if (hard === undefined || hard.vote === noReplicaId || hard.term === this.#votedTerm) return;
     this.#votedTerm = hard.term;
     this.#unsyncedVote = ready;
+    this.#voteTicks = { unsynced: 0, sent: 0 };
   }
 
   /** Records a staged write; `ready` is acknowledged once it is durable. Returns its flush. */

@@ -336,7 +336,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
     const { raft } = host;
-    if (!host.isVoting) raft.tick(sendsHeartbeat);
+    host.tickCore(sendsHeartbeat);
     // A learner never campaigns, so it would otherwise forward batches to a dead leader forever.
     if (raft.hasElectionTimedOut) raft.forgetLeader();
     if (raft.role === roles.leader || this.changes.count === 0) this.#undecidedTicks = 0;

@@ -44,9 +44,6 @@ suite("cluster: slow disks", () => {
       const survivors = machines.splice(-syncsMs.length);
       for (const [at, machine] of survivors.entries()) machine.syncMs = must(syncsMs[at]);
       await warmUpDisks(world, must(machines[0]));
-      // The blocking sync has aligned all ticks. A vote that is synced exactly on a tick races with
-      // another voter's pre-vote, which may cost a second term.
-      for (const machine of survivors) if (machine.syncMs > 0) machine.syncMs += 13;
       const { term } = raftOf(must(survivors[0]));
       // The leader dies last, so that the survivors agree on their order and no vote is split.
       for (const machine of machines.toReversed()) {
