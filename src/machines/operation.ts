@@ -9,92 +9,110 @@
  *
  * A group's body is a u16 count and that many operations in the same format, without request ids.
  */
-import { assert } from "../base/assert.ts";
+import { assert, must } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
+import type { Verb } from "../protocol/requests.ts";
+import type { Effect, Traits } from "../protocol/verb-facts.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { Arenas } from "./arenas.ts";
 
-/** Codes are stored in logs, so their meaning must never change. See also {@link levelOfCode}. */
+type OperationTraits = Pick<Traits, "effect" | "level">;
+
+const traitsByCode: OperationTraits[] = [];
+
+/** An operation has the traits of its verb, or else states its own. */
+function define<const Code extends number>(code: Code, of: Verb | OperationTraits): Code {
+  assert(traitsByCode[code] === undefined, "an operation code is defined twice");
+  const { effect, level } = typeof of === "string" ? verbs[of].traits : of;
+  traitsByCode[code] = { effect, level };
+  return code;
+}
+
+/** Codes are stored in logs, so their meaning and level must never change. */
 export const operationCodes = {
-  group: 1,
-  due: 2,
-  digest: 3,
-  disconnected: 4,
-  restarted: 5,
-  forget: 6,
-  begin: 7,
-  ended: 8,
-  digestSaid: 9,
-  levelSet: 10,
-  recordSet: 16,
-  recordDelete: 17,
-  recordGet: 18,
-  recordCheck: 19,
-  recordExpire: 20,
-  queueCreate: 32,
-  queueAlter: 33,
-  queueDelete: 34,
-  queuePause: 35,
-  queuePurge: 36,
-  queueRevive: 37,
-  queueCancel: 38,
-  queueMove: 39,
-  queuePush: 40,
-  queuePop: 41,
-  queueAck: 42,
-  queueNack: 43,
-  queueExtend: 44,
-  queueCheck: 45,
-  queuePushTraced: 46,
-  queueResult: 47,
-  queueProgress: 48,
-  sessionNew: 64,
-  sessionAppend: 65,
-  sessionReplace: 66,
-  sessionTouch: 67,
-  sessionDelete: 68,
-  sessionStore: 69,
-  sessionTake: 70,
-  sessionRevive: 71,
-  sessionOpen: 72,
-  sessionSignal: 73,
-  sessionKinds: 80,
-  sessionNameKinds: 81,
-  sessionCloseKind: 82,
-  rosterSet: 96,
-  dueByWall: 112,
-  scheduleCreate: 113,
-  schedulePause: 114,
-  scheduleResume: 115,
-  scheduleRun: 116,
-  scheduleDelete: 117,
-  scheduleStep: 118,
-  recordIncrement: 128,
-  closed: 129,
-  stopped: 130,
-  sessionTurn: 131,
-  sessionRemove: 132,
-  sessionSignalOfKind: 133,
-  sessionCreateKind: 134,
-  writerLeft: 135,
-  inboxPush: 136,
-  inboxForget: 137,
-  workflowDefine: 138,
-  workflowStart: 139,
-  workflowSignal: 140,
-  workflowCancel: 141,
-  workflowRetry: 142,
-  workflowRemove: 143,
-  workflowTurn: 144,
-  workflowReceipt: 145,
-  reserved: 146,
-  queueReclaim: 147,
-  sessionReclaim: 148,
+  group: define(1, { effect: "adds", level: 1 }),
+  due: define(2, { effect: "drains", level: 1 }),
+  digest: define(3, { effect: "drains", level: 1 }),
+  disconnected: define(4, { effect: "drains", level: 1 }),
+  restarted: define(5, { effect: "drains", level: 1 }),
+  forget: define(6, { effect: "drains", level: 1 }),
+  begin: define(7, { effect: "adds", level: 1 }),
+  ended: define(8, { effect: "drains", level: 1 }),
+  digestSaid: define(9, { effect: "drains", level: 1 }),
+  levelSet: define(10, { effect: "drains", level: 1 }),
+  recordSet: define(16, "record.set"),
+  recordDelete: define(17, "record.delete"),
+  recordGet: define(18, "record.get"),
+  recordCheck: define(19, "record.check"),
+  recordExpire: define(20, { effect: "configures", level: 1 }),
+  queueCreate: define(32, "queue.create"),
+  queueAlter: define(33, "queue.alter"),
+  queueDelete: define(34, "queue.delete"),
+  queuePause: define(35, "queue.pause"),
+  queuePurge: define(36, "queue.purge"),
+  queueRevive: define(37, "queue.revive"),
+  queueCancel: define(38, "queue.cancel"),
+  queueMove: define(39, "queue.move"),
+  queuePush: define(40, "queue.push"),
+  queuePop: define(41, "queue.pop"),
+  queueAck: define(42, "queue.ack"),
+  queueNack: define(43, "queue.nack"),
+  queueExtend: define(44, "queue.extend"),
+  queueCheck: define(45, "queue.check"),
+  queuePushTraced: define(46, "queue.push"),
+  queueResult: define(47, { effect: "advances", level: 1 }),
+  queueProgress: define(48, "queue.progress"),
+  sessionNew: define(64, "session.new"),
+  sessionAppend: define(65, "session.append"),
+  sessionReplace: define(66, "session.replace"),
+  sessionTouch: define(67, "session.touch"),
+  sessionDelete: define(68, "session.delete"),
+  sessionStore: define(69, "session.store"),
+  sessionTake: define(70, "session.take"),
+  sessionRevive: define(71, "session.revive"),
+  sessionOpen: define(72, "session.new"),
+  sessionSignal: define(73, "session.signal"),
+  sessionKinds: define(80, { effect: "configures", level: 1 }),
+  sessionNameKinds: define(81, { effect: "configures", level: 1 }),
+  sessionCloseKind: define(82, "session.closekind"),
+  rosterSet: define(96, { effect: "configures", level: 1 }),
+  dueByWall: define(112, { effect: "drains", level: 1 }),
+  scheduleCreate: define(113, "schedule.create"),
+  schedulePause: define(114, "schedule.pause"),
+  scheduleResume: define(115, "schedule.resume"),
+  scheduleRun: define(116, "schedule.run"),
+  scheduleDelete: define(117, "schedule.delete"),
+  scheduleStep: define(118, { effect: "adds", level: 1 }),
+  recordIncrement: define(128, { effect: "adds", level: 2 }),
+  closed: define(129, { effect: "drains", level: 2 }),
+  stopped: define(130, { effect: "drains", level: 2 }),
+  sessionTurn: define(131, "session.turn"),
+  sessionRemove: define(132, "session.remove"),
+  sessionSignalOfKind: define(133, { effect: "informs", level: 2 }),
+  sessionCreateKind: define(134, "session.createkind"),
+  writerLeft: define(135, { effect: "drains", level: 2 }),
+  inboxPush: define(136, { effect: "adds", level: 2 }),
+  inboxForget: define(137, { effect: "drains", level: 2 }),
+  workflowDefine: define(138, "workflow.define"),
+  workflowStart: define(139, "workflow.start"),
+  workflowSignal: define(140, "workflow.signal"),
+  workflowCancel: define(141, "workflow.cancel"),
+  workflowRetry: define(142, "workflow.retry"),
+  workflowRemove: define(143, "workflow.remove"),
+  workflowTurn: define(144, "workflow.turn"),
+  workflowReceipt: define(145, "workflow.receipt"),
+  reserved: define(146, { effect: "drains", level: 3 }),
+  queueReclaim: define(147, "queue.reclaim"),
+  sessionReclaim: define(148, "session.reclaim"),
 } as const;
 
-/** Returns the feature level that an operation needs. Each level has a range of codes. */
+/** Returns the feature level that an operation needs. An unknown code is from a later version. */
 export function levelOfCode(code: number): number {
-  if (code < 128) return 1;
-  return code < 146 ? 2 : 3;
+  return traitsByCode[code]?.level ?? Infinity;
+}
+
+export function effectOfCode(code: number): Effect {
+  return must(traitsByCode[code]).effect;
 }
 
 export function levelOfOperation({ code, level }: Operation): number {

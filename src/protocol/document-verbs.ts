@@ -58,6 +58,7 @@ const group = { group: "documents", since: "0.3.0" } as const;
 export const documentVerbs = defineVerbs(group, {
   "doc.get": {
     kind: "read",
+    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Returns the current or an earlier version of a document. Only durable changes are visible.",
     request: { document, at: at.option("AT") },
     response: view,
@@ -65,6 +66,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.put": {
     kind: "change",
+    traits: { partition: "none", effect: "adds", waits: false, traced: false, level: 1 },
     help: "Replaces the whole document. Responds when the change is durable.",
     request: {
       document,
@@ -76,6 +78,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.patch": {
     kind: "change",
+    traits: { partition: "none", effect: "adds", waits: false, traced: false, level: 1 },
     help: "Applies a JSON Patch atomically. Responds when the change is durable.",
     request: {
       document,
@@ -89,6 +92,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.history": {
     kind: "read",
+    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Lists a document's transactions in order, with their verdicts.",
     request: {
       document,
@@ -102,6 +106,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.conflicts": {
     kind: "read",
+    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Lists changes that a concurrent transaction overwrote, shifted or caused to fail.",
     request: {
       document,
@@ -112,6 +117,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.status": {
     kind: "read",
+    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Returns a document's status and members, as this node knows them.",
     request: { document },
     response: status,
@@ -119,12 +125,14 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.list": {
     kind: "read",
+    traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Lists document names in sorted order.",
     request: page,
     response: { names: list(document, "sorted") },
   },
   "doc.evict": {
     kind: "change",
+    traits: { partition: "none", effect: "configures", waits: true, traced: false, level: 1 },
     role: "admin",
     help: "Evicts a permanently lost member, so that it stops delaying finality once the others agree. Safe to repeat.",
     request: {

@@ -79,6 +79,7 @@ const group = { group: "queues", since: "0.2.0" } as const;
 export const queueVerbs = defineVerbs(group, {
   "queue.create": {
     kind: "admin",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Create a queue.",
     request: {
       queue,
@@ -92,6 +93,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.alter": {
     kind: "admin",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Change the settings of a queue. Existing tasks are not modified.",
     request: { queue, ...policies },
     response: { altered: flag("always true") },
@@ -99,12 +101,14 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.delete": {
     kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Delete a queue and all its tasks.",
     request: { queue },
     response: { deleted: flag("false if the queue did not exist") },
   },
   "queue.push": {
     kind: "write",
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
     help: "Add a task to a queue.",
     request: { queue, payload, ...pushOptions },
     response: { task, duplicate },
@@ -112,6 +116,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.pushmany": {
     kind: "write",
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
     since,
     help: "Add several tasks with the same options, atomically.",
     request: { queue, payloads, ...pushOptions },
@@ -123,6 +128,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.pop": {
     kind: "take",
+    traits: { partition: "queue", effect: "drains", waits: true, traced: false, level: 1 },
     help: "Lease tasks from a queue. With WAIT, block until a task is available.",
     request: {
       queue,
@@ -136,6 +142,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.ack": {
     kind: "write",
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
     help: "Acknowledge leased tasks as done, and remove them from the queue.",
     request: {
       queue,
@@ -150,6 +157,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.nack": {
     kind: "write",
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
     help: "Return leased tasks to the queue for redelivery. A task keeps its position, or becomes dead if this was its last allowed delivery.",
     request: {
       queue,
@@ -167,6 +175,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.extend": {
     kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Renew leases, starting from the current time.",
     request: { queue, leases, leaseMs: leaseOption },
     response: { ...settled, leaseEndsAtMs: moment("when the leases end") },
@@ -174,6 +183,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.reclaim": {
     kind: "take",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
     since: "0.6.0",
     help: "For workers: after reconnecting, make this connection the holder of leased tasks. Their leases and delivery counts do not change.",
     request: { queue, leases },
@@ -182,6 +192,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.check": {
     kind: "write",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "In MULTI: abort the transaction unless the leases are still valid.",
     request: { queue, leases },
     response: settled,
@@ -189,6 +200,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.progress": {
     kind: "write",
+    traits: { partition: "queue", effect: "informs", waits: false, traced: false, level: 1 },
     since,
     help: "Report the progress of a leased task. This does not extend the lease.",
     request: {
@@ -202,6 +214,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.cancel": {
     kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     since,
     help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
     request: { queue, task },
@@ -210,6 +223,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.move": {
     kind: "write",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     since,
     help: "Change the queue, priority or delivery time of a task. The task must not be leased. A dead task is revived.",
     request: {
@@ -225,6 +239,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.task": {
     kind: "read",
+    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
     since,
     help: "Show the state, progress, failures and result of a task. With WAIT, block until the task ends.",
     request: { queue, task, waitMs: taking.waitMs },
@@ -233,6 +248,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.events": {
     kind: "read",
+    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
     since,
     help: "List the events of a queue, oldest first. The queue must have KEEP set. With WAIT, block until there is an event.",
     request: {
@@ -252,6 +268,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.peek": {
     kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "List tasks without leasing them.",
     request: {
       queue,
@@ -269,6 +286,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.count": {
     kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "Count the tasks of a queue by state.",
     request: { queue },
     response: counts,
@@ -276,6 +294,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.stats": {
     kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "Show the settings and task counts of a queue.",
     request: { queue },
     response: stats,
@@ -283,12 +302,14 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.list": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List queues by name, with their settings and task counts.",
     request: page,
     response: { queues: list(object(stats)) },
   },
   "queue.purge": {
     kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Delete all waiting and delayed tasks, or all dead tasks. Leased tasks are kept.",
     request: {
       queue,
@@ -302,6 +323,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.pause": {
     kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Stop delivering tasks until the queue is resumed.",
     request: { queue },
     response: { changed },
@@ -309,6 +331,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.resume": {
     kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Resume delivering tasks from a paused queue.",
     request: { queue },
     response: { changed },
@@ -316,6 +339,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.revive": {
     kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
     request: { queue, task: task.option("TASK", "revive only this task") },
     response: { count: count("number of tasks revived") },

@@ -89,6 +89,7 @@ const group = { group: "schedules", since: "0.4.0" } as const;
 export const scheduleVerbs = defineVerbs(group, {
   "schedule.create": {
     kind: "admin",
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
     help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and either CRON or AT.",
     request: {
       ...named,
@@ -106,6 +107,7 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.get": {
     kind: "read",
+    traits: { partition: "schedule", effect: "none", waits: false, traced: false, level: 1 },
     help: "Show a schedule and its payload.",
     request: named,
     response: {
@@ -119,12 +121,14 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.list": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List schedules by name, optionally for one target only.",
     request: { ...target, ...page },
     response: { schedules: list(object(info)) },
   },
   "schedule.pause": {
     kind: "admin",
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Stop a schedule from firing until it is resumed.",
     request: named,
     response: { changed },
@@ -132,6 +136,7 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.resume": {
     kind: "admin",
+    traits: { partition: "schedule", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Resume a paused schedule. A cron schedule skips the firings that it missed while paused.",
     request: named,
     response: { changed },
@@ -139,6 +144,7 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.run": {
     kind: "admin",
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
     help: "Fire a schedule once immediately, even if it is paused. Its due times do not change.",
     request: named,
     response: {
@@ -150,6 +156,7 @@ export const scheduleVerbs = defineVerbs(group, {
   },
   "schedule.delete": {
     kind: "admin",
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Delete a schedule. The tasks, sessions and runs that it created are kept.",
     request: named,
     response: { deleted: flag("false if the schedule did not exist") },

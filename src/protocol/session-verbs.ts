@@ -95,6 +95,7 @@ const group = { group: "sessions", since: "0.2.0" } as const;
 export const sessionVerbs = defineVerbs(group, {
   "session.new": {
     kind: "write",
+    traits: { partition: "tag", effect: "adds", waits: false, traced: true, level: 1 },
     help: "Open a session.",
     request: {
       kind: kind.with({ help: "session kind, which determines the handler, delays and limits" }),
@@ -116,6 +117,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.append": {
     kind: "write",
+    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 1 },
     help: "Append a record to a session.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
@@ -123,6 +125,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.replace": {
     kind: "write",
+    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 1 },
     help: "Replace all records of a session with one record.",
     request: { session, epoch, data: bytes("the record") },
     response: { ...length, signals },
@@ -130,6 +133,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.touch": {
     kind: "write",
+    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Keep a session active by restarting its silence timeout. In MULTI: abort the transaction unless the epoch is still current.",
     request: { session, epoch },
     response: { dueAtMs: moment("when the session will count as hung"), signals },
@@ -137,6 +141,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.reclaim": {
     kind: "take",
+    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 3 },
     since: "0.6.0",
     help: "For workers: after reconnecting, make this connection the owner of an active session or run. Its epoch does not change, and its silence timeout restarts.",
     request: { session, epoch },
@@ -145,6 +150,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.delete": {
     kind: "write",
+    traits: { partition: "session", effect: "settles", waits: false, traced: true, level: 1 },
     help: "Finish and delete a session, as its owner.",
     request: { session, epoch },
     response: { deleted: flag("always true") as Field<true> },
@@ -152,6 +158,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.store": {
     kind: "write",
+    traits: { partition: "session", effect: "settles", waits: false, traced: true, level: 1 },
     help: "Store a session for later. It is delivered to its handler when it is due.",
     request: {
       session,
@@ -164,6 +171,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.turn": {
     kind: "write",
+    traits: { partition: "session", effect: "advances", waits: false, traced: true, level: 2 },
     since: "0.5.0",
     help: "Append records and set the session's next state in one write. New records or a sleep reset the repeat count.",
     request: {
@@ -201,6 +209,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.signal": {
     kind: "write",
+    traits: { partition: "session", effect: "informs", waits: false, traced: true, level: 1 },
     since: "0.4.0",
     help: "Wake a stored session. If the session is active, its owner is shown the signal, and the session wakes as soon as it is stored.",
     request: {
@@ -213,6 +222,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.take": {
     kind: "take",
+    traits: { partition: "all", effect: "drains", waits: true, traced: false, level: 1 },
     help: "Take due sessions for handling. With WAIT, block until a session is due.",
     request: { kinds, ...taking },
     response: {
@@ -224,6 +234,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.get": {
     kind: "read",
+    traits: { partition: "session", effect: "none", waits: false, traced: false, level: 1 },
     help: "Show a session and its records.",
     request: { session },
     response: { ...info, records, signals },
@@ -231,6 +242,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.list": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List sessions, ordered by partition and id.",
     request: {
       state: state.option("STATE", "list only sessions in this state"),
@@ -247,6 +259,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.revive": {
     kind: "admin",
+    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Revive a dead session, making it due immediately.",
     request: { session },
     response: storedResponse,
@@ -254,6 +267,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.remove": {
     kind: "write",
+    traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 2 },
     since: "0.5.0",
     help: "Remove a session in any state, even if it has an owner.",
     request: { session, kind: ofKind },
@@ -262,6 +276,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.createkind": {
     kind: "admin",
+    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 2 },
     since: "0.5.0",
     help: "Create a session kind unless it exists. A kind defined in a node's configuration keeps its configured settings.",
     request: {
@@ -284,6 +299,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.closekind": {
     kind: "admin",
+    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 1 },
     since: "0.4.0",
     help: "Close a session kind to new sessions. Existing sessions are still delivered. The kind reopens when it is created again, or when a node that configures it starts.",
     request: {
@@ -294,6 +310,7 @@ export const sessionVerbs = defineVerbs(group, {
   },
   "session.kinds": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List the session kinds and their settings.",
     request: {},
     response: { kinds: list(kindInfo) },

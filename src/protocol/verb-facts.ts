@@ -4,11 +4,51 @@
  * As a command, a request is `VERB field … [WORD field] … [REQUEST id]`. Positional fields come
  * first, in the order of the row. Options follow in any order.
  */
+import { assert } from "../base/assert.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { Field, type FieldFacts, type Fields, type ValuesOf } from "./field.ts";
 
 export interface VerbField extends FieldFacts {
   readonly name: string;
+}
+
+/**
+ * What a request does to the amount of data. A node that is low on disk space or memory decides by
+ * this which requests to reject (`machines/growth.ts`).
+ *
+ * - `none`: a read or a check.
+ * - `drains`: removes data or helps to, and does not grow with a client's payload.
+ * - `settles`: as `drains`, and ends a delivery.
+ * - `configures`: changes settings or members, which are limited in number.
+ * - `informs`: adds a payload to work that is in progress.
+ * - `advances`: as `informs`, and completes a step of that work.
+ * - `adds`: adds new data.
+ */
+export type Effect = "none" | "drains" | "settles" | "configures" | "informs" | "advances" | "adds";
+
+/** How clients and nodes handle a verb. No trait has a default, so none can be forgotten. */
+export interface Traits {
+  /**
+   * The request field that decides the partition (`placement/request-slot.ts`). With `all`, the
+   * verb concerns every partition. Documents are in `none`.
+   */
+  readonly partition:
+    | "key"
+    | "queue"
+    | "session"
+    | "tag"
+    | "id"
+    | "schedule"
+    | "slot"
+    | "all"
+    | "none";
+  readonly effect: Effect;
+  /** Whether the node may delay its response for the request's `waitMs`. */
+  readonly waits: boolean;
+  /** Whether a call of the library gets an OpenTelemetry span. */
+  readonly traced: boolean;
+  /** The feature level that the verb needs. */
+  readonly level: 1 | 2 | 3;
 }
 
 interface VerbRow {
@@ -20,6 +60,7 @@ interface VerbRow {
    * - `change`: writes a document; not allowed in a group. Its request id, if any, is a field.
    */
   readonly kind: "write" | "admin" | "take" | "read" | "change";
+  readonly traits: Traits;
   /** Default: the role `read` for reads, `write` for all others. */
   readonly role?: "admin";
   /** The version that introduced the verb. Default: the version of its group. */
@@ -71,6 +112,10 @@ export function defineVerbs(
   rows: Readonly<Record<string, VerbRow>>,
 ): object {
   const completed = Object.entries(rows).map(([verb, row]): [string, VerbFacts] => {
+    const { partition, waits } = row.traits;
+    const hasKey = partition === "all" || partition === "none" || partition in row.request;
+    assert(hasKey, "the field that decides a verb's partition must be in its request");
+    assert(waits === "waitMs" in row.request, "a verb waits if and only if it has waitMs");
     const fields = namedFields(row.request);
     const errors = new Set([...fields.flatMap(({ code }) => code ?? []), ...(row.errors ?? [])]);
     return [

@@ -187,6 +187,7 @@ const group = { group: "workflows", since: "0.5.0" } as const;
 export const workflowVerbs = defineVerbs(group, {
   "workflow.start": {
     kind: "write",
+    traits: { partition: "id", effect: "adds", waits: false, traced: true, level: 2 },
     help: "Start a workflow run, unless one with the same id and input exists.",
     request: {
       workflow,
@@ -207,6 +208,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.signal": {
     kind: "write",
+    traits: { partition: "id", effect: "informs", waits: false, traced: true, level: 2 },
     help: "Send a signal to a run. The signal is kept until the run's code waits for it.",
     request: {
       ...named,
@@ -218,6 +220,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.get": {
     kind: "read",
+    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
     help: "Show a run, its steps and what it is waiting for.",
     request: named,
     response: {
@@ -237,6 +240,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.result": {
     kind: "read",
+    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 2 },
     help: "Show the result of a run. With WAIT, block until the run is done, failed or cancelled.",
     request: {
       ...named,
@@ -249,6 +253,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.list": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 2 },
     help: "List the runs of a workflow. They are ordered by partition and then oldest first, unless NEWEST is given.",
     request: {
       workflow,
@@ -261,6 +266,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.cancel": {
     kind: "write",
+    traits: { partition: "id", effect: "configures", waits: false, traced: true, level: 2 },
     help: "Ask a run to stop and to undo its completed steps.",
     request: named,
     response: {
@@ -271,6 +277,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.retry": {
     kind: "write",
+    traits: { partition: "id", effect: "drains", waits: false, traced: true, level: 2 },
     help: "Resume a failed run at its failed step, or retry a blocked run immediately.",
     request: named,
     response: { state },
@@ -278,18 +285,21 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.remove": {
     kind: "write",
+    traits: { partition: "id", effect: "drains", waits: false, traced: false, level: 2 },
     help: "Remove a run in any state. Its steps are not undone.",
     request: named,
     response: { removed: flag("false if there is no such run") },
   },
   "workflow.definitions": {
     kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
     help: "List the workflows, with their settings and run counts by state.",
     request: {},
     response: { workflows: list(object(definition)) },
   },
   "workflow.define": {
     kind: "admin",
+    traits: { partition: "all", effect: "configures", waits: false, traced: false, level: 2 },
     help: "Create a workflow unless it exists. Workers do this when they start.",
     request: {
       workflow,
@@ -307,6 +317,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.history": {
     kind: "read",
+    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
     help: "Show the raw history records of a run, for replaying it.",
     request: named,
     response: { state, version, records },
@@ -314,6 +325,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.turn": {
     kind: "write",
+    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 2 },
     help: "For workers: append records to a run's history and set its next state.",
     request: {
       session,
@@ -338,6 +350,7 @@ export const workflowVerbs = defineVerbs(group, {
   },
   "workflow.receipt": {
     kind: "write",
+    traits: { partition: "slot", effect: "advances", waits: false, traced: false, level: 2 },
     help: "For workers: ensure that a run's atomic group is applied only once on another partition.",
     request: {
       receipt: text("unique identifier of the call", { max: limits.receiptMaxBytes }),
