@@ -15,10 +15,10 @@ import {
   type WatchSink,
 } from "../client/channel.ts";
 import type { Insertion } from "../client/queues/transaction.ts";
-import { slotOfName } from "../client/resp/request-place.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
+import { slotOfName } from "../placement/slots.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { Notice } from "../protocol/notice.ts";
 import type {

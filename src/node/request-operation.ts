@@ -9,8 +9,11 @@ import { scheduleOperation, scheduleResponse } from "../machines/schedules/sched
 import { sessionOperation } from "../machines/sessions/session-operation.ts";
 import { sessionResponse } from "../machines/sessions/session-response.ts";
 import { workflowOperation, workflowResponse } from "../machines/workflows/workflow-operation.ts";
+import { checked } from "../protocol/request-check.ts";
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
+import { checkTag } from "../protocol/text-formats.ts";
 import { verbs } from "../protocol/verbs.ts";
+import { lacksTag } from "./request-tags.ts";
 
 /** Returns a verb's kind: see `VerbFacts`. Record reads are allowed inside an atomic group. */
 export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
@@ -24,13 +27,14 @@ export function isRead(
 }
 
 /**
- * `tag` is the default for a session or run that has none. Throws TrubaError for an invalid
- * request, and for any read other than a single-record read.
+ * Checks a request, so that no invalid value reaches the log. `tag` is the default for a session or
+ * run that has none. Throws TrubaError for an invalid request, and
+ * for any read other than a single-record read.
  */
-export function operationOf(
-  asked: AnyRequest,
-  context: { owner: Owner; tag: string; upTo?: number },
-): Operation {
+export function operationOf(given: AnyRequest, context: { owner: Owner; tag: string }): Operation {
+  const asked = checked(given);
+  // The default may come from another key of a group, which need not be a valid tag.
+  if (lacksTag(asked)) checkTag("tag", context.tag);
   if (isRequestOf("record.", asked)) return recordOperation(asked.verb, asked.request);
   if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
   if (isRequestOf("workflow.", asked)) return workflowOperation(asked, context);

@@ -6,15 +6,15 @@
 import { must } from "../base/assert.ts";
 import { TrubaError, errorTable } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { detached } from "../machines/owner.ts";
-import { recordKey } from "../machines/records/record-request.ts";
-import { mergeSchedules, slotOfScheduleRead } from "../machines/schedules/schedule-read.ts";
-import { checkedTag, sessionSlot } from "../machines/sessions/session-id.ts";
-import { mergeWorkflows, slotOfWorkflowRead } from "../machines/workflows/run-reads.ts";
-import { partitionOfSlot, slotOf } from "../placement/slots.ts";
+import { mergeSchedules } from "../machines/schedules/schedule-read.ts";
+import { sessionSlot } from "../machines/sessions/session-id.ts";
+import { mergeWorkflows, checkRunCursor } from "../machines/workflows/run-reads.ts";
+import { slotIn } from "../placement/request-slot.ts";
+import { partitionOfSlot, slotOfName } from "../placement/slots.ts";
+import { checked, checkedRequest } from "../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol/requests.ts";
+import { verbs } from "../protocol/verbs.ts";
 import type { RunInfo } from "../protocol/workflow-verbs.ts";
-import { isRead, isRequestOf, operationOf } from "./request-operation.ts";
 import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
 import { type QueryOptions, type Route, availableOf } from "./routing/route.ts";
 
@@ -30,19 +30,8 @@ interface Step {
 type Plan<Result> = Generator<Step, Result, unknown[]>;
 
 /** The slot that a request touches. Throws TrubaError for a bad request. */
-export function slotOfRequest(asked: AnyRequest): number | "all" {
-  if (asked.verb === "session.take") return "all";
-  if (!isRead(asked)) return operationOf(asked, { owner: detached, tag: "0" }).slot;
-  if (isRequestOf("schedule.", asked)) return slotOfScheduleRead(asked);
-  if (isRequestOf("workflow.", asked)) return slotOfWorkflowRead(asked);
-  const { request } = asked;
-  if ("key" in request) return recordKey(request.key).slot;
-  if ("session" in request) return sessionSlot(request.session);
-  return "queue" in request ? queueSlot(request.queue) : "all";
-}
-
-export function queueSlot(queue: string): number {
-  return slotOf(Buffer.from(queue, "latin1"));
+export function slotOfRequest({ verb, request }: AnyRequest): number | "all" {
+  return slotIn(checkedRequest(verb, request), verbs[verb].traits.partition) ?? "all";
 }
 
 /** Reads the local replicas. Throws TrubaError if the item is missing or the request is bad. */
@@ -79,9 +68,9 @@ export function isMiss(result: unknown): boolean {
   return typeof result === "object" && result !== null && Reflect.get(result, "value") === null;
 }
 
-function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
+function* planOf(given: AnyRequest, routes: readonly Route[]): Plan<object> {
+  const asked = checked(given);
   if (asked.verb === "session.list") return yield* listSessions(asked.request, routes);
-  const slot = slotOfRequest(asked);
   const step = { routes, name: "request", input: asked } as const;
   if (asked.verb === "queue.list") {
     const pages = (yield step) as ResponseOf<"queue.list">[];
@@ -94,6 +83,7 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const schedules = pages.flatMap((page) => page.schedules);
     return { schedules: mergeSchedules(asked.request, schedules) };
   }
+  if (asked.verb === "workflow.list") checkRunCursor(asked.request);
   if (asked.verb === "workflow.list" && asked.request.newest === true) {
     const pages = (yield step) as ResponseOf<"workflow.list">[];
     const runs = pages.flatMap((page) => page.runs);
@@ -105,8 +95,9 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const pages = (yield step) as ResponseOf<"workflow.definitions">[];
     return { workflows: mergeWorkflows(pages.flatMap((page) => page.workflows)) };
   }
+  const slot = slotIn(asked.request, verbs[asked.verb].traits.partition);
   // A request without a key reads rows that every partition has, so any of them can serve it.
-  const route = slot === "all" ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
+  const route = slot === undefined ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
   const [response] = yield { ...step, routes: [route] };
   return response as object;
 }
@@ -119,8 +110,7 @@ function* listSessions(
   const { after, ...filter } = request;
   const count = Math.min(request.count ?? 100, limits.listMaxCount);
   const first = after === undefined ? 0 : routeOfSlot(routes, sessionSlot(after)).id;
-  const only =
-    filter.tag === undefined ? undefined : routeOfSlot(routes, slotOf(checkedTag(filter.tag)));
+  const only = filter.tag === undefined ? undefined : routeOfSlot(routes, slotOfName(filter.tag));
   const sessions: SessionInfo[] = [];
   let usedBytes = 0;
   for (const route of routes.slice(first)) {

@@ -2,9 +2,10 @@
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
 import { requestIdProblem } from "../machines/once/request-id.ts";
-import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
+import { keyIn } from "../placement/request-slot.ts";
+import { tagOfKey } from "../placement/tags.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
-import { tagOfRun } from "../protocol/workflow-names.ts";
+import { verbs } from "../protocol/verbs.ts";
 
 export function tagOfId(requestId: string): string {
   return checksum(Buffer.from(requestId, "utf8")).toString(16).padStart(8, "0");
@@ -25,14 +26,12 @@ export function requestIdOf({
 
 /** Whether the request creates a session or run and leaves the choice of its tag to the node. */
 export function lacksTag({ verb, request }: AnyRequest): boolean {
-  if (verb === "session.new") return request.tag === undefined;
-  return verb === "workflow.start" && request.id === undefined;
+  const { partition } = verbs[verb].traits;
+  return (partition === "tag" || partition === "id") && keyIn(request, partition) === undefined;
 }
 
 /** Returns the tag of the request's key, or another tag with the same slot. */
-export function tagOfRequest({ request }: AnyRequest): string | undefined {
-  if ("workflow" in request && "id" in request) return tagOfRun(request.id);
-  if ("queue" in request) return tagOfKey(request.queue);
-  if ("session" in request) return tagOfKey(request.session);
-  return "key" in request ? tagOfRecordKey(request.key) : undefined;
+export function tagOfRequest({ verb, request }: AnyRequest): string | undefined {
+  const key = keyIn(request, verbs[verb].traits.partition);
+  return key === undefined ? undefined : tagOfKey(key);
 }

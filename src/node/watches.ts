@@ -1,14 +1,13 @@
 /** Blocking reads that wait for a task or run to finish, or for queue events, on any partition. */
 import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
-import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
-import { slotOfRun } from "../machines/workflows/run-row.ts";
-import { checkedRunName } from "../machines/workflows/workflow-operation.ts";
+import { slotOfName } from "../placement/slots.ts";
+import { checkedCount } from "../protocol/checked-count.ts";
+import { checkedRequest } from "../protocol/request-check.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { isOpenRun } from "../protocol/workflow-verbs.ts";
-import { queueSlot } from "./request-read.ts";
 import { type AnswerOf, hasEventsOrGap } from "./routing/queries.ts";
 import type { Route } from "./routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
@@ -19,28 +18,26 @@ type Page = ResponseOf<"queue.events">;
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
-  readonly #routeOf: (queue: string) => Route;
-  readonly #routeOfRun: (run: RunName) => Route;
+  readonly #routeOf: (name: string) => Route;
 
   constructor(clock: Clock, routeOf: (slot: number) => Route) {
     this.#clock = clock;
-    this.#routeOf = (queue) => routeOf(queueSlot(queue));
-    this.#routeOfRun = (run) => routeOf(slotOfRun(checkedRunName(run).id));
+    this.#routeOf = (name) => routeOf(slotOfName(name));
   }
 
   task(request: RequestOf<"queue.task">, signal?: AbortSignal): Promise<ResponseOf<"queue.task">> {
-    const waitMs = checkedWait(request.waitMs);
+    const { waitMs = 0 } = checkedRequest("queue.task", request);
     return this.#routeOf(request.queue).query("task", request, { waitMs, signal });
   }
 
   result(request: RequestOf<"workflow.result">, signal?: AbortSignal): Promise<RunResult> {
-    const waitMs = checkedWait(request.waitMs);
-    return this.#routeOfRun(request).query("result", request, { waitMs, signal });
+    const { waitMs = 0 } = checkedRequest("workflow.result", request);
+    return this.#routeOf(request.id).query("result", request, { waitMs, signal });
   }
 
   /** Delivers one `workflow.result` response, once the run has ended and there is credit. */
   subscribeToResult(run: RunName, credit: number, sink: ItemsSink<RunResult>): TakeSubscription {
-    checkedRunName(run);
+    checkedRequest("workflow.result", run);
     const closed = new AbortController();
     const { signal } = closed;
     let hasBegun = false;
@@ -62,7 +59,7 @@ export class Watches {
   }
 
   async events(request: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
-    const waitMs = checkedWait(request.waitMs);
+    const { waitMs = 0 } = checkedRequest("queue.events", request);
     // Fix the starting point first, so that a route change during the wait skips no event.
     const first = await this.#routeOf(request.queue).query("events", { request }, { signal });
     if (waitMs === 0 || hasEventsOrGap(first.page)) return first.page;
@@ -79,7 +76,7 @@ export class Watches {
     credit: number,
     sink: ItemsSink<Page>,
   ): TakeSubscription {
-    const { queue } = request;
+    const { queue } = checkedRequest("queue.events", request);
     const route = this.#routeOf(queue);
     const queues = route.local?.stack.queues;
     const last = queues?.read("queue.events", { queue }).last;
@@ -122,8 +119,4 @@ export class Watches {
     const request = after === undefined ? asked : { ...asked, after };
     return route.query("events", { request, number }, { ...options, isLocal: !route.mayForward });
   }
-}
-
-function checkedWait(waitMs = 0): number {
-  return checkedMilliseconds("waitMs", waitMs, 0, limits.waitMaxMs);
 }

@@ -3,7 +3,6 @@ import type { Clock } from "../base/time/clock.ts";
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { checkedMilliseconds } from "../machines/checked-count.ts";
 import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOf } from "../machines/outcome.ts";
 import { type Owner, detached } from "../machines/owner.ts";
@@ -83,7 +82,7 @@ export class WorkDispatcher {
   ): (() => void) | undefined {
     const { route, operation, asked } = this.#queue(request, owner);
     this.#mustNotBePaused();
-    const waitMs = checkedWait(request.waitMs);
+    const waitMs = request.waitMs ?? 0;
     this.#parts.holds(owner, route.id);
     // The log decides whether a missing queue is an error. `default` is created by its first push.
     const { queue } = request;
@@ -110,7 +109,7 @@ export class WorkDispatcher {
       parts,
       {
         count: request.count ?? 1,
-        waitMs: checkedWait(request.waitMs),
+        waitMs: request.waitMs ?? 0,
       },
       { sink, tag },
     );
@@ -276,10 +275,6 @@ export class WorkDispatcher {
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: Route, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
-}
-
-function checkedWait(waitMs = 0): number {
-  return checkedMilliseconds("waitMs", waitMs, 0, limits.waitMaxMs);
 }
 
 function checkCredit(count: number, least: number, name = "credit"): void {

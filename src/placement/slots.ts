@@ -45,6 +45,11 @@ export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number
   return crc % slotsCount;
 }
 
+/** Like {@link slotOf}, for the name of a queue, schedule, session or run. */
+export function slotOfName(name: string): number {
+  return /^[ -~]*$/.test(name) ? slotOfAscii(name) : slotOf(new TextEncoder().encode(name));
+}
+
 /** Like {@link slotOf}, for an ASCII string. */
 export function slotOfAscii(key: string): number {
   const brace = key.indexOf("{");

@@ -6,7 +6,7 @@ import { limits } from "../base/limits.ts";
 /** A signed 64-bit integer: a number within ±(2^53 - 1), otherwise a bigint. */
 export type Int64 = number | bigint;
 
-/** Text that names something. The REPL completes these, and the first two decide the slot. */
+/** Text that names something. The REPL completes these. */
 type NameType = "queue" | "session" | "kind" | "workflow" | "document";
 
 export type FieldType =
@@ -35,12 +35,18 @@ export type FieldType =
   | "list"
   | "object";
 
+/** Throws a TrubaError that names `field` if the text is invalid. */
+export type TextFormat = (field: string, text: string) => void;
+
 interface Details {
-  /** Bounds of a number, or of the length of a list. */
+  /** Bounds of a number, or of a length. Bytes are at most `limits.valueMaxBytes` by default. */
   readonly min?: number;
   readonly max?: number;
   /** The error for a wrong value. Default BADVALUE. */
   readonly code?: ErrorCode;
+  /** The error for too many bytes. Default TOOLARGE. */
+  readonly sizeCode?: ErrorCode;
+  readonly format?: TextFormat | undefined;
   /** For OpenAPI, whose sample requests include each option that has an example. */
   readonly example?: unknown;
   /** As a command argument, this duration is a number of milliseconds, like Redis' PX. */

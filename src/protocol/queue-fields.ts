@@ -13,13 +13,16 @@ import {
   object,
   text,
 } from "./field.ts";
+import { checkQueueName, textUpTo } from "./text-formats.ts";
+import { checkTraceparent } from "./traceparent.ts";
 
 export const queue = name("queue", "name of the queue", {
   code: "BADQUEUENAME",
+  format: checkQueueName,
   example: "emails",
 });
-export const task = count("task number", { example: 41 });
-export const payload = bytes("the task's data");
+export const task = count("task number", { min: 1, example: 41 });
+export const payload = bytes("the task's data", { sizeCode: "PAYLOADTOOLARGE" });
 export const priority = int64("priority of the task", { example: 5 });
 export const state = choice(["waiting", "delayed", "leased", "dead"], "state of the task");
 export const delayMs = duration("delay before the task can be delivered", {
@@ -35,10 +38,18 @@ export const leaseMs = duration(
 );
 
 export const atMs = moment("earliest delivery time, by the wall clock");
-export const taskGroup = text("group name; tasks in a group are delivered in order, one at a time");
-export const traceparent = text("W3C trace context, returned with each delivery");
+export const taskGroup = text(
+  "group name; tasks in a group are delivered in order, one at a time",
+  { format: textUpTo(limits.taskGroupMaxBytes) },
+);
+export const traceparent = text("W3C trace context, returned with each delivery", {
+  format: checkTraceparent,
+});
 export const reason = text("reason why the delivery failed");
-export const progress = text("progress of the task, preferably as JSON", { example: "50" });
+export const progress = text("progress of the task, preferably as JSON", {
+  format: textUpTo(limits.progressMaxBytes),
+  example: "50",
+});
 export const result = bytes("the result of the task");
 export const payloads = list(payload, "number of payloads, followed by the payloads").with({
   type: "payloads",
@@ -46,7 +57,7 @@ export const payloads = list(payload, "number of payloads, followed by the paylo
   max: limits.pushMaxCount,
 });
 
-const lease = count("lease number of the delivery", { example: 57 });
+export const lease = count("lease number of the delivery", { min: 1, example: 57 });
 const deliveries = count("number of deliveries so far, including the current one", { example: 1 });
 const pushedAtMs = moment("when the task was pushed");
 
@@ -231,7 +242,7 @@ export const taskStatus = {
 export const queueEvent = object({
   event: count("sequence number of the event in its queue"),
   type: choice([...ends, "failed", "progress", "empty"], "type of the event"),
-  task: task.with({ help: "task number; 0 for an event of type empty" }),
+  task: task.with({ help: "task number; 0 for an event of type empty", min: 0 }),
   deliveries,
   atMs: moment("when the event occurred"),
   ...endDetails,

@@ -17,6 +17,7 @@ import {
   counts,
   delayMs,
   deliveredTask,
+  lease,
   leaseMs,
   leases,
   payload,
@@ -38,6 +39,7 @@ import {
   taskStatus,
   traceparent,
 } from "./queue-fields.ts";
+import { textUpTo } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const leaseOption = leaseMs.option("LEASE", "lease duration (default: the queue's setting)");
@@ -47,9 +49,7 @@ const expiryMs = duration("time after which the task is dropped, unless it is le
 });
 const dedup = text(
   "deduplication id; another push with this id within the deduplication window is ignored",
-  {
-    example: "order-7",
-  },
+  { format: textUpTo(limits.dedupIdMaxBytes), example: "order-7" },
 );
 const changed = flag("false if the queue was already in that state");
 const duplicate = flag("true if the push was ignored because of its deduplication id");
@@ -203,12 +203,7 @@ export const queueVerbs = defineVerbs(group, {
     traits: { partition: "queue", effect: "informs", waits: false, traced: false, level: 1 },
     since,
     help: "Report the progress of a leased task. This does not extend the lease.",
-    request: {
-      queue,
-      task,
-      lease: count("lease number of the delivery", { example: 57 }),
-      progress,
-    },
+    request: { queue, task, lease, progress },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },

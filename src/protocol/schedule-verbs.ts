@@ -15,13 +15,14 @@ import {
   text,
 } from "./field.ts";
 import { queue, task, taskGroup } from "./queue-fields.ts";
+import { checkKindName, checkScheduleName } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const short = { max: limits.scheduleTextMaxCount };
 
-const schedule = text("name of the schedule", { example: "nightly" });
-const kind = name("kind", "name of the session kind");
-const workflow = name("workflow", "name of the workflow");
+const schedule = text("name of the schedule", { format: checkScheduleName, example: "nightly" });
+const kind = name("kind", "name of the session kind", { format: checkKindName });
+const workflow = name("workflow", "name of the workflow", { format: checkKindName });
 const cron = text("cron pattern: [second] minute hour day month weekday", {
   ...short,
   example: "0 3 * * *",

@@ -15,7 +15,10 @@ import {
   taking,
   text,
 } from "./field.ts";
+import { traceparent } from "./queue-fields.ts";
+import { checkKindName, checkTag } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
+import { checkTakeableKindName } from "./workflow-names.ts";
 import { deliveredRun } from "./workflow-verbs.ts";
 
 const session = name("session", "id of the session", {
@@ -23,8 +26,14 @@ const session = name("session", "id of the session", {
   example: "{order-7}00000000000000a1",
 });
 const epoch = count("epoch of the session's current owner", { example: 161 });
-const kind = name("kind", "name of the session kind", { example: "checkout" });
-const kinds = list(kind, "comma-separated list of session kinds").with({
+const kind = name("kind", "name of the session kind", {
+  format: checkKindName,
+  example: "checkout",
+});
+const kinds = list(
+  kind.with({ format: checkTakeableKindName }),
+  "comma-separated list of session kinds",
+).with({
   type: "kinds",
   min: 1,
   max: limits.kindsMaxCount,
@@ -37,7 +46,7 @@ const afterMs = duration(
   { max: limits.delayMaxMs },
 );
 const records = list(bytes("a record"), "the session's records, in order");
-const traceparent = text("W3C trace context, returned with each delivery").optional();
+const tag = text("{tag} that determines the session's partition", { format: checkTag });
 const length = {
   recordsCount: count("number of records in the session", { example: 2 }),
   bytes: count("total size of the session's records in bytes", { example: 10 }),
@@ -63,13 +72,22 @@ const info = {
   ...length,
   lastError: text("reason why the last delivery failed, or why the session is dead").optional(),
 };
-const kindSettings = {
-  number: count("number of the kind"),
-  delayMs: duration("default delay until a stored session is due again"),
-  spreadMs: duration("maximum random jitter added to the delay"),
-  maxRepeats: count("number of deliveries after which a session is dead; 0 = unlimited"),
-  maxBytes: count("maximum total size of a session's records in bytes"),
-  silenceMs: duration("time without a write after which an active session counts as hung"),
+export const kindSettings = {
+  number: count("number of the kind", { max: 0xffff_ffff }),
+  delayMs: duration("default delay until a stored session is due again", {
+    max: limits.delayMaxMs,
+  }),
+  spreadMs: duration("maximum random jitter added to the delay", { max: limits.delayMaxMs }),
+  maxRepeats: count("number of deliveries after which a session is dead; 0 = unlimited", {
+    max: limits.deliveriesMaxCount,
+  }),
+  maxBytes: count("maximum total size of a session's records in bytes", {
+    max: limits.sessionMaxBytes,
+  }),
+  silenceMs: duration("time without a write after which an active session counts as hung", {
+    min: limits.silenceMinMs,
+    max: limits.delayMaxMs,
+  }),
 };
 const kindInfo = object({
   kind,
@@ -82,6 +100,7 @@ const failures = count(
 const run = deliveredRun
   .with({ help: "state of the run; present only for workflow workers" })
   .optional();
+const extras = { traceparent: traceparent.optional(), failures, run };
 const ofKind = kind.option("KIND", "fail unless the session has this kind");
 
 /** The ways in which a turn can end. Each is encoded as its index in this list. */
@@ -100,9 +119,7 @@ export const sessionVerbs = defineVerbs(group, {
     request: {
       kind: kind.with({ help: "session kind, which determines the handler, delays and limits" }),
       data: bytes("first record of the session").option("DATA"),
-      tag: text("{tag} that determines the session's partition", { example: "order-7" }).option(
-        "TAG",
-      ),
+      tag: tag.with({ example: "order-7" }).option("TAG"),
       detached: flag(
         "keep the session active after the connection closes; always set over HTTP",
       ).option("DETACHED"),
@@ -226,9 +243,7 @@ export const sessionVerbs = defineVerbs(group, {
     help: "Take due sessions for handling. With WAIT, block until a session is due.",
     request: { kinds, ...taking },
     response: {
-      sessions: list(
-        object({ session, epoch, kind, repeats, createdAtMs, records, traceparent, failures, run }),
-      ),
+      sessions: list(object({ session, epoch, kind, repeats, createdAtMs, records, ...extras })),
     },
     errors: ["NOKIND"],
   },
@@ -246,13 +261,16 @@ export const sessionVerbs = defineVerbs(group, {
     help: "List sessions, ordered by partition and id.",
     request: {
       state: state.option("STATE", "list only sessions in this state"),
-      kind: kind.option("KIND", "list only sessions of this kind"),
-      tag: text("list only sessions with this tag").option("TAG"),
+      // An invalid name gets NOKIND, like any other unknown kind.
+      kind: kind.with({ format: undefined }).option("KIND", "list only sessions of this kind"),
+      tag: tag.option("TAG", "list only sessions with this tag"),
       failed: flag("list only sessions that have a last error").option("FAILED"),
       createdBeforeMs: moment("list only sessions opened before this time").option("BEFORE"),
       steps: flag("include each session's records; this limits a page to 4 MiB").option("STEPS"),
       after: session.option("AFTER", "session id to start after"),
-      count: page.count,
+      count: count("maximum number of results (100); a page has at most 1,000", { min: 1 }).option(
+        "COUNT",
+      ),
     },
     response: { sessions: list(object({ ...info, records: records.optional(), signals })) },
     errors: ["NOKIND"],

@@ -9,10 +9,10 @@ export function isTraceparent(text: unknown): text is string {
 }
 
 /** Throws TrubaError BADVALUE. */
-export function checkedTraceparent(text: unknown): string {
-  if (isTraceparent(text)) return text;
+export function checkTraceparent(field: string, text: string): void {
+  if (isTraceparent(text)) return;
   throw new TrubaError(
     "BADVALUE",
-    `traceparent is ${shown(text)}; it must be 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 lower-case hexadecimal digits`,
+    `${field} is ${shown(text)}; it must be 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 lower-case hexadecimal digits`,
   );
 }

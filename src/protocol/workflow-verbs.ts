@@ -15,8 +15,11 @@ import {
   page,
   text,
 } from "./field.ts";
+import { traceparent } from "./queue-fields.ts";
+import { checkKindName } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { callTypes } from "./workflow-history.ts";
+import { checkRunId, checkedLabel } from "./workflow-names.ts";
 
 /** A state is stored as its index in this list, so the order must not change. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
@@ -49,8 +52,11 @@ export const runSignalTypes = [
   "oversized",
 ] as const;
 
-const workflow = name("workflow", "name of the workflow", { example: "order" });
-const id = text("id of the run", { example: "order-7" });
+const workflow = name("workflow", "name of the workflow", {
+  format: checkKindName,
+  example: "order",
+});
+const id = text("id of the run", { format: checkRunId, example: "order-7" });
 const named = { workflow, id };
 const state = choice(runStates, "state of the run");
 const version = count("version of the code that the run was started with", {
@@ -201,7 +207,7 @@ export const workflowVerbs = defineVerbs(group, {
       parent: name("session", "for workers: the session of the parent run", {
         code: "BADSESSION",
       }).option("PARENT"),
-      traceparent: text("W3C trace context for the run's spans").option("TRACEPARENT"),
+      traceparent: traceparent.option("TRACEPARENT", "W3C trace context for the run's spans"),
     },
     response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
@@ -212,7 +218,10 @@ export const workflowVerbs = defineVerbs(group, {
     help: "Send a signal to a run. The signal is kept until the run's code waits for it.",
     request: {
       ...named,
-      name: text("name of the signal", { example: "approved" }),
+      name: text("name of the signal", {
+        format: (field, label) => checkedLabel(field, label, limits.callNameMaxBytes),
+        example: "approved",
+      }),
       data: json("value of the signal, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
     },
     response: { state },
@@ -353,7 +362,9 @@ export const workflowVerbs = defineVerbs(group, {
     traits: { partition: "slot", effect: "advances", waits: false, traced: false, level: 2 },
     help: "For workers: ensure that a run's atomic group is applied only once on another partition.",
     request: {
-      receipt: text("unique identifier of the call", { max: limits.receiptMaxBytes }),
+      receipt: text("unique identifier of the call", {
+        format: (field, label) => checkedLabel(field, label, limits.receiptMaxBytes),
+      }),
       slot: count("slot of one of the group's keys", { max: 16_383 }),
       untilMs: moment("deadline after which the group is rejected", { example: 1_767_225_600_000 }),
       expire: flag(

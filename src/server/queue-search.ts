@@ -3,7 +3,7 @@
  * queues by name and one number. Then only the queues of the wanted page are read in full.
  */
 import { comparatorOf, pageOf } from "../machines/queues/queue-search.ts";
-import { queueSlot } from "../node/request-read.ts";
+import { slotOfName } from "../placement/slots.ts";
 import type { FoundQueues, QueueSearch } from "../protocol/node-status.ts";
 import { askPartitions } from "./cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
@@ -20,7 +20,7 @@ export async function searchQueues(
   const { start, end } = pageOf(search);
   const ranked = rankings.flatMap(({ first }) => first).sort(comparatorOf(search));
   const names = ranked.slice(start, end).map(({ name }) => name);
-  const routes = [...new Set(names.map((name) => node.routeOf(queueSlot(name))))];
+  const routes = [...new Set(names.map((name) => node.routeOf(slotOfName(name))))];
   const pages = await askPartitions(context, routes, (route, options) =>
     route.query("queues.describe", { names, nowMs }, options),
   );

@@ -6,13 +6,15 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { recordOperation, recordResponse } from "../../src/machines/records/record-request.ts";
+import { checkedRequest } from "../../src/protocol/request-check.ts";
 import { SessionReplica, bytes } from "./sessions/session-replica.ts";
 import { write } from "./base-replica.ts";
 
 const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const other = "{t}1d5d3807-5fbf-4228-a657-5a091c4e497f";
 
-const check = (ifVersion: number) => recordOperation("record.check", { key, ifVersion });
+const check = (ifVersion: number) =>
+  recordOperation("record.check", checkedRequest("record.check", { key, ifVersion }));
 const set = (value: string, expiryMs?: number) =>
   recordOperation("record.set", {
     key,

@@ -6,8 +6,8 @@ import { errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
-import { checkedQueueName } from "../../machines/queues/queue-request-check.ts";
 import { kindDefaults, kindNumberMax, type KindSettings } from "../../machines/sessions/kinds.ts";
+import { checkQueueName } from "../../protocol/text-formats.ts";
 import { roles, type TokenSettings } from "../../server/access.ts";
 import type { FileNode, FileSetting } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
@@ -178,7 +178,7 @@ class SectionReader {
     for (const { key, value, source } of section.settings) {
       const title = `the queue ${shown(key)}`;
       try {
-        checkedQueueName("the name of a queue", key);
+        checkQueueName("the name of a queue", key);
       } catch (error) {
         this.#problems.push({ source, text: errorText(error) });
       }

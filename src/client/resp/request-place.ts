@@ -1,10 +1,9 @@
-/**
- * Where to send a request in a spread cluster. A wrong slot only costs one hop, and the node
- * rejects invalid keys, so nothing is validated here.
- */
-import { slotOf, slotOfAscii } from "../../placement/slots.ts";
+/** Where to send a request in a spread cluster. A wrong slot only costs one hop. */
+import { slotIn } from "../../placement/request-slot.ts";
+import { slotOfName } from "../../placement/slots.ts";
 import { placedRecordKey } from "../../placement/tags.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
+import type { Traits } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
 
 export interface RequestPlace {
@@ -24,15 +23,15 @@ export interface RequestPlace {
 const everywhere: RequestPlace = { slot: "all", way: "first" };
 export const anySession: RequestPlace = { slot: undefined, way: "first" };
 
+/** Requests for records, queues and runs do not depend on the connection that owns the sessions. */
+const routedFields: ReadonlySet<Traits["partition"]> = new Set(["key", "queue", "id"]);
+
 export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
-  const { key, queue, session, tag, schedule, id }: Readonly<Record<string, unknown>> = request;
-  if (typeof key === "string") return { slot: slotOfRecord(key), way: "leader" };
-  if (typeof queue === "string")
-    return { slot: slotOfName(queue), way: verbs[verb].kind === "take" ? "holder" : "leader" };
-  if (typeof id === "string") return { slot: slotOfName(id), way: "leader" };
-  const name = typeof tag === "string" ? `{${tag}}` : (session ?? schedule);
-  if (typeof name === "string") return { slot: slotOfName(name), way: "first" };
-  return verb.startsWith("session.") ? anySession : everywhere;
+  const { kind, group, traits } = verbs[verb];
+  const slot = slotIn(request, traits.partition);
+  if (slot === undefined) return group === "sessions" ? anySession : everywhere;
+  if (!routedFields.has(traits.partition)) return { slot, way: "first" };
+  return { slot, way: kind === "take" ? "holder" : "leader" };
 }
 
 /** A group must be on one partition; otherwise every node rejects it. */
@@ -46,9 +45,4 @@ export function placeOfGroup(requests: readonly AnyRequest[]): RequestPlace {
 
 export function slotOfRecord(key: string): number {
   return slotOfName(placedRecordKey(key));
-}
-
-/** The slot of a queue, schedule, session or run. */
-export function slotOfName(name: string): number {
-  return /^[ -~]*$/.test(name) ? slotOfAscii(name) : slotOf(Buffer.from(name, "utf8"));
 }

@@ -7,6 +7,7 @@
 import { afterSilence, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { slotOfName } from "../../placement/slots.ts";
 import type {
   AnyDocumentRequest,
   DocumentRequestOf,
@@ -44,13 +45,7 @@ import {
 import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { LeaderLinks } from "./leader-links.ts";
-import {
-  anySession,
-  placeOfGroup,
-  placeOfRequest,
-  type RequestPlace,
-  slotOfName,
-} from "./request-place.ts";
+import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./request-place.ts";
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
 import type { RespLink } from "./resp-link.ts";

@@ -3,8 +3,9 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
+import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallEvent, type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
-import { checkedLabel, checkedWorkflowName } from "../../protocol/workflow-names.ts";
+import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { Backoff } from "../backoff.ts";
 import { delayMsOf, type Duration, optionalMs } from "../duration.ts";
 import type { Group } from "../group.ts";
@@ -115,7 +116,7 @@ export function waitAsk(
 
 export function childAsk(name: string, child: WorkflowDefinition | string, input: unknown): Ask {
   const definition = workflowGiven(child);
-  checkedWorkflowName(definition.name);
+  checkKindName("workflow", definition.name);
   return { type: "child", name: checkedName("a child", name), definition, input };
 }
 

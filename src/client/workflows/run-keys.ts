@@ -2,11 +2,11 @@
  * Keys derived from a run. An id can be reused after `keep`, and calls repeat after a restart, so
  * each key includes the run's session number and restart count.
  */
+import { slotOfName } from "../../placement/slots.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
-import { slotOfName } from "../resp/request-place.ts";
 
 export class RunKeys {
   readonly session: string;

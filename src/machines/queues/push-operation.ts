@@ -1,8 +1,8 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
-import { limits } from "../../base/limits.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { canonicalInt64 } from "../../protocol/int64.ts";
 import type { Int64, RequestOf } from "../../protocol/requests.ts";
-import { checkedTraceparent } from "../../protocol/traceparent.ts";
-import { checkedMilliseconds } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { writeInt64 } from "./int64.ts";
 import {
@@ -15,14 +15,6 @@ import {
   pushPriority,
 } from "./push.ts";
 import { EncodedQueueName } from "./queue-name.ts";
-import {
-  checkedAt,
-  checkedDelay,
-  checkedInt64,
-  checkedPayload,
-  checkedPayloads,
-  checkedText,
-} from "./queue-request-check.ts";
 
 export class PushOperation implements Operation {
   readonly code: number;
@@ -44,18 +36,14 @@ export class PushOperation implements Operation {
     this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
     this.#payload =
-      "payloads" in request
-        ? checkedPayloads(queue, request.payloads)
-        : checkedPayload(queue, request.payload);
-    this.#priority = priority === undefined ? 0 : checkedInt64("priority", priority);
-    this.#delayMs = delayMs === undefined ? 0 : checkedDelay("delayMs", delayMs);
-    this.#expiryMs =
-      expiryMs === undefined ? 0 : checkedMilliseconds("expiryMs", expiryMs, 1, limits.delayMaxMs);
+      "payloads" in request ? request.payloads.map(asBuffer) : asBuffer(request.payload);
+    this.#priority = canonicalInt64(priority ?? 0);
+    this.#delayMs = delayMs ?? 0;
+    this.#expiryMs = expiryMs ?? 0;
     this.#atMs = checkedAt(request);
-    this.#dedup = labelOf("dedup", dedup, limits.dedupIdMaxBytes);
-    this.#group = labelOf("group", group, limits.taskGroupMaxBytes);
-    this.#traceparent =
-      traceparent === undefined ? undefined : Buffer.from(checkedTraceparent(traceparent));
+    this.#dedup = labelOf(dedup);
+    this.#group = labelOf(group);
+    this.#traceparent = labelOf(traceparent);
   }
 
   encode(writer: OperationWriter): void {
@@ -84,8 +72,14 @@ export class PushOperation implements Operation {
   }
 }
 
-function labelOf(field: string, text: string | undefined, maxBytes: number): Buffer | undefined {
-  return text === undefined ? undefined : checkedText(field, text, maxBytes);
+/** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
+export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }): number {
+  if (atMs === undefined || delayMs === undefined) return atMs ?? 0;
+  throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
+}
+
+function labelOf(text: string | undefined): Buffer | undefined {
+  return text === undefined ? undefined : Buffer.from(text);
 }
 
 function writeLabel(writer: OperationWriter, label: Buffer | undefined): void {

@@ -1,28 +1,17 @@
 /** Converts queue requests to log operations. Checks that need the state run at apply time. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
+import { canonicalInt64 } from "../../protocol/int64.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
-import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./int64.ts";
-import { PushOperation } from "./push-operation.ts";
+import { PushOperation, checkedAt } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
 import { EncodedQueueName } from "./queue-name.ts";
-import {
-  checkedAt,
-  checkedDelay,
-  checkedInt64,
-  checkedLeaseMs,
-  checkedLeases,
-  checkedQueueName,
-  checkedTask,
-  checkedText,
-} from "./queue-request-check.ts";
 import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
-import { checkedPolicies, checkedRules } from "./queue-settings-check.ts";
+import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
 import { nackDead, nackReason, nackUncounted } from "./settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
@@ -49,7 +38,8 @@ const builders: Builders = {
   "queue.check": ({ queue, leases }) =>
     new SettleOperation(queue, operationCodes.queueCheck, leases),
   "queue.progress": (request) => progressOperation(request),
-  "queue.cancel": (request) => cancelOperation(request),
+  "queue.cancel": ({ queue, task }) =>
+    named(queue, operationCodes.queueCancel, (writer) => writer.f64(task)),
   "queue.move": (request) => moveOperation(request),
   "queue.purge": (request) => purgeOperation(request, 0),
   "queue.pause": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(1)),
@@ -58,9 +48,8 @@ const builders: Builders = {
 };
 
 /**
- * The operation for a request; `owner` gets the tasks of a pop or reclaim. Throws TrubaError
- * BADQUEUENAME, BADVALUE, BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE, BADMAXSIZE,
- * BADMAXPAYLOAD or PAYLOADTOOLARGE; NOTSUPPORTED for a read.
+ * The operation for a checked request; `owner` gets the tasks of a pop or reclaim. Throws
+ * TrubaError if fields contradict each other, or NOTSUPPORTED for a read.
  */
 export function queueOperation<V extends QueueVerb>(
   verb: V,
@@ -89,21 +78,16 @@ export function popOperation(
  * purge of several operations finish, however fast clients push new tasks.
  */
 export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number): Operation {
-  const { state = "waiting" } = request;
-  if (state !== "waiting" && state !== "dead")
-    throw new TrubaError("BADVALUE", `state is ${String(state)}; it must be waiting or dead`);
   return named(request.queue, operationCodes.queuePurge, (writer) => {
-    writer.u8(state === "dead" ? 1 : 0);
+    writer.u8(request.state === "dead" ? 1 : 0);
     writer.f64(upTo);
   });
 }
 
 /** `upTo` has the same meaning as in {@link purgeOperation}. */
 export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number): Operation {
-  const { task } = request;
-  const one = task === undefined ? 0 : checkedTask(task);
   return named(request.queue, operationCodes.queueRevive, (writer) => {
-    writer.f64(one);
+    writer.f64(request.task ?? 0);
     writer.f64(upTo);
   });
 }
@@ -137,46 +121,38 @@ function writeDetail(writer: OperationWriter, detail: Buffer): void {
 }
 
 function createOperation(request: RequestOf<"queue.create">): Operation {
-  const name = checkedQueueName("queue", request.queue);
-  const rules = encodeRules(checkedRules(name, request));
-  return named(name, operationCodes.queueCreate, (writer) => {
+  const rules = encodeRules(checkedRules(request));
+  return named(request.queue, operationCodes.queueCreate, (writer) => {
     writer.u8(request.ifAbsent === true ? 1 : 0);
     writer.bytesOf(rules);
   });
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
-  const name = checkedQueueName("queue", request.queue);
-  const policies = checkedPolicies(name, request);
+  checkDeadLetter(request);
   let mask = 0;
   for (const [bit, policy] of policyNames.entries())
-    if (policies[policy] !== undefined) mask |= 1 << bit;
-  const rules = encodeRules(rulesOf(policies));
-  return named(name, operationCodes.queueAlter, (writer) => {
+    if (request[policy] !== undefined) mask |= 1 << bit;
+  const rules = encodeRules(rulesOf(request));
+  return named(request.queue, operationCodes.queueAlter, (writer) => {
     writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
     if (mask >= 0x80) writer.u8(mask >> 7);
     writer.bytesOf(rules);
   });
 }
 
-function cancelOperation({ queue, task }: RequestOf<"queue.cancel">): Operation {
-  checkedTask(task);
-  return named(queue, operationCodes.queueCancel, (writer) => writer.f64(task));
-}
-
 function moveOperation(request: RequestOf<"queue.move">): Operation {
-  const { queue, to = queue, delayMs } = request;
+  const { queue, task, to = queue, delayMs } = request;
   const { slot } = new EncodedQueueName(queue);
-  const target = new EncodedQueueName(checkedQueueName("to", to));
+  const target = new EncodedQueueName(to);
   if (target.slot !== slot)
     throw new TrubaError(
       "CROSSSLOT",
       `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them`,
     );
-  const task = checkedTask(request.task);
-  const priority = checkedInt64("priority", request.priority ?? 0);
+  const priority = canonicalInt64(request.priority ?? 0);
   const atMs = checkedAt(request);
-  const timeMs = atMs || checkedDelay("delayMs", delayMs ?? 0);
+  const timeMs = atMs || (delayMs ?? 0);
   const flags =
     (request.priority === undefined ? 0 : pushPriority) |
     (delayMs === undefined ? 0 : pushDelay) |
@@ -194,7 +170,6 @@ function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operat
   if (result === undefined) return new SettleOperation(queue, operationCodes.queueAck, leases);
   if (leases.length > 1)
     throw new TrubaError("BADVALUE", `a result requires exactly one lease; got ${leases.length}`);
-  if (result.length > limits.valueMaxBytes) throw tooLarge("result", result.length);
   return new SettleOperation(queue, operationCodes.queueResult, leases, (writer) =>
     writeDetail(writer, asBuffer(result)),
   );
@@ -202,17 +177,16 @@ function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operat
 
 function progressOperation(request: RequestOf<"queue.progress">): Operation {
   const { queue, task, lease } = request;
-  const progress = checkedText("progress", request.progress, limits.progressMaxBytes);
+  const progress = Buffer.from(request.progress);
   return new SettleOperation(queue, operationCodes.queueProgress, [{ task, lease }], (writer) =>
     writeDetail(writer, progress),
   );
 }
 
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
-  const { queue, leases, uncounted, dead } = request;
+  const { queue, leases, uncounted, dead, delayMs = 0 } = request;
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
-  const delayMs = checkedDelay("delayMs", request.delayMs ?? 0);
   return new SettleOperation(queue, operationCodes.queueNack, leases, (writer) => {
     writer.u8(
       (uncounted === true ? nackUncounted : 0) |
@@ -224,9 +198,7 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
   });
 }
 
-function extendOperation(request: RequestOf<"queue.extend">): Operation {
-  const { queue, leases } = request;
-  const leaseMs = request.leaseMs === undefined ? 0 : checkedLeaseMs(request.leaseMs);
+function extendOperation({ queue, leases, leaseMs = 0 }: RequestOf<"queue.extend">): Operation {
   return new SettleOperation(queue, operationCodes.queueExtend, leases, (writer) =>
     writer.f64(leaseMs),
   );
@@ -242,12 +214,11 @@ class PopOperation implements Operation {
   readonly #startable: number;
 
   constructor(request: RequestOf<"queue.pop">, owner: Owner, startable = Infinity) {
-    const { queue, count = 1, leaseMs, waitMs = 0 } = request;
+    const { queue, count = 1, leaseMs = 0 } = request;
     this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
-    this.#count = checkedCount("count", count, 1, limits.takeMaxCount);
-    this.#leaseMs = leaseMs === undefined ? 0 : checkedLeaseMs(leaseMs);
-    checkedMilliseconds("waitMs", waitMs, 0, limits.waitMaxMs);
+    this.#count = count;
+    this.#leaseMs = leaseMs;
     this.#owner = owner;
     this.#startable = startable;
   }
@@ -278,7 +249,7 @@ class SettleOperation implements Operation {
     this.code = code;
     this.#name = new EncodedQueueName(queue);
     this.slot = this.#name.slot;
-    this.#leases = checkedLeases(leases);
+    this.#leases = leases;
     this.#options = options;
   }
 

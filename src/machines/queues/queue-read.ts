@@ -3,6 +3,7 @@ import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { checkedCount } from "../../protocol/checked-count.ts";
 import type {
   PeekedTask,
   QueueEvent,
@@ -12,11 +13,8 @@ import type {
   TaskState,
   VerbOf,
 } from "../../protocol/requests.ts";
-import { checkedCount } from "../checked-count.ts";
-import { checkRequest } from "../request-check.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
 import { defaultName } from "./queue-admin.ts";
-import { checkedQueueName, checkedTask } from "./queue-request-check.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -49,7 +47,6 @@ export class QueueReader {
 
   /** Returns `undefined` if the default queue does not exist yet; it then reads as empty. */
   #queue(name: string): QueueState | undefined {
-    checkedQueueName("queue", name);
     const queue = this.#tables.named(name);
     if (queue === undefined && name !== defaultName)
       throw new TrubaError("NOQUEUE", `there is no queue "${name}"`);
@@ -61,7 +58,6 @@ export class QueueReader {
     const count = request.count ?? peekDefaultCount;
     const state = request.state ?? "waiting";
     const after = request.after ?? 0;
-    checkRequest({ verb: "queue.peek", request: { queue: request.queue, count, state, after } });
     const tasks: PeekedTask[] = [];
     if (queue === undefined) return { tasks };
     let bytes = 0;
@@ -133,7 +129,7 @@ export class QueueReader {
 
   #task(request: RequestOf<"queue.task">): ResponseOf<"queue.task"> {
     const queue = this.#queue(request.queue);
-    const number = checkedTask(request.task);
+    const number = request.task;
     const task = queue === undefined ? 0 : this.#tables.taskOf(queue, number);
     if (task !== 0) return this.#peeked(must(queue), number, task);
     const end = queue && this.#tables.events.endOf(queue.number, number);
@@ -152,7 +148,7 @@ export class QueueReader {
 
   #events(request: RequestOf<"queue.events">): ResponseOf<"queue.events"> {
     const queue = this.#queue(request.queue);
-    const count = checkedCount("count", request.count ?? listDefaultCount, 1, limits.listMaxCount);
+    const count = request.count ?? listDefaultCount;
     if (queue === undefined || queue.rules.keepMs === null)
       throw new TrubaError(
         "NOEVENTS",
@@ -171,7 +167,7 @@ export class QueueReader {
   }
 
   #list(request: RequestOf<"queue.list">): ResponseOf<"queue.list"> {
-    const count = checkedCount("count", request.count ?? listDefaultCount, 1, limits.listMaxCount);
+    const count = request.count ?? listDefaultCount;
     const after = request.after ?? "";
     const { names } = this.#tables;
     const from = prefixLength(names, (name) => name <= after);

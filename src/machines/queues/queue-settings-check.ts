@@ -1,39 +1,19 @@
-/** Validates queue settings before they are logged, both individually and in combination. */
+/** Validates combinations of queue settings before they are logged. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { shown } from "../../base/shown-value.ts";
-import { slotOf } from "../../placement/slots.ts";
-import type { Int64, QueuePolicies, QueueSettings } from "../../protocol/requests.ts";
-import { verbs } from "../../protocol/verbs.ts";
-import { checkField } from "../request-check.ts";
-import { checkedInt64, queueNamePattern } from "./queue-request-check.ts";
+import { slotOfName } from "../../placement/slots.ts";
+import { canonicalInt64 } from "../../protocol/int64.ts";
+import type { Int64, QueueSettings, RequestOf } from "../../protocol/requests.ts";
+import { queueNamePattern } from "../../protocol/text-formats.ts";
 import { type QueueRules, rulesOf } from "./queue-rules.ts";
 
-const policyFields = verbs["queue.alter"].fields.filter(({ name }) => name !== "queue");
-
-/** Validates the specified policies. Throws BADMAXSIZE, BADMAXPAYLOAD, BADQUEUENAME or BADVALUE. */
-export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePolicies {
-  for (const field of policyFields) {
-    const value = policies[field.name as keyof QueuePolicies];
-    checkField(field, value);
-    if (field.name === "deadLetter" && typeof value === "string") checkDeadLetter(queue, value);
-  }
-  return policies;
-}
-
-/**
- * Builds the rules of a new queue. Throws BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE or
- * any error of {@link checkedPolicies}.
- */
-export function checkedRules(queue: string, settings: QueueSettings): QueueRules {
+/** Builds the rules of a new queue. Throws BADPRIORITYRANGE, NOPRIORITYRANGE or BADVALUE. */
+export function checkedRules(settings: RequestOf<"queue.create">): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
-  const { facts } = verbs["queue.create"].request.implementation;
-  checkField({ ...facts, name: "implementation" }, implementation);
-  if (order !== "lowest" && order !== "highest")
-    throw new TrubaError("BADVALUE", `order is ${shown(order)}; it must be lowest or highest`);
   const range = checkedRange(implementation, settings);
+  checkDeadLetter(settings);
   return {
-    ...rulesOf(checkedPolicies(queue, settings)),
+    ...rulesOf(settings),
     implementation,
     order,
     priorityMin: range?.min ?? null,
@@ -59,8 +39,8 @@ function checkedRange(
     );
   if (implementation === "fifo")
     throw badRange("a queue of type fifo cannot have a priority range");
-  const min = checkedInt64("priorityMin", priorityMin);
-  const max = checkedInt64("priorityMax", priorityMax);
+  const min = canonicalInt64(priorityMin);
+  const max = canonicalInt64(priorityMax);
   if (min > max) throw badRange(`the lowest priority, ${min}, is above the highest, ${max}`);
   const width = BigInt(max) - BigInt(min) + 1n;
   if (implementation === "range" && width > limits.priorityRangeMaxCount)
@@ -75,7 +55,8 @@ function badRange(text: string): TrubaError {
 }
 
 /** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
-function checkDeadLetter(queue: string, deadLetter: string): void {
+export function checkDeadLetter({ queue, deadLetter }: RequestOf<"queue.alter">): void {
+  if (typeof deadLetter !== "string") return;
   if (deadLetter === queue)
     throw new TrubaError("BADVALUE", `queue "${queue}" cannot be its own deadLetter queue`);
   if (slotOfName(deadLetter) === slotOfName(queue)) return;
@@ -88,8 +69,4 @@ function checkDeadLetter(queue: string, deadLetter: string): void {
     "BADVALUE",
     `deadLetter "${deadLetter}" must have the same {tag} as queue "${queue}", so that both are in one partition${hint}`,
   );
-}
-
-function slotOfName(name: string): number {
-  return slotOf(Buffer.from(name, "latin1"));
 }

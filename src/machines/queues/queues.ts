@@ -116,7 +116,7 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.totals;
   }
 
-  /** Serves a read from the current state. Throws TrubaError NOQUEUE, BADQUEUENAME or BADVALUE. */
+  /** Serves a read from the current state. Throws TrubaError for a missing queue or task. */
   read<V extends QueueReadVerb>(verb: V, request: RequestOf<V>): ResponseOf<V> {
     return this.#reader.read(verb, request);
   }

@@ -4,8 +4,8 @@ import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { tooLarge } from "../../protocol/checked-count.ts";
 import type { RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Outcome, type RecordOutcome, abortReason, errorOf } from "../outcome.ts";
 import {
@@ -126,8 +126,8 @@ export function recordOperation<V extends VerbOf<"record">>(
   const record = new RecordOperation().at(keyBytes(key));
   if (verb === "record.get") return record;
   if (verb === "record.set") return record.set(asBuffer(value)).with(setOptions(fields));
-  if (verb === "record.check") return record.check(checkedVersion(ifVersion));
-  return record.delete(ifVersion === undefined ? undefined : checkedVersion(ifVersion));
+  if (verb === "record.check") return record.check(must(ifVersion));
+  return record.delete(ifVersion);
 }
 
 /** Whether the operation changed a record. */
@@ -179,11 +179,6 @@ function setOptions(set: RequestOf<"record.set">): SetFields {
       "BADVALUE",
       "at most one of ifAbsent, ifPresent and ifVersion may be given",
     );
-  if (set.ifVersion !== undefined) checkedVersion(set.ifVersion);
-  const expiryMs =
-    set.expiryMs === undefined
-      ? 0
-      : checkedMilliseconds("expiryMs", set.expiryMs, 1, limits.expiryMaxSeconds * 1_000);
   const condition =
     set.ifAbsent === true
       ? "nx"
@@ -192,9 +187,5 @@ function setOptions(set: RequestOf<"record.set">): SetFields {
         : set.ifVersion === undefined
           ? "none"
           : "version";
-  return { condition, version: set.ifVersion ?? 0, expiryMs };
-}
-
-function checkedVersion(value: unknown): number {
-  return checkedCount("ifVersion", value, 0, Number.MAX_SAFE_INTEGER);
+  return { condition, version: set.ifVersion ?? 0, expiryMs: set.expiryMs ?? 0 };
 }

@@ -13,18 +13,13 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { checkedWorkflowName } from "../../protocol/workflow-names.ts";
 import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
-import { checkedText } from "../queues/queue-request-check.ts";
-import { checkRequest } from "../request-check.ts";
-import { isKindName } from "../sessions/kinds.ts";
 import type { ScheduleStep } from "./due-times.ts";
 import {
   type Definition,
@@ -46,12 +41,11 @@ const codes: Readonly<Record<VerbOf<"schedule", "admin">, number>> = {
   "schedule.delete": operationCodes.scheduleDelete,
 };
 
-/** Throws TrubaError BADVALUE, BADQUEUENAME, BADJSON or TOOLARGE; NOTSUPPORTED for a read. */
+/** Throws TrubaError BADVALUE or BADJSON; NOTSUPPORTED for a read. */
 export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVerb }>): Operation {
   const { verb, request } = asked;
   if (verb === "schedule.get" || verb === "schedule.list")
     throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
-  checkRequest(asked);
   const name = checkedName(request);
   const body =
     verb === "schedule.create" ? encodeSchedule(definitionOf(name, request)) : keyOf(name);
@@ -93,19 +87,11 @@ export function scheduleSlot({ schedule, queue }: ScheduleName): number {
   return slotOf(Buffer.from(queue ?? schedule));
 }
 
-/** Validates the schedule's name and target, after `checkRequest`. Throws TrubaError BADVALUE. */
+/** Validates the schedule's target. Throws TrubaError BADVALUE. */
 export function checkedName(request: RequestOf<"schedule.get">): ScheduleName {
   const { schedule, queue = null, kind = null, workflow } = request;
-  const isPrintable = schedule.length <= limits.tagMaxBytes && /^[!-~]+$/.test(schedule);
-  if (!isPrintable || /[{}]/.test(schedule.replace(/\{[^{}]+\}/, "")))
-    throwBadValue(
-      `schedule is ${shown(schedule)}; it must be 1 to ${limits.tagMaxBytes} printable ASCII characters without spaces, with braces only around one {tag}`,
-    );
   if (targetsCount(request) !== 1)
     throwBadValue("a schedule needs exactly one of queue, kind and workflow");
-  if (workflow !== undefined) checkedWorkflowName(workflow);
-  if (kind !== null && !isKindName(kind))
-    throwBadValue(`kind is ${shown(kind)}; it is not a valid name for a session kind`);
   return { schedule, queue, kind, ...present({ workflow }) };
 }
 
@@ -133,7 +119,6 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
     throwBadValue("priority applies only to a schedule that targets a queue");
   if (name.queue === null && group !== undefined)
     throwBadValue("group applies only to a schedule that targets a queue");
-  if (group !== undefined) checkedText("group", group, limits.taskGroupMaxBytes);
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });

@@ -7,9 +7,8 @@ import { parseInt64 } from "../../protocol/int64.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
 import { errorOf } from "../outcome.ts";
-import { checkRequest } from "../request-check.ts";
 import { nextStep } from "./due-times.ts";
-import { checkedName, scheduleSlot, targetsCount } from "./schedule-operation.ts";
+import { checkedName, targetsCount } from "./schedule-operation.ts";
 import { type Schedule, finished, keyOf, unplanned } from "./schedule-row.ts";
 import type { ScheduleTable } from "./schedule-table.ts";
 import { noSchedule } from "./schedules.ts";
@@ -17,15 +16,8 @@ import { noSchedule } from "./schedules.ts";
 type ReadVerb = VerbOf<"schedule", "read">;
 type ScheduleRead = Extract<AnyRequest, { verb: ReadVerb }>;
 
-/** Throws TrubaError for a bad request. */
-export function slotOfScheduleRead(asked: ScheduleRead): number | "all" {
-  checkRequest(asked);
-  return asked.verb === "schedule.list" ? "all" : scheduleSlot(checkedName(asked.request));
-}
-
 /** Throws TrubaError NOSCHEDULE, or for a bad request. */
 export function readSchedules(asked: ScheduleRead, table: ScheduleTable): ResponseOf<ReadVerb> {
-  checkRequest(asked);
   if (asked.verb === "schedule.list") return { schedules: list(asked.request, table) };
   const name = checkedName(asked.request);
   const found = table.get(keyOf(name));

@@ -1,13 +1,15 @@
 /**
  * The settings of session kinds. A kind's number identifies it permanently; its name may change.
  */
+import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { isWorkflowName, workflowOfKind } from "../../protocol/workflow-names.ts";
+import { kindSettings } from "../../protocol/session-verbs.ts";
+import { isKindName } from "../../protocol/text-formats.ts";
 
 /** The maximum kind number: 32 bits, as in mpy6a. */
-export const kindNumberMax = 0xffff_ffff;
+export const kindNumberMax = must(kindSettings.number.facts.max);
 
 export interface KindSettings {
   /** 1 to 64 characters of printable ASCII (33 to 126) without commas. */
@@ -41,20 +43,6 @@ export function kindOfClient(name: string, settings: Partial<KindSettings>): Kin
   return { ...kindDefaults, ...settings, name, number };
 }
 
-const namePattern = /^[\x21-\x2b\x2d-\x7e]+$/;
-
-/** Whether the value is a valid kind name. */
-export function isKindName(name: unknown): name is string {
-  return (
-    typeof name === "string" && name.length <= limits.kindNameMaxBytes && namePattern.test(name)
-  );
-}
-
-/** Whether a take may use this name. Workflow kinds qualify: workers take runs as sessions. */
-export function isTakeableKindName(name: unknown): name is string {
-  return isKindName(name) || (typeof name === "string" && isWorkflowName(workflowOfKind(name)));
-}
-
 /** An error in a kind's settings. */
 export interface KindProblem {
   /** The kind's name, or "" if the problem concerns the whole list of kinds. */
@@ -62,15 +50,6 @@ export interface KindProblem {
   readonly field: keyof KindSettings | "";
   readonly text: string;
 }
-
-const ranges: readonly (readonly [keyof typeof kindDefaults | "number", number, number])[] = [
-  ["number", 0, kindNumberMax],
-  ["delayMs", 0, limits.delayMaxMs],
-  ["spreadMs", 0, limits.delayMaxMs],
-  ["maxRepeats", 0, limits.deliveriesMaxCount],
-  ["maxBytes", 0, limits.sessionMaxBytes],
-  ["silenceMs", limits.silenceMinMs, limits.delayMaxMs],
-];
 
 /** Returns all problems with the configured kinds. An empty list means that they are valid. */
 export function checkKinds(kinds: readonly KindSettings[]): KindProblem[] {
@@ -90,7 +69,8 @@ export function checkKinds(kinds: readonly KindSettings[]): KindProblem[] {
     if (names.has(name))
       problems.push({ kind: name, field: "name", text: `there are two kinds named ${name}` });
     names.add(name);
-    for (const [field, min, max] of ranges) {
+    for (const field of Object.keys(kindSettings) as (keyof typeof kindSettings)[]) {
+      const { min = 0, max = Infinity } = kindSettings[field].facts;
       const value = kind[field];
       if (Number.isSafeInteger(value) && value >= min && value <= max) continue;
       const text = `${field} of kind ${name} is ${value}; it must be a whole number from ${min} to ${max}`;

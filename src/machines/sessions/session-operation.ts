@@ -1,5 +1,5 @@
 /**
- * Validates session requests and converts them to operations. The bodies are:
+ * Converts checked session requests to operations. The bodies are:
  *
  *     id               u8 bytes of the tag, tag, f64 number
  *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag,
@@ -26,25 +26,15 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
-import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { AnyRequest, RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
-import { checkedTraceparent } from "../../protocol/traceparent.ts";
-import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
-import {
-  type KindSettings,
-  checkKinds,
-  isKindName,
-  isTakeableKindName,
-  kindOfClient,
-} from "./kinds.ts";
+import { type KindSettings, checkKinds, kindOfClient } from "./kinds.ts";
 import { useKindDelay, notHandled } from "./repeat-time.ts";
-import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
+import { type SessionId, parseSessionId } from "./session-id.ts";
 import type { Turn } from "./session-lifecycle.ts";
 import { checkedTurn, writeTurn } from "./turn-operation.ts";
 
@@ -59,7 +49,7 @@ export const flagStored = 4;
 
 /**
  * Builds the operation for a write, take or admin verb. `tag` is the default tag for a new session.
- * Throws TrubaError BADVALUE, BADSESSION or TOOLARGE, or NOTSUPPORTED for a read.
+ * Throws TrubaError BADVALUE or BADSESSION, or NOTSUPPORTED for a read.
  */
 export function sessionOperation<V extends SessionVerb>(
   verb: V,
@@ -114,20 +104,16 @@ export function giveBackOperation(handle: SessionHandle): Operation {
 }
 
 function storeOperation(request: RequestOf<"session.store">): Operation {
-  const { afterMs, reason = "" } = request;
-  const checked =
-    afterMs === undefined
-      ? useKindDelay
-      : checkedMilliseconds("afterMs", afterMs, 0, limits.delayMaxMs);
-  return new StoreOperation(request, checked, truncateReason(reason));
+  const { afterMs = useKindDelay, reason = "" } = request;
+  return new StoreOperation(request, afterMs, truncateReason(reason));
 }
 
 function signalOperation(request: RequestOf<"session.signal">): Operation {
   const id = parseSessionId(request.session);
-  const data = request.data === undefined ? undefined : checkedData(request.data);
-  const kind = request.kind === undefined ? undefined : checkedKind("kind", request.kind);
+  const data = request.data === undefined ? undefined : asBuffer(request.data);
+  const { kind } = request;
   const encode = (writer: OperationWriter): void => {
-    if (kind !== undefined) writer.short(kind);
+    if (kind !== undefined) writer.shortAscii(kind);
     encodeId(writer, id);
     writer.u8(data === undefined ? 0 : flagData);
     if (data !== undefined) writer.bytesOf(data, 0, data.length);
@@ -139,9 +125,8 @@ function signalOperation(request: RequestOf<"session.signal">): Operation {
 
 function removeOperation(request: RequestOf<"session.remove">): Operation {
   const id = parseSessionId(request.session);
-  const kind = request.kind === undefined ? Buffer.alloc(0) : checkedKind("kind", request.kind);
   const encode = (writer: OperationWriter): void => {
-    writer.short(kind);
+    writer.shortAscii(request.kind ?? "");
     encodeId(writer, id);
   };
   return { code: operationCodes.sessionRemove, slot: slotOf(id.tag), encode };
@@ -150,10 +135,7 @@ function removeOperation(request: RequestOf<"session.remove">): Operation {
 /** Each partition stores all kinds, so the operation must be sent to every partition. */
 function createKindOperation(request: RequestOf<"session.createkind">): Operation {
   const { kind: name, alter, ...settings } = request;
-  checkedKind("kind", name);
   const kind = kindOfClient(name, settings);
-  const [problem] = checkKinds([kind]);
-  if (problem !== undefined) throw new TrubaError("BADVALUE", problem.text);
   const encode = (writer: OperationWriter): void => {
     writer.u8(alter === true ? 1 : 0);
     encodeKinds(writer, [kind]);
@@ -173,8 +155,7 @@ export function kindsOperation(kinds: readonly KindSettings[], node: number): Op
 
 /** Like a create, this operation must be sent to every partition. */
 function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation {
-  const name = checkedKind("kind", kind);
-  const encode = (writer: OperationWriter): void => writer.short(name);
+  const encode = (writer: OperationWriter): void => writer.shortAscii(kind);
   return { code: operationCodes.sessionCloseKind, slot: 0, encode };
 }
 
@@ -183,7 +164,7 @@ class NewSession implements Operation {
   readonly slot: number;
   readonly #owner: Owner;
   readonly #tag: Buffer;
-  readonly #kind: Buffer;
+  readonly #kind: string;
   readonly #data: Buffer | undefined;
   readonly #detached: boolean;
   readonly #afterMs: number | undefined;
@@ -193,14 +174,11 @@ class NewSession implements Operation {
     const { kind, data, tag, detached, afterMs, traceparent } = request;
     const isPlain = afterMs === undefined && traceparent === undefined;
     this.code = isPlain ? operationCodes.sessionNew : operationCodes.sessionOpen;
-    if (afterMs !== undefined)
-      this.#afterMs = checkedMilliseconds("afterMs", afterMs, 0, limits.delayMaxMs);
-    this.#traceparent = traceparent === undefined ? "" : checkedTraceparent(traceparent);
-    this.#kind = checkedKind("kind", kind);
-    this.#data = data === undefined ? undefined : checkedData(data);
-    this.#tag = checkedTag(tag ?? context.tag);
-    if (detached !== undefined && typeof detached !== "boolean")
-      throw new TrubaError("BADVALUE", `detached is ${shown(detached)}; it must be true or false`);
+    this.#afterMs = afterMs;
+    this.#traceparent = traceparent ?? "";
+    this.#kind = kind;
+    this.#data = data === undefined ? undefined : asBuffer(data);
+    this.#tag = Buffer.from(tag ?? context.tag);
     this.#detached = detached === true;
     this.#owner = context.owner;
     this.slot = slotOf(this.#tag);
@@ -215,7 +193,7 @@ class NewSession implements Operation {
         (this.#afterMs === undefined ? 0 : flagStored),
     );
     writer.short(this.#tag);
-    writer.short(this.#kind);
+    writer.shortAscii(this.#kind);
     if (this.#afterMs !== undefined) writer.f64(this.#afterMs);
     if (this.#data !== undefined) writer.bytesOf(this.#data, 0, this.#data.length);
   }
@@ -231,7 +209,7 @@ class HeldOperation implements Operation {
   constructor(code: number, { session, epoch }: { session: string; epoch: number }) {
     this.code = code;
     this.#id = parseSessionId(session);
-    this.#epoch = checkedCount("epoch", epoch, 0, Number.MAX_SAFE_INTEGER);
+    this.#epoch = epoch;
     this.slot = slotOf(this.#id.tag);
   }
 
@@ -246,7 +224,7 @@ class DataOperation extends HeldOperation {
 
   constructor(code: number, request: RequestOf<"session.append">) {
     super(code, request);
-    this.#data = checkedData(request.data);
+    this.#data = asBuffer(request.data);
   }
 
   override encode(writer: OperationWriter): void {
@@ -309,24 +287,19 @@ class TakeOperation implements Operation {
   readonly slot = 0;
   readonly #owner: Owner;
   readonly #count: number;
-  readonly #kinds: readonly Buffer[];
+  readonly #kinds: readonly string[];
 
   constructor({ kinds, count }: RequestOf<"session.take">, owner: Owner) {
     this.#owner = owner;
-    this.#count = checkedCount("count", count ?? 1, 1, limits.takeMaxCount);
-    if (!Array.isArray(kinds) || kinds.length < 1 || kinds.length > limits.kindsMaxCount)
-      throw new TrubaError(
-        "BADVALUE",
-        `kinds must be a list of 1 to ${limits.kindsMaxCount} kind names`,
-      );
-    this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind, isTakeableKindName));
+    this.#count = count ?? 1;
+    this.#kinds = [...new Set(kinds)];
   }
 
   encode(writer: OperationWriter): void {
     writeOwner(writer, this.#owner);
     writer.u16(this.#count);
     writer.u16(this.#kinds.length);
-    for (const kind of this.#kinds) writer.short(kind);
+    for (const kind of this.#kinds) writer.shortAscii(kind);
   }
 }
 
@@ -339,19 +312,4 @@ function reviveOperation({ session }: RequestOf<"session.revive">): Operation {
 function encodeId(writer: OperationWriter, { number, tag }: SessionId): void {
   writer.short(tag);
   writer.f64(number);
-}
-
-function checkedKind(field: string, kind: unknown, isName = isKindName): Buffer {
-  if (isName(kind)) return Buffer.from(kind, "latin1");
-  throw new TrubaError(
-    "BADVALUE",
-    `invalid name ${shown(kind)} in ${field}; a kind name must be 1 to ${limits.kindNameMaxBytes} printable ASCII characters without spaces or commas`,
-  );
-}
-
-function checkedData(data: unknown): Buffer {
-  if (!(data instanceof Uint8Array))
-    throw new TrubaError("BADVALUE", `data must be bytes, not ${typeof data}`);
-  if (data.length > limits.valueMaxBytes) throw tooLarge("data", data.length);
-  return asBuffer(data);
 }

@@ -1,16 +1,13 @@
 /** Session reads, served from the current state. */
-import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, RequestOf, ResponseOf, SessionInfo } from "../../protocol/requests.ts";
+import { isKindName } from "../../protocol/text-formats.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
-import { checkedCount } from "../checked-count.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { errorOf } from "../outcome.ts";
 import type { KindRows } from "./kind-rows.ts";
-import { isKindName } from "./kinds.ts";
-import { checkedTag, parseSessionId, sessionIdText } from "./session-id.ts";
+import { parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionIndex } from "./session-index.ts";
 import type { SessionNotes } from "./session-notes.ts";
 import type { SessionRecords } from "./session-records.ts";
@@ -42,7 +39,6 @@ export interface RunLayer {
 }
 
 const listDefaultCount = 100;
-const states: readonly unknown[] = ["active", "stored", "dead"];
 
 /** Throws TrubaError BADSESSION, NOSESSION. */
 export function getSession(
@@ -62,20 +58,18 @@ export function getSession(
   };
 }
 
-/** Lists sessions by number, starting after `after`. Throws BADVALUE, BADSESSION or NOKIND. */
+/** Lists sessions by number, starting after `after`. Throws BADSESSION or NOKIND. */
 export function listSessions(
   { rows, kinds, index, notes }: SessionTables,
   { state, kind, tag, failed, createdBeforeMs = Infinity, after, count }: RequestOf<"session.list">,
 ): ResponseOf<"session.list"> {
-  if (state !== undefined && !states.includes(state))
-    throw new TrubaError("BADVALUE", `state is ${shown(state)}; it must be active, stored or dead`);
-  const maxCount = checkedCount("count", count ?? listDefaultCount, 1, limits.listMaxCount);
+  const maxCount = count ?? listDefaultCount;
   const afterNumber = after === undefined ? 0 : parseSessionId(after).number;
   const numbers =
     kind === undefined
       ? ordinaryKinds(kinds).map(({ number }) => number)
       : kindNumbers(kinds, kind);
-  const tagBytes = tag === undefined ? undefined : checkedTag(tag);
+  const tagBytes = tag === undefined ? undefined : Buffer.from(tag);
   const sessions: SessionInfo[] = [];
   index.each({ state, kinds: numbers }, afterNumber, (number) => {
     if (failed === true && notes.text(number, "reason") === undefined) return true;

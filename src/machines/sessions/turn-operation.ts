@@ -8,12 +8,11 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { checkedCount } from "../../protocol/checked-count.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { turnEnds } from "../../protocol/session-verbs.ts";
-import { checkedCount, tooLarge } from "../checked-count.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
-import { checkRequest } from "../request-check.ts";
 import type { Turn } from "./session-lifecycle.ts";
 
 /** The values of `next` with which each option is allowed. */
@@ -22,9 +21,8 @@ const optionEnds: Readonly<Record<"afterMs" | "reason", readonly Turn["next"][]>
   reason: ["retry", "dead"],
 };
 
-/** Throws TrubaError BADVALUE or TOOLARGE. */
+/** Throws TrubaError BADVALUE if fields contradict each other. */
 export function checkedTurn(request: RequestOf<"session.turn">): Turn {
-  checkRequest({ verb: "session.turn", request });
   const { records = [], next = "hold", afterMs = 0, reason = "", seen = Infinity } = request;
   for (const name of ["afterMs", "reason"] as const) {
     if (request[name] === undefined || optionEnds[name].includes(next)) continue;
@@ -33,18 +31,8 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   }
   const replaces = request.replace === true;
   checkedCount("the number of records", records.length, +replaces, limits.sessionRecordsMaxCount);
-  const checked = { records: checkedRecords(records), reason: truncateReason(reason) };
+  const checked = { records: records.map(asBuffer), reason: truncateReason(reason) };
   return { ...checked, replaces, next, afterMs, seen };
-}
-
-/** Validates the records of one turn. Throws TrubaError BADVALUE or TOOLARGE. */
-export function checkedRecords(records: readonly Uint8Array[]): Buffer[] {
-  checkedCount("the number of records", records.length, 0, limits.sessionRecordsMaxCount);
-  for (const { length } of records)
-    if (length > limits.valueMaxBytes) throw tooLarge("a record", length);
-  const bytes = records.reduce((sum, { length }) => sum + length, 0);
-  if (bytes > limits.pushMaxBytes) throw tooLarge("records", bytes, limits.pushMaxBytes);
-  return records.map(asBuffer);
 }
 
 export function writeTurn(writer: OperationWriter, turn: Turn): void {

@@ -6,7 +6,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
-import { checkedWorkflowName, tagOfRun } from "../../protocol/workflow-names.ts";
+import { tagOfRun } from "../../protocol/workflow-names.ts";
 import {
   type RunInfo,
   type RunState,
@@ -15,27 +15,19 @@ import {
   runStates,
 } from "../../protocol/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
-import { checkRequest } from "../request-check.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import type { RunLifecycle, RunTables } from "./run-lifecycle.ts";
 import { type RunName, noRun } from "./run-errors.ts";
-import { type RunRow, slotOfRun } from "./run-row.ts";
+import type { RunRow } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
-import { checkedRunName } from "./workflow-operation.ts";
 
 type ReadVerb = VerbOf<"workflow", "read">;
 type WorkflowRead = Extract<AnyRequest, { verb: ReadVerb }>;
 
-/** Throws TrubaError for a bad request. */
-export function slotOfWorkflowRead(asked: WorkflowRead): number | "all" {
-  checkRequest(asked);
-  if (asked.verb === "workflow.definitions") return "all";
-  if (asked.verb !== "workflow.list") return slotOfRun(checkedRunName(asked.request).id);
-  checkedWorkflowName(asked.request.workflow);
-  const { newest, after } = asked.request;
+/** Throws TrubaError BADVALUE unless the cursor comes from a list in the same order. */
+export function checkRunCursor({ newest, after }: RequestOf<"workflow.list">): void {
   if (newest !== true) numberOfCursor(after);
   else if (after !== undefined && !/^\d{16}-\d{16}-/.test(after)) throw badCursor(after);
-  return "all";
 }
 
 /** Merges the `workflow.definitions` responses of all partitions. */
@@ -49,7 +41,7 @@ export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo
   return [...byName.keys()].sort().map((name) => must(byName.get(name)));
 }
 
-/** Requests must have passed {@link slotOfWorkflowRead}. Methods throw TrubaError NORUN. */
+/** Serves checked requests. Methods throw TrubaError NORUN. */
 export class RunReads {
   readonly #tables: RunTables;
   readonly #life: RunLifecycle;

@@ -1,5 +1,6 @@
-/** Converts workflow requests to validated operations, and their outcomes to responses. */
+/** Converts checked workflow requests to operations, and their outcomes to responses. */
 import { must } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../base/json.ts";
@@ -8,23 +9,14 @@ import { present } from "../../base/present.ts";
 import { canonicalText } from "../../patch/canonical.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
+import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { checkedTraceparent } from "../../protocol/traceparent.ts";
-import {
-  checkedLabel,
-  checkedRunId,
-  checkedWorkflowName,
-  tagOfRun,
-} from "../../protocol/workflow-names.ts";
+import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
-import { checkedCount, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
-import { checkRequest } from "../request-check.ts";
-import { checkedTag, parseSessionId } from "../sessions/session-id.ts";
-import { checkedRecords } from "../sessions/turn-operation.ts";
+import { parseSessionId } from "../sessions/session-id.ts";
 import type { RunTurn, Start } from "./run-lifecycle.ts";
-import type { RunName } from "./run-errors.ts";
 import { slotOfRun } from "./run-row.ts";
 import {
   writeDefinition,
@@ -48,7 +40,6 @@ export function workflowOperation(
   asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
   context: { readonly tag: string },
 ): Operation {
-  checkRequest(asked);
   switch (asked.verb) {
     case "workflow.turn":
       return turnOperation(asked.request);
@@ -62,7 +53,7 @@ export function workflowOperation(
     case "workflow.cancel":
     case "workflow.retry":
     case "workflow.remove": {
-      const name = checkedRunName(asked.request);
+      const name = asked.request;
       const encode = (writer: OperationWriter): void => writeRunName(writer, name);
       return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), encode };
     }
@@ -99,48 +90,40 @@ export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): Response
   return verb === "workflow.cancel" ? { cancelled: changed, state } : { state };
 }
 
-/** Throws TrubaError BADVALUE. */
-export function checkedRunName({ workflow, id }: RunName): RunName {
-  return { workflow: checkedWorkflowName(workflow), id: checkedRunId(id) };
-}
-
 /** Throws TrubaError BADVALUE, BADJSON, BADSESSION or TOOLARGE. */
 export function checkedStart(request: RequestOf<"workflow.start">, tag: string): Start {
-  const { input, version = 0, traceparent } = request;
-  const id = request.id === undefined ? undefined : checkedRunId(request.id);
+  const { workflow, id, input, version = 0, traceparent = "" } = request;
   const parent = request.parent === undefined ? undefined : parseSessionId(request.parent);
   // A child's end updates its parent in the same operation, so both must always share a partition.
   if (parent !== undefined && (id === undefined || tagOfRun(id) !== parent.tag.toString()))
     throw new TrubaError("BADVALUE", "a child run's id must have the same {tag} as its parent");
   const value = checkedJson("input", input);
   return {
-    workflow: checkedWorkflowName(request.workflow),
+    workflow,
     id,
-    tag: id === undefined ? checkedTag(tag).toString() : "",
+    tag: id === undefined ? tag : "",
     input,
     inputChecksum: value === undefined ? 0 : checksum(Buffer.from(canonicalText(value))),
     version,
     creates: request.create === true,
     parent: parent?.number ?? 0,
-    traceparent: traceparent === undefined ? "" : checkedTraceparent(traceparent),
+    traceparent,
   };
 }
 
 function signalOperation(request: RequestOf<"workflow.signal">): Operation {
-  const run = checkedRunName(request);
-  checkedLabel("name", request.name, limits.callNameMaxBytes);
   checkedJson("data", request.data);
   const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, run);
+    writeRunName(writer, request);
     writeSignal(writer, request);
   };
-  return { code: operationCodes.workflowSignal, slot: slotOfRun(run.id), encode };
+  return { code: operationCodes.workflowSignal, slot: slotOfRun(request.id), encode };
 }
 
 function turnOperation(request: RequestOf<"workflow.turn">): Operation {
   const { epoch, seen, next = "hold", data, version = 0 } = request;
   const { number, tag } = parseSessionId(request.session);
-  const records = checkedRecords(request.records ?? []);
+  const records = request.records?.map(asBuffer) ?? [];
   const value = checkedJson("data", data);
   if ((next === "failed" || next === "blocked") && !isRecordedError(value))
     throw new TrubaError("BADVALUE", `when next is ${next}, data must have a name and a message`);
@@ -164,7 +147,7 @@ function turnOperation(request: RequestOf<"workflow.turn">): Operation {
 
 function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
   const { slot, untilMs } = request;
-  const key = Buffer.from(checkedLabel("receipt", request.receipt, limits.receiptMaxBytes));
+  const key = Buffer.from(request.receipt);
   const action = request.expire === true ? "expire" : request.fence === true ? "fence" : "create";
   const receipt = { key, slot, untilMs, action } as const;
   return { code: operationCodes.workflowReceipt, slot, encode: (to) => writeReceipt(to, receipt) };
@@ -174,7 +157,7 @@ function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
 function defineOperation(request: RequestOf<"workflow.define">): Operation {
   const { workflow, alter, ...given } = request;
   const definition = {
-    workflow: checkedWorkflowName(workflow),
+    workflow,
     alters: alter === true,
     settings: { ...workflowDefaults, ...present(given) },
   };

@@ -17,7 +17,9 @@ import {
   type ResponseOf,
   type SessionInfo,
   isPending,
+  type Verb,
 } from "../../protocol/requests.ts";
+import { verbs } from "../../protocol/verbs.ts";
 import { isOpenRun } from "../../protocol/workflow-verbs.ts";
 import { isRead, isRequestOf } from "../request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
@@ -41,7 +43,9 @@ export const queries = {
     if (!isRead(asked))
       throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read-only verb`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
-    if ("workflow" in asked.request) mustHaveWorkflows(partition);
+    mustSupport(partition, asked.verb);
+    // A schedule needs the level of its target.
+    if ("workflow" in asked.request) mustSupport(partition, "workflow.start");
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
     if (isRequestOf("workflow.", asked)) return stack.workflows.reads.read(asked);
@@ -88,7 +92,7 @@ export const queries = {
     request: RequestOf<"workflow.result">,
     until: Until,
   ): Promise<ResponseOf<"workflow.result">> {
-    mustHaveWorkflows(partition);
+    mustSupport(partition, "workflow.result");
     return until({
       subject: subjectOfRun(request),
       read: ({ stack }) => stack.workflows.reads.result(request),
@@ -164,8 +168,8 @@ export function hasEventsOrGap({ events, missed }: Page): boolean {
 }
 
 /** Workflows need feature level 2. Below it, "no such run" would hide the real cause. */
-function mustHaveWorkflows(partition: Partition): void {
-  const refusal = partition.whyUnsupported(2);
+function mustSupport(partition: Partition, verb: Verb): void {
+  const refusal = partition.whyUnsupported(verbs[verb].traits.level);
   if (refusal !== undefined) throw errorOf(refusal);
 }
 

@@ -5,7 +5,9 @@ import type { ErrorCode } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
-import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
+import type { QueueVerb } from "../../../src/machines/queues/queue-operation.ts";
+import { operationOf } from "../../../src/node/request-operation.ts";
+import { checkedRequest } from "../../../src/protocol/request-check.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
 import { changed, codeOf, newWorld, QueueWorld } from "./queue-world.ts";
@@ -77,8 +79,12 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
     ...["", "a b", "ж", "\x7f", "a\n", "x".repeat(256)].map(
       (queue) => [{ queue }, /1 to 255 printable ASCII/, "BADQUEUENAME"] as const,
     ),
-    [{ payload: Buffer.alloc(1_048_577) }, /1048577 bytes; queue .*1048576/, "PAYLOADTOOLARGE"],
-    [{ payload: "text" }, /payload must be a Buffer or Uint8Array/],
+    [
+      { payload: Buffer.alloc(1_048_577) },
+      /1048577 bytes; the limit is 1048576/,
+      "PAYLOADTOOLARGE",
+    ],
+    [{ payload: "text" }, /payload is "text"; it must be bytes/],
     [{ priority: 2 ** 53 }, /priority is 9007199254740992/],
     [{ priority: -(2n ** 63n) - 1n }, /priority is -9223372036854775809/],
     [{ priority: NaN }, /priority is NaN/],
@@ -95,17 +101,17 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
     [{ waitMs: 60_001 }, /waitMs is 60001; .*0 to 60000/],
   ],
   "queue.ack": [
-    [{ leases: [] }, /leases must be a list of 1 to 1024 items; got 0/],
+    [{ leases: [] }, /leases is a list of 0; it must be a list of 1 to 1024 items/],
     [{ leases: [{ task: 0, lease: 1 }] }, /task is 0/],
     [{ leases: [{ task: 1, lease: 0.5 }] }, /lease is 0.5/],
     [{ leases: [lease, lease], result: payload }, /a result requires exactly one lease; got 2/],
   ],
   "queue.nack": [
-    [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases .*; got 1025/],
+    [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases is a list of 1025/],
     [{ delayMs: NaN }, /delayMs/],
   ],
   "queue.extend": [[{ leaseMs: 5 }, /leaseMs/]],
-  "queue.purge": [[{ state: "leased" }, /state is leased/]],
+  "queue.purge": [[{ state: "leased" }, /state is "leased"/]],
   "queue.revive": [[{ task: 0 }, /task is 0/]],
   "queue.count": [[{}, /queue\.count/, "NOTSUPPORTED"]],
 };
@@ -115,7 +121,8 @@ suite("validation of queue requests before they reach the log", () => {
     test(`rejects malformed ${verb} requests`, () => {
       for (const [fields, message, code = "BADVALUE"] of refusals) {
         const request = { queue: "default", payload, leases: [lease], ...fields };
-        assert.throws(() => queueOperation(verb as QueueVerb, request, detached), {
+        const context = { owner: detached, tag: "" };
+        assert.throws(() => operationOf({ verb, request } as never, context), {
           code,
           message,
         });
@@ -138,7 +145,7 @@ suite("validation of queue requests before they reach the log", () => {
       ["queue.list", { count: 0 }, /count is 0/],
     ] as const) {
       const request = { queue: "default", ...(fields as object) };
-      assert.throws(() => queues.read(verb, request), { code, message });
+      assert.throws(() => queues.read(verb, checkedRequest(verb, request)), { code, message });
     }
   });
 });

@@ -6,10 +6,10 @@ import { encodeKinds } from "../../../src/machines/sessions/kind-rows.ts";
 import {
   type KindSettings,
   checkKinds,
-  isKindName,
   kindDefaults,
 } from "../../../src/machines/sessions/kinds.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
+import { isKindName } from "../../../src/protocol/text-formats.ts";
 import { pluck } from "../../checks.ts";
 import { SessionReplica, kind } from "./session-replica.ts";
 

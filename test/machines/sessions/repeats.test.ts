@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { limits } from "../../../src/base/limits.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
 import { pluck } from "../../checks.ts";
 import { SessionReplica, bob, kind } from "./session-replica.ts";
@@ -148,7 +147,7 @@ suite("session.list", () => {
 
   test("session.list rejects invalid options with BADVALUE and malformed ids with BADSESSION", () => {
     const replica = newReplica(0);
-    for (const count of [0, -1, 1.5, limits.listMaxCount + 1, Number.NaN])
+    for (const count of [0, -1, 1.5, 2 ** 53, Number.NaN])
       assert.throws(() => replica.list({ count }), { code: "BADVALUE" }, `${count}`);
     assert.throws(() => replica.list({ state: "gone" as "dead" }), { code: "BADVALUE" });
     assert.throws(() => replica.list({ after: "7" }), { code: "BADSESSION" });

@@ -13,6 +13,7 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
+import { operationOf } from "../../../src/node/request-operation.ts";
 import { slotOf } from "../../../src/placement/slots.ts";
 import { bytes, kind } from "./session-replica.ts";
 import { write } from "../base-replica.ts";
@@ -22,7 +23,7 @@ const session = "{t}00000000000000ff";
 
 /** Returns the operation's body in hexadecimal. */
 function hexOf(verb: SessionVerb, request: object): string {
-  const operation = sessionOperation(verb, request as never, context);
+  const operation = operationOf({ verb, request } as never, context);
   const writer = new OperationWriter();
   write(writer, operation);
   return writer.take().subarray(6).toString("hex");

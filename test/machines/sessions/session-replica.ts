@@ -13,6 +13,7 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
+import { checkedRequest } from "../../../src/protocol/request-check.ts";
 import type { RequestOf, ResponseOf, SessionInfo } from "../../../src/protocol/requests.ts";
 import { BaseReplica, type Group, write } from "../base-replica.ts";
 
@@ -97,7 +98,9 @@ export class SessionReplica extends BaseReplica {
   }
 
   list(request: RequestOf<"session.list"> = {}): string[] {
-    return this.stack.sessions.read("session.list", request).sessions.map(({ session }) => session);
+    return this.stack.sessions
+      .read("session.list", checkedRequest("session.list", request))
+      .sessions.map(({ session }) => session);
   }
 
   /** Opens a session of kind `mail` for alice, with these records. */

@@ -41,8 +41,9 @@ export function tooLarge(
   field: string,
   bytes: number,
   max: number = limits.valueMaxBytes,
+  code: ErrorCode = "TOOLARGE",
 ): TrubaError {
-  return new TrubaError("TOOLARGE", `${field} is ${bytes} bytes; the limit is ${max}`);
+  return new TrubaError(code, `${field} is ${bytes} bytes; the limit is ${max}`);
 }
 
 function isCount(value: unknown): value is number {
